@@ -28,6 +28,10 @@ export class Backoff {
 
 /** The pause after `failures` earlier failures in a row: 0 for the first one. */
 export function backoffMs(random: { float(): number }, range: BackoffRange, failures: number): number {
-  const longest = Math.min(range.maxMs, range.minMs * 2 ** Math.min(failures, 30))
-  return longest * (0.5 + random.float() / 2)
+  return doubledMs(range, failures) * (0.5 + random.float() / 2)
+}
+
+/** The first pause, doubled so many times, and no longer than the longest. */
+export function doubledMs({ minMs, maxMs }: BackoffRange, times: number): number {
+  return Math.min(maxMs, minMs * 2 ** Math.min(times, 30))
 }

@@ -2,3 +2,9 @@
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
+
+/** The stack trace of an error, fit to be stored. In the simulator it has no frames: see `World.isSimulated`. */
+export function stackOf(error: unknown, world: { readonly isSimulated?: boolean }): string | undefined {
+  if (!(error instanceof Error)) return undefined
+  return (world.isSimulated === true ? String(error) : error.stack)?.slice(0, 8_000)
+}

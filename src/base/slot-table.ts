@@ -50,13 +50,20 @@ export class SlotTable<T> {
     return value
   }
 
+  /** In the order in which they were added. */
+  values(): T[] {
+    return this.#entries()
+      .toSorted(([a], [b]) => a - b)
+      .map(([, value]) => value)
+  }
+
   /** Removes and returns all, in the order in which they were added. */
   takeAll(): T[] {
-    const kept = this.#entries().toSorted(([a], [b]) => a - b)
+    const kept = this.values()
     this.#values = newSlots(capacityMin)
     this.#ids = new Float64Array(capacityMin)
     this.#size = 0
-    return kept.map(([, value]) => value)
+    return kept
   }
 
   #entries(): [number, T][] {

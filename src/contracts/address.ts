@@ -36,3 +36,19 @@ export function hostOf(address: string): string {
   const colon = address.lastIndexOf(':')
   return colon < 0 ? address : address.slice(0, colon)
 }
+
+const urlCharsMax = 1_024
+
+/** The address of something on the web that others may read: so it has no password in it. Throws `invalid-argument`. */
+export function httpUrlArgument(field: string, text: string): string {
+  const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : undefined
+  const isHttp = url !== undefined && ['http:', 'https:'].includes(url.protocol)
+  const hasCredentials = url !== undefined && (url.username !== '' || url.password !== '')
+  if (isHttp && !hasCredentials && text.length <= urlCharsMax) return text
+  const given = hasCredentials ? 'a URL with user or password' : text
+  throw invalidArgument(
+    field,
+    given,
+    `an http: or https: URL without user and password, at most ${urlCharsMax} characters`,
+  )
+}

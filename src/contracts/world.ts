@@ -13,6 +13,8 @@ export interface World {
   readonly disk: Disk
   readonly threads: Threads
   readonly logger: Logger
+  /** True in the simulator. Stack traces are not stored or sent there: they differ from one folder to the next, and a seed must replay exactly. */
+  readonly isSimulated?: boolean
 }
 
 export interface Clock {
@@ -171,8 +173,9 @@ export interface ProbeOptions {
 export interface HttpProbe {
   readonly url: string
   /** Default `'GET'`. */
-  readonly method?: 'GET' | 'HEAD'
+  readonly method?: 'GET' | 'HEAD' | 'POST'
   readonly headers?: Readonly<Record<string, string>>
+  readonly body?: string
 }
 
 export interface HttpProbeReply {

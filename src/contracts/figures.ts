@@ -1,0 +1,63 @@
+import { channel, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { invalidArgument } from './errors.ts'
+import type { AttributeValue } from './tracing.ts'
+
+export type FigureLabels = Readonly<Record<string, AttributeValue>>
+
+/** What was counted, once. */
+export interface CountedFigure {
+  readonly name: string
+  readonly by: number
+  readonly labels: FigureLabels
+}
+
+interface Published extends CountedFigure {
+  isTaken: boolean
+}
+
+const figuresChannel = 'althing.figures'
+const published = channel(figuresChannel)
+const noLabels: FigureLabels = {}
+const labelsMax = 8
+const nameForm = /^(?!althing)[a-z][a-z0-9_.]{0,99}$/i
+const nameRule = "a letter and up to 99 more letters, digits, '_' or '.', without 'althing' in front"
+/** The nodes say these of each figure. */
+const ownLabels: ReadonlySet<string> = new Set(['cluster', 'node', 'service'])
+
+/** Counts something of your business: orders, euros. Costs next to nothing while the program is not traced. Throws `invalid-argument`. */
+export function count(name: string, by = 1, labels: FigureLabels = noLabels): void {
+  if (typeof name !== 'string' || !nameForm.test(name)) throw invalidArgument('name', name, nameRule)
+  if (!Number.isFinite(by) || by < 0) throw invalidArgument('by', by, 'a number, 0 or more')
+  if (labels !== noLabels) checkLabels(labels)
+  if (published.hasSubscribers) published.publish({ name, by, labels, isTaken: false } satisfies Published)
+}
+
+function checkLabels(labels: FigureLabels): void {
+  if (typeof labels !== 'object' || labels === null)
+    throw invalidArgument('labels', labels, "an object, such as { country: 'de' }")
+  const names = Object.keys(labels)
+  if (names.length > labelsMax) throw invalidArgument('labels', names.length, `at most ${labelsMax}`)
+  for (const name of names) {
+    if (!nameForm.test(name) || ownLabels.has(name))
+      throw invalidArgument(
+        'the name of a label',
+        name,
+        `${nameRule}, and none of ${[...ownLabels].join(', ')}`,
+      )
+    const value: unknown = labels[name]
+    if (!['string', 'number', 'boolean'].includes(typeof value))
+      throw invalidArgument(`labels.${name}`, value, 'text, a number or a boolean')
+  }
+}
+
+/** Each figure goes to the first who listens, so that nothing is counted twice. Returns what ends it. */
+export function takeFigures(take: (figure: CountedFigure) => void): () => void {
+  const listen = (message: unknown): void => {
+    const figure = message as Published
+    if (figure.isTaken) return
+    figure.isTaken = true
+    take(figure)
+  }
+  subscribe(figuresChannel, listen)
+  return () => void unsubscribe(figuresChannel, listen)
+}

@@ -1,0 +1,70 @@
+import type { HttpHeaders } from './http.ts'
+import { traceContextIn } from './trace-context.ts'
+import {
+  type AttributeValue,
+  beginOperation,
+  isTraced,
+  type Operation,
+  type OperationDetails,
+} from './tracing.ts'
+
+export interface TracedRequest {
+  readonly method: string
+  /** Path, and query: that is not traced, since it may hold secrets. */
+  readonly target: string
+}
+
+/** A request that has come in. `undefined` while nobody listens. */
+export function beginServed(
+  request: TracedRequest & { readonly headers: HttpHeaders },
+  name = request.method,
+): Operation | undefined {
+  if (!isTraced()) return undefined
+  return beginOperation({
+    name,
+    kind: 'server',
+    remote: traceContextIn(request.headers),
+    attributes: requestAttributes(request),
+  })
+}
+
+/** A request to another server. */
+export function beginSent(
+  request: TracedRequest,
+  address: string,
+  details?: Pick<OperationDetails, 'cause' | 'attributes'>,
+): Operation | undefined {
+  if (!isTraced()) return undefined
+  const attributes = Object.assign(
+    requestAttributes(request),
+    { 'server.address': address },
+    details?.attributes,
+  )
+  return beginOperation({ name: request.method, kind: 'client', cause: details?.cause, attributes })
+}
+
+export interface HttpEnd {
+  /** The pattern, by which the operation is named from then on: `/orders/{id}`. */
+  readonly route?: string | undefined
+  /** Default: the status. */
+  readonly problem?: string | undefined
+}
+
+export function endHttp(
+  operation: Operation | undefined,
+  status: number,
+  { route, problem }: HttpEnd = {},
+): void {
+  if (operation === undefined) return
+  operation.set({
+    'http.response.status_code': status,
+    ...(route === undefined ? {} : { 'http.route': route }),
+  })
+  if (route !== undefined) operation.name = `${operation.name} ${route}`
+  operation.end(status >= 500 ? 'failed' : 'succeeded', problem ?? `status ${status}`)
+}
+
+function requestAttributes({ method, target }: TracedRequest): Record<string, AttributeValue> {
+  const end = target.indexOf('?')
+  return { 'http.request.method': method, 'url.path': end === -1 ? target : target.slice(0, end) }
+}

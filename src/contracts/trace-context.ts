@@ -1,0 +1,106 @@
+import type { HttpHeaders } from './http.ts'
+
+/** Where an operation belongs that began elsewhere (W3C Trace Context). */
+export interface TraceContext {
+  /** 32 hexadecimal digits. */
+  readonly traceId: string
+  /** 16 hexadecimal digits. */
+  readonly spanId: string
+  /** 1: sampled; 2: the id is random. */
+  readonly flags: number
+  /** What the systems before this one have said of the trace, as they wrote it. */
+  readonly state?: string | undefined
+  /** What travels along for all that handle the request (W3C Baggage), as it came. */
+  readonly baggage?: string | undefined
+  /** Which process it is in, where that is known: `shop (shop-1)`. */
+  readonly program?: string | undefined
+}
+
+const form = /^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-.*)?$/
+const zeros = /^0+$/
+
+/** `undefined` where the field is missing or not of its form: the trace begins anew then. */
+export function parseTraceparent(text = ''): TraceContext | undefined {
+  const match = form.exec(text.trim())
+  if (match === null) return undefined
+  const [, version, traceId = '', spanId = '', flags = '', rest] = match
+  // A later version may add fields; this one has none.
+  if (version === 'ff' || (version === '00' && rest !== undefined)) return undefined
+  if (zeros.test(traceId) || zeros.test(spanId)) return undefined
+  return { traceId, spanId, flags: Number.parseInt(flags, 16) & 3 }
+}
+
+export function formatTraceparent({ traceId, spanId, flags }: TraceContext): string {
+  return `00-${traceId}-${spanId}-${(flags & 3).toString(16).padStart(2, '0')}`
+}
+
+const stateMembersMax = 32
+const stateKey = /^[a-z0-9][a-z0-9_\-*/@]{0,255}$/
+const stateValue = /^[\x20-\x2b\x2d-\x3c\x3e-\x7e]{0,255}[\x21-\x2b\x2d-\x3c\x3e-\x7e]$/
+
+/** As it is to be passed on; `undefined` where it is empty or breaks a rule, which makes all of it void. */
+export function parseTracestate(text: string): string | undefined {
+  const members = text
+    .split(',')
+    .map((member) => member.replace(/^[ \t]+|[ \t]+$/g, ''))
+    .filter((member) => member !== '')
+  for (const member of members) {
+    const at = member.indexOf('=')
+    if (at < 1 || !stateKey.test(member.slice(0, at)) || !stateValue.test(member.slice(at + 1)))
+      return undefined
+  }
+  return members.length === 0 || members.length > stateMembersMax ? undefined : members.join(',')
+}
+
+/** The trace that a request belongs to. */
+export function traceContextIn(headers: HttpHeaders): TraceContext | undefined {
+  // Node.js joins several fields of one name, and then it is not of its form.
+  const context = parseTraceparent(textOf(headers, 'traceparent'))
+  if (context === undefined) return undefined
+  const state = parseTracestate(textOf(headers, 'tracestate'))
+  const baggage = textOf(headers, 'baggage')
+  if (state === undefined && baggage === '') return context
+  return {
+    ...context,
+    state,
+    baggage: baggage === '' || baggage.length > baggageBytesMax ? undefined : baggage,
+  }
+}
+
+function textOf(headers: HttpHeaders, name: string): string {
+  const value = headers[name]
+  return typeof value === 'string' ? value : (value?.join(',') ?? '')
+}
+
+/** Fields that tell who is asked of the trace. */
+export function traceHeaders(context: TraceContext | undefined): Readonly<Record<string, string>> {
+  if (context === undefined) return {}
+  const { state, baggage } = context
+  return {
+    traceparent: formatTraceparent(context),
+    ...(state === undefined ? {} : { tracestate: state }),
+    ...(baggage === undefined ? {} : { baggage }),
+  }
+}
+
+/** Bounds of W3C Baggage that every system must keep. */
+const baggageEntriesMax = 64
+const baggageBytesMax = 8_192
+
+/** What travels with a request for all that handle it. Entries that are not of their form are left out. */
+export function parseBaggage(text: string): ReadonlyMap<string, string> {
+  const entries = new Map<string, string>()
+  if (text.length > baggageBytesMax) return entries
+  for (const member of text.split(',').slice(0, baggageEntriesMax)) {
+    const [pair = ''] = member.split(';', 1)
+    const at = pair.indexOf('=')
+    const key = pair.slice(0, at).trim()
+    if (at < 1 || !/^[!#$%&'*+\-.^_`|~\w]+$/.test(key)) continue
+    try {
+      entries.set(key, decodeURIComponent(pair.slice(at + 1).trim()))
+    } catch {
+      // A percent sign that begins no character.
+    }
+  }
+  return entries
+}

@@ -1,0 +1,15 @@
+export {
+  createSessionStore,
+  type SessionStore,
+  type SessionStoreOptions,
+} from '../frameworks/sessions/session-store.ts'
+export {
+  createFastifyMiddleware as createMiddleware,
+  type FastifyMiddleware,
+} from '../frameworks/fastify-plugin.ts'
+export type { HealthRules } from '../frameworks/health.ts'
+export type { MiddlewareOptions } from '../frameworks/request-guard.ts'
+export type { RequestLimitRules } from '../frameworks/request-limit.ts'
+export { type CallScope, currentScope } from '../resilience/call-scope.ts'
+export type { IdempotencyOptions } from '../frameworks/idempotency/idempotent-requests.ts'
+export { createNodeIdempotency as createIdempotency } from '../frameworks/idempotency/node-idempotency.ts'

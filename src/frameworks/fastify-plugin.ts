@@ -1,0 +1,55 @@
+import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { endWith, webRequestOf } from './node-middleware.ts'
+import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
+import { Visit, type WebReply } from './visit.ts'
+
+/** A plugin for Fastify. */
+export type FastifyMiddleware = Drainable &
+  ((instance: unknown, options: unknown, done: (error?: Error) => void) => void)
+
+/** For the routes of the instance that registers it, and those below. Throws `invalid-argument`. */
+export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage }>(
+  options: MiddlewareOptions<Native>,
+): FastifyMiddleware {
+  const guard = new RequestGuard(options)
+  const visits = new WeakMap<FastifyRequest, Visit<Native>>()
+
+  async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
+    const send = ({ status, headers, body }: WebReply): void => {
+      if (!reply.sent && !reply.raw.headersSent) reply.code(status).headers(headers).send(body)
+    }
+    const admission = await guard.enter(webRequestOf(request.raw), request as Native)
+    if (!(admission instanceof Visit)) {
+      send(admission)
+      return
+    }
+    for (const [name, value] of Object.entries(admission.headers)) {
+      const before = reply.getHeader(name)
+      reply.header(name, before === undefined ? value : `${String(before)}, ${value}`)
+    }
+    visits.set(request, admission)
+    endWith(reply.raw, admission, () => request.routeOptions.url)
+    admission.run(next, send)
+  }
+
+  const plugin: FastifyMiddleware = Object.assign(
+    (instance: unknown, _: unknown, registered: () => void): void => {
+      const app = instance as FastifyInstance
+      app.addHook('onRequest', (request, reply, done) => {
+        handle(request, reply, () => done()).catch(done)
+      })
+      // The body is read in between, and its events do not know of the scope.
+      app.addHook('preValidation', (request, _reply, done) => {
+        const visit = visits.get(request)
+        if (visit === undefined) done()
+        else visit.within(done)
+      })
+      registered()
+    },
+    guard.drainable,
+  )
+  // Fastify would otherwise apply the hooks to the routes inside the plugin, of which there are none.
+  const marks = { [Symbol.for('skip-override')]: true, [Symbol.for('fastify.display-name')]: 'althing' }
+  return Object.assign(plugin, marks)
+}

@@ -1,0 +1,79 @@
+import { assertKnownOptions } from '../contracts/known-options.ts'
+import { errorText } from '../base/error-text.ts'
+import { isAlthingError } from '../contracts/errors.ts'
+import type { Store } from '../contracts/store.ts'
+import type { World } from '../contracts/world.ts'
+import type { ResilienceService } from '../resilience/resilience-service.ts'
+import { type RequestStep, textReply, type Visit, type WebReply } from './visit.ts'
+
+export interface HealthRules<Native> {
+  /** Whether this client may see what is wrong. Default: nobody. */
+  readonly details?: (request: Native) => boolean
+}
+
+export interface HealthParts {
+  readonly world: Pick<World, 'clock'>
+  readonly raw: Store
+  readonly resilience: Pick<ResilienceService, 'views'>
+}
+
+/** A probe of Kubernetes waits for a second. */
+const storeTimeoutMs = 800
+/** So long one look at the store serves all who ask. */
+const storeSeenMs = 1_000
+
+/** Answers `/livez` and `/readyz`. */
+export class Health<Native> implements RequestStep<Native> {
+  readonly #parts: HealthParts
+  readonly #rules: HealthRules<Native>
+  readonly #isDraining: () => boolean
+  #store: { readonly problem: Promise<string | undefined>; readonly untilMs: number } | undefined
+
+  constructor(parts: HealthParts, rules: HealthRules<Native>, isDraining: () => boolean) {
+    assertKnownOptions(rules, ['details'])
+    this.#isDraining = isDraining
+    this.#parts = parts
+    this.#rules = rules
+  }
+
+  enter(visit: Visit<Native>): WebReply | undefined | Promise<WebReply> {
+    const { method, target } = visit.request
+    if (method !== 'GET' && method !== 'HEAD') return undefined
+    const [path, query = ''] = target.split('?', 2)
+    // Restarting the process helps against none of the problems that /readyz tells of.
+    if (path === '/livez') return textReply(200, 'ok\n', 'text/plain')
+    return path === '/readyz' ? this.#readiness(visit, new URLSearchParams(query)) : undefined
+  }
+
+  async #readiness({ native }: Visit<Native>, query: URLSearchParams): Promise<WebReply> {
+    const excluded = query.getAll('exclude')
+    const problems: Record<string, string> = {}
+    const storeProblem = excluded.includes('store') ? undefined : await this.#storeProblem()
+    if (storeProblem !== undefined) problems['store'] = storeProblem
+    if (this.#isDraining()) problems['drain'] = 'this instance is about to stop'
+    const isReady = Object.keys(problems).length === 0
+    const status = isReady ? 200 : 503
+    if (this.#rules.details?.(native) !== true)
+      return textReply(status, isReady ? 'ok\n' : 'not ready\n', 'text/plain')
+    // A dependency that fails is no reason to send requests elsewhere: the other instances have the same one.
+    const breakers = Object.fromEntries(this.#parts.resilience.views.map(({ name, state }) => [name, state]))
+    return textReply(status, `${JSON.stringify({ isReady, problems, breakers })}\n`, 'application/json')
+  }
+
+  #storeProblem(): Promise<string | undefined> {
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    if (this.#store === undefined || this.#store.untilMs <= nowMs)
+      this.#store = { problem: this.#askStore(), untilMs: nowMs + storeSeenMs }
+    return this.#store.problem
+  }
+
+  async #askStore(): Promise<string | undefined> {
+    try {
+      await this.#parts.raw.range({ key: '/althing/', countOnly: true }, { timeoutMs: storeTimeoutMs })
+      return undefined
+    } catch (error) {
+      // It has answered.
+      return isAlthingError(error, 'permission-denied') ? undefined : errorText(error)
+    }
+  }
+}

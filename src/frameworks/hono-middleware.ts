@@ -1,0 +1,71 @@
+import type { IncomingMessage } from 'node:http'
+import { createDeferred } from '../base/deferred.ts'
+import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
+import { Visit, type WebReply, type WebRequest } from './visit.ts'
+
+/** Of Hono's context, what the middleware needs. */
+export interface HonoContext {
+  readonly req: {
+    readonly raw: Request
+    header(name: string): string | undefined
+    readonly routePath?: string
+  }
+  readonly res?: { readonly status: number }
+  readonly env: unknown
+  header(name: string, value?: string, options?: { append?: boolean }): void
+}
+
+export type HonoMiddleware = Drainable &
+  ((context: HonoContext, next: () => Promise<void>) => Promise<Response | undefined>)
+
+/** Throws `invalid-argument`. */
+export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
+  options: MiddlewareOptions<Native>,
+): HonoMiddleware {
+  const guard = new RequestGuard(options)
+
+  const middleware = async (
+    context: HonoContext,
+    next: () => Promise<void>,
+  ): Promise<Response | undefined> => {
+    const admission = await guard.enter(webRequestOf(context), context as Native)
+    if (!(admission instanceof Visit)) return responseOf(admission)
+    const { signal } = context.req.raw
+    const leave = (): void => admission.end(true)
+    if (signal.aborted) leave()
+    else signal.addEventListener('abort', leave, { once: true })
+    const late = createDeferred<WebReply>()
+    const handled = admission.run(() => next().then(() => undefined), late.resolve)
+    // Once it is too late, nobody else looks at its errors.
+    handled.catch(() => {})
+    try {
+      const reply = await Promise.race([handled, late.promise])
+      if (reply !== undefined) return responseOf(reply)
+    } finally {
+      signal.removeEventListener('abort', leave)
+      // The route that answered, once it has.
+      admission.end(false, { status: context.res?.status, route: context.req.routePath })
+    }
+    for (const [name, value] of Object.entries(admission.headers))
+      context.header(name, value, { append: true })
+    return undefined
+  }
+  return Object.assign(middleware, guard.drainable)
+}
+
+export function webRequestOf({ req, env }: HonoContext): WebRequest {
+  const { method, url, headers } = req.raw
+  const { pathname, search } = new URL(url)
+  // As @hono/node-server gives it.
+  const { incoming } = (env ?? {}) as { readonly incoming?: IncomingMessage }
+  return {
+    method,
+    target: pathname + search,
+    headers: Object.fromEntries(headers),
+    remoteAddress: incoming?.socket?.remoteAddress ?? '',
+  }
+}
+
+function responseOf({ status, headers, body }: WebReply): Response {
+  return new Response(new Uint8Array(body), { status, headers })
+}

@@ -1,0 +1,58 @@
+import { type HonoContext, webRequestOf } from '../hono-middleware.ts'
+import { bodyBytesMax, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
+
+export type HonoExchange = Omit<HonoContext, 'res'> & {
+  readonly req: { arrayBuffer(): Promise<ArrayBuffer> }
+  res: Response
+}
+
+/** It belongs after authentication. It reads the body, so put `bodyLimit` before it. */
+export function createHonoIdempotency<Native extends HonoExchange = HonoExchange>(
+  options: IdempotencyOptions<Native>,
+): (context: HonoExchange, next: () => Promise<void>) => Promise<void> {
+  const requests = new IdempotentRequests(options)
+  return async (context, next) => {
+    const request = webRequestOf(context)
+    if (!requests.appliesTo(request)) return await next()
+    let handled: Promise<void> | undefined
+    const instead = await requests.answer({
+      ...request,
+      native: context as Native,
+      body: async () => ({ value: parsed(Buffer.from(await context.req.arrayBuffer())) }),
+      handle: async () => {
+        handled = next()
+        await handled
+        const { status, headers, body } = context.res.clone()
+        return { status, headers: Object.fromEntries(headers), body: await startOf(body) }
+      },
+    })
+    if (instead === undefined) return await handled
+    const { status, headers, body } = instead
+    context.res = new Response(body.length === 0 ? null : new Uint8Array(body), {
+      status,
+      headers: headers as Record<string, string>,
+    })
+  }
+}
+
+/** As in the other frameworks, spaces and the order of fields do not make JSON a different request. */
+function parsed(bytes: Buffer): unknown {
+  try {
+    return JSON.parse(bytes.toString())
+  } catch {
+    return bytes
+  }
+}
+
+async function startOf(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of body?.values({ preventCancel: true }) ?? []) {
+    chunks.push(chunk)
+    length += chunk.length
+    if (length > bodyBytesMax) break
+  }
+  // Cancelling a copy settles only when the original has been read.
+  body?.cancel().catch(() => {})
+  return Buffer.concat(chunks)
+}

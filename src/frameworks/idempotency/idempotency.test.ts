@@ -1,0 +1,83 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { createDeferred } from '../../base/deferred.ts'
+import { open } from '../../node/althing.ts'
+import { frameworks } from '../web-servers.test-support.ts'
+
+describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) => {
+  async function served(answer: (run: number) => unknown = (run) => ({ run }), required = false) {
+    const althing = await open('memory:', { accept: ['durable'] })
+    const state = { runs: 0, caller: 'ada' as string | undefined }
+    const handler = () => answer(++state.runs)
+    const server = await start(
+      { althing, idempotency: { althing, required, caller: () => state.caller } },
+      { get: handler, post: handler },
+    )
+    onTestFinished(() => server.close().then(() => althing.close()))
+    const post = (key?: string, { query = '', ...init }: RequestInit & { query?: string } = {}) =>
+      fetch(`${server.url}/route${query}`, {
+        method: 'POST',
+        body: '{"a":1,"b":2}',
+        headers: {
+          'content-type': 'application/json',
+          ...(key === undefined ? {} : { 'idempotency-key': key }),
+        },
+        ...init,
+      })
+    return { althing, state, post }
+  }
+
+  test('replays the first answer, but only to its caller and for its request', async () => {
+    const { post, state } = await served()
+    const seen = async (reply: Response) => [
+      reply.status,
+      reply.headers.get('content-type'),
+      await reply.text(),
+    ]
+    const first = await seen(await post('k'))
+    const again = await post('"k"', { body: '{ "b": 2, "a": 1 }' })
+    expect([await seen(again), again.headers.get('idempotent-replayed')]).toEqual([first, 'true'])
+    expect([
+      (await post('k', { body: '{}' })).status,
+      (await post('k', { query: '?to=bob' })).status,
+    ]).toEqual([422, 422])
+    state.caller = 'bob'
+    expect([await (await post('k')).json(), await (await post()).json()]).toEqual([{ run: 2 }, { run: 3 }])
+  })
+
+  test('answers 409 while the first runs, and keeps its answer though its client has left', async () => {
+    const gate = createDeferred<object>()
+    const { post, state } = await served(() => gate.promise)
+    const leaving = new AbortController()
+    const first = post('k', { signal: leaving.signal })
+    await expect.poll(() => state.runs).toBe(1)
+    leaving.abort()
+    await expect(first).rejects.toThrow()
+    expect((await post('k')).status).toBe(409)
+    gate.resolve({ paid: true })
+    await expect.poll(async () => (await post('k')).json()).toEqual({ paid: true })
+    expect(state.runs).toBe(1)
+  })
+
+  test('does not store a failure, and does not repeat work whose answer is too large', async () => {
+    const { post, state } = await served((run) =>
+      run === 1 ? Promise.reject(new Error('no bank')) : ['x'.repeat(300_000)],
+    )
+    expect((await post('k')).status).toBe(500)
+    expect(await (await post('k')).text()).toHaveLength(300_004)
+    expect([(await post('k')).status, state.runs]).toEqual([410, 2])
+  })
+
+  test('runs no handler without a key, a caller, a body that it can compare, or the store', async () => {
+    const { althing, post, state } = await served(undefined, true)
+    const replies = [
+      await post(),
+      await post('x'.repeat(256)),
+      await post('k', { body: new FormData(), headers: { 'idempotency-key': 'k' } }),
+    ]
+    await althing.transactions.close()
+    replies.push(await post('k'))
+    state.caller = undefined
+    replies.push(await post('k'))
+    expect([replies.map(({ status }) => status), state.runs]).toEqual([[400, 400, 415, 503, 401], 0])
+  })
+})

@@ -1,0 +1,161 @@
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { Duration } from '../../base/duration.ts'
+import { errorText } from '../../base/error-text.ts'
+import type { HttpResponse } from '../../cache/http/http-message.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { type AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import type { Althing } from '../../node/althing.ts'
+import { digestOf } from '../../transactions/digest.ts'
+import { withinTime } from '../../transactions/within-time.ts'
+import { errorReply, type WebRequest } from '../visit.ts'
+
+/** `Native`: the request as the framework has it. */
+export interface IdempotencyOptions<Native> {
+  /** From `open()`. */
+  readonly althing: Pick<Althing, 'world' | 'transactions'>
+  /** Who sends the request, such as a user's id. A key without a caller gets 401. */
+  readonly caller: (request: Native) => string | number | undefined
+  /** What tells two requests to one URL apart. Default: the parsed body. Needed for uploads. */
+  readonly fingerprint?: (request: Native) => unknown
+  /** Answers 400 to a change without a key. Default false. */
+  readonly required?: boolean
+  /** How long an answer is kept. Default `'1d'`. */
+  readonly keepFor?: Duration
+  /** How long a duplicate waits for the first request before it gets 409. Default 0. */
+  readonly waitTimeout?: Duration
+  /** The key is free again if the handler has not answered by then. Default `'5m'`. */
+  readonly timeout?: Duration
+}
+
+/** One request, as an adapter presents it. */
+export interface Exchange<Native> extends Omit<WebRequest, 'remoteAddress'> {
+  readonly native: Native
+  /** `undefined`: there is one, but it was not parsed. */
+  body(): Promise<{ readonly value: unknown } | undefined>
+  /** Runs the handler. Its answer should not be complete at the client before `answer` has resolved. */
+  handle(): Promise<HttpResponse>
+}
+
+/** Adapters may stop collecting a body beyond this. */
+export const bodyBytesMax = 256 * 1024
+
+const safeMethods = ['GET', 'HEAD', 'OPTIONS']
+const notStored = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
+const statuses: Readonly<Record<string, number>> = { running: 409, mismatch: 422, 'not-stored': 410 }
+const unsuccessful = new Error('failures are not stored')
+
+/** The `Idempotency-Key` header, for all frameworks. */
+export class IdempotentRequests<Native> {
+  readonly #options: IdempotencyOptions<Native>
+  readonly #times: Readonly<Record<'keepFor' | 'waitTimeout' | 'timeout', number>>
+
+  /** Throws `invalid-argument` or `missing-guarantee`. */
+  constructor(options: IdempotencyOptions<Native>) {
+    assertKnownOptions(options, [
+      'althing',
+      'caller',
+      'fingerprint',
+      'required',
+      'keepFor',
+      'waitTimeout',
+      'timeout',
+    ])
+    const { althing, caller, keepFor = '1d', waitTimeout = 0, timeout = '5m' } = options
+    if (althing?.transactions === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    if (typeof caller !== 'function')
+      throw invalidArgument('caller', caller, 'a function that says who sends the request')
+    this.#options = options
+    this.#times = {
+      keepFor: durationArgument('keepFor', keepFor, 1_000),
+      waitTimeout: durationArgument('waitTimeout', waitTimeout),
+      timeout: durationArgument('timeout', timeout, 1),
+    }
+  }
+
+  appliesTo({ method, headers }: Pick<WebRequest, 'method' | 'headers'>): boolean {
+    return (
+      !safeMethods.includes(method) &&
+      (headers['idempotency-key'] !== undefined || this.#options.required === true)
+    )
+  }
+
+  /** The reply to send in place of the handler's; `undefined` if the handler was run. */
+  async answer(exchange: Exchange<Native>): Promise<HttpResponse | undefined> {
+    const { method, target, headers, native } = exchange
+    const { fingerprint } = this.#options
+    // The standard puts the key in quotes; most clients do not.
+    const key = String(headers['idempotency-key'] ?? '').replace(/^"(.*)"$/, '$1')
+    if (!/^[ -~]{1,255}$/.test(key))
+      return refuse(400, invalidArgument('Idempotency-Key', key, '1 to 255 printable ASCII characters'))
+    const caller: unknown = this.#options.caller(native) ?? ''
+    if (caller === '')
+      return refuse(401, refusal('unauthenticated', 'an Idempotency-Key needs a known caller'))
+    // As text, all objects and promises would be the same caller.
+    if (typeof caller !== 'string' && typeof caller !== 'number')
+      throw invalidArgument('the result of caller', typeof caller, 'a text or a number')
+    const isUpload = /^multipart\//i.test(String(headers['content-type']))
+    const body =
+      fingerprint === undefined
+        ? isUpload
+          ? undefined
+          : await exchange.body()
+        : { value: await fingerprint(native) }
+    if (body === undefined)
+      return refuse(
+        415,
+        refusal(
+          'invalid-argument',
+          'an Idempotency-Key cannot be bound to this body: the server must parse it first, or set `fingerprint`',
+        ),
+      )
+    return await this.#once(exchange, {
+      key,
+      caller: String(caller),
+      request: [method, target, digestOf(body.value)],
+    })
+  }
+
+  async #once(
+    exchange: Exchange<Native>,
+    identity: { key: string; caller: string; request: unknown },
+  ): Promise<HttpResponse | undefined> {
+    const { transactions, world } = this.#options.althing
+    let hasRun = false
+    try {
+      const { timeout, ...times } = this.#times
+      const stored = await transactions.once('http', { ...identity, ...times }, async () => {
+        hasRun = true
+        return storable(await withinTime(world, timeout, undefined, () => exchange.handle()))
+      })
+      return hasRun ? undefined : replayOf(stored)
+    } catch (thrown) {
+      const error = asAlthingError(thrown)
+      const status = statuses[String(error.details?.['idempotency'])]
+      if (!hasRun && status !== undefined) return refuse(status, error)
+      if (thrown !== unsuccessful)
+        world.logger.log('warn', 'an idempotency key could not be stored', { error: errorText(thrown) })
+      return hasRun
+        ? undefined
+        : refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
+    }
+  }
+}
+
+function storable({ status, headers, body }: HttpResponse) {
+  if (status >= 400) throw unsuccessful
+  return {
+    status,
+    headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !notStored.includes(name))),
+    body: body.length > bodyBytesMax ? null : Buffer.from(body).toString('base64'),
+  }
+}
+
+function replayOf({ status, headers, body }: ReturnType<typeof storable>): HttpResponse {
+  const lost = `the request was done with status ${status}, but its answer was too large to keepFor`
+  if (body === null) return refuse(410, refusal('too-large', lost))
+  return { status, headers: { ...headers, 'idempotent-replayed': 'true' }, body: Buffer.from(body, 'base64') }
+}
+
+function refuse(status: number, error: AlthingError): HttpResponse {
+  return errorReply(status, error, error.retryable ? { 'retry-after': '1' } : {})
+}

@@ -1,0 +1,99 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { replaceResponse } from '../cache/http/response-capture.ts'
+import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
+import { Visit, type WebRequest } from './visit.ts'
+
+/** For frameworks whose handlers get the request and the response of Node.js: Express, Connect, NestJS. */
+export type NodeMiddleware<Native extends IncomingMessage = IncomingMessage> = {
+  (request: Native, response: ServerResponse, next: (error?: unknown) => void): void
+} & Drainable
+
+/** Throws `invalid-argument`. */
+export function createNodeMiddleware<Native extends IncomingMessage = IncomingMessage>(
+  options: MiddlewareOptions<Native>,
+): NodeMiddleware<Native> {
+  const guard = new RequestGuard(options)
+
+  async function handle(
+    request: Native,
+    response: ServerResponse,
+    next: (error?: unknown) => void,
+  ): Promise<void> {
+    const admission = await guard.enter(webRequestOf(request), request)
+    if (!(admission instanceof Visit)) {
+      replaceResponse(response, admission)
+      return
+    }
+    // Another limit may have said something in the same fields already.
+    for (const [name, value] of Object.entries(admission.headers)) response.appendHeader(name, value)
+    endWith(response, admission, () => routeOf(request as ExpressRequest))
+    admission.run(
+      () => next(),
+      (reply) => {
+        if (response.headersSent) return
+        replaceResponse(response, reply)
+        detach(response)
+      },
+    )
+  }
+
+  const middleware = (request: Native, response: ServerResponse, next: (error?: unknown) => void): void => {
+    handle(request, response, next).catch(next)
+  }
+  return Object.assign(middleware, guard.drainable)
+}
+
+export function webRequestOf(request: IncomingMessage & { readonly originalUrl?: string }): WebRequest {
+  return {
+    method: request.method ?? 'GET',
+    // Where the middleware is mounted at a path, frameworks cut that off.
+    target: request.originalUrl ?? request.url ?? '/',
+    headers: request.headers,
+    remoteAddress: request.socket.remoteAddress ?? '',
+  }
+}
+
+/** As Express tells it, once its handler has been found. */
+function routeOf({ baseUrl = '', route }: ExpressRequest): string | undefined {
+  return typeof route?.path === 'string' ? `${baseUrl}${route.path}` : undefined
+}
+
+interface ExpressRequest {
+  readonly baseUrl?: string
+  readonly route?: { readonly path?: unknown }
+}
+
+/** Ends the visit with the response or with its connection. */
+export function endWith(
+  response: ServerResponse,
+  visit: Pick<Visit<unknown>, 'end'>,
+  routeOf: () => string | undefined,
+): void {
+  const end = (): void =>
+    visit.end(!response.writableFinished, { status: response.statusCode, route: routeOf() })
+  if (response.closed) end()
+  else response.once('close', end)
+}
+
+const writers = [
+  'appendHeader',
+  'end',
+  'flushHeaders',
+  'removeHeader',
+  'setHeader',
+  'setHeaders',
+  'write',
+  'writeContinue',
+  'writeEarlyHints',
+  'writeHead',
+  'writeProcessing',
+] as const
+
+/**
+ * The client has its answer, so what the handler still writes goes nowhere. Without this it would get errors, and frameworks then close a connection that serves other requests
+ * too.
+ */
+function detach(response: ServerResponse): void {
+  for (const name of writers) Object.defineProperty(response, name, { value: () => response, writable: true })
+  Object.defineProperty(response, 'headersSent', { value: false })
+}

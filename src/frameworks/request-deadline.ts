@@ -1,0 +1,41 @@
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import type { World } from '../contracts/world.ts'
+import { wholeNumber } from '../coordination/names.ts'
+import { currentScope } from '../resilience/call-scope.ts'
+import { limitsInHeaders } from '../resilience/scope-headers.ts'
+import { type RequestStep, tooLate, type Visit, type WebReply } from './visit.ts'
+
+export interface DeadlineRules {
+  /** No request may take longer, whatever its client says. Default: as long as the client says. */
+  readonly deadline?: Duration
+  /** Retries of all calls on behalf of one request together. Default: as many as the client says. */
+  readonly retries?: number
+}
+
+/** Takes over the time and the retries that the caller has left, within this server's own bounds. */
+export class RequestDeadline implements RequestStep<unknown> {
+  readonly #clock: World['clock']
+  readonly #deadlineMs: number
+  readonly #retries: number
+
+  /** Throws `invalid-argument`. */
+  constructor({ clock }: Pick<World, 'clock'>, { deadline, retries }: DeadlineRules) {
+    this.#clock = clock
+    this.#deadlineMs =
+      deadline === undefined ? Number.POSITIVE_INFINITY : durationArgument('deadline', deadline, 1)
+    this.#retries =
+      retries === undefined ? Number.POSITIVE_INFINITY : wholeNumber('retries', retries, 0, 1_000_000)
+  }
+
+  enter(visit: Visit<unknown>): WebReply | undefined {
+    const { leftMs, retriesLeft } = limitsInHeaders(visit.request.headers)
+    if (leftMs === 0) return visit.refuse(504, tooLate())
+    // The same middleware may be there twice: for all routes, and with a shorter deadline for some.
+    const outer = currentScope()
+    const endMs = this.#clock.monotonicMs() + Math.min(leftMs, this.#deadlineMs)
+    visit.deadlineMs = Math.min(endMs, outer?.deadlineMs ?? endMs)
+    visit.retriesLeft = Math.min(retriesLeft, this.#retries, outer?.retriesLeft ?? retriesLeft)
+    return undefined
+  }
+}

@@ -1,0 +1,82 @@
+import { assertKnownOptions } from '../contracts/known-options.ts'
+import { createDeferred, type Deferred } from '../base/deferred.ts'
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { invalidArgument } from '../contracts/errors.ts'
+import { settledWithin } from '../contracts/waiting.ts'
+import type { Althing } from '../node/althing.ts'
+import { IpNetworks } from '../traffic/ip-address.ts'
+import { Health, type HealthRules } from './health.ts'
+import { type DeadlineRules, RequestDeadline } from './request-deadline.ts'
+import { RequestLimit, type RequestLimitRules } from './request-limit.ts'
+import { type RequestStep, Visit, type WebReply, type WebRequest } from './visit.ts'
+
+/** `Native`: the request as the framework has it. */
+export interface MiddlewareOptions<Native> extends DeadlineRules {
+  /** From `open()`. */
+  readonly althing: Pick<Althing, 'world' | 'raw' | 'resilience'>
+  /** Answers 429 to who sends more. Default: no limit. */
+  readonly limit?: RequestLimitRules<Native>
+  /** Answers `/livez` and `/readyz`. Default: these go to your handlers. */
+  readonly health?: HealthRules<Native>
+  /** Proxies whose `X-Forwarded-For` is believed, as addresses and networks (`10.0.0.0/8`). Default: none. */
+  readonly trustedProxies?: readonly string[]
+}
+
+export interface Drainable {
+  /** From now on `/readyz` says no. Resolves when no request is being handled any more, or after this time (default '30s'). */
+  drain(within?: Duration): Promise<void>
+}
+
+/** What the middleware of all frameworks does. Each framework has an adapter that asks it. */
+export class RequestGuard<Native> {
+  readonly #options: MiddlewareOptions<Native>
+  /** In their order. Something new that the middleware does for requests is one more. */
+  readonly #steps: readonly RequestStep<Native>[]
+  readonly #visits = new Set<Visit<Native>>()
+  #drained: Deferred<void> | undefined
+
+  /** Throws `invalid-argument`. */
+  constructor(options: MiddlewareOptions<Native>) {
+    assertKnownOptions(options, ['althing', 'limit', 'health', 'trustedProxies', 'deadline', 'retries'])
+    const { althing, limit, health, trustedProxies = [] } = options
+    if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    const isDraining = (): boolean => this.#drained !== undefined
+    const proxies = new IpNetworks(trustedProxies)
+    this.#options = options
+    this.#steps = [
+      ...(health === undefined ? [] : [new Health(althing, health, isDraining)]),
+      ...(limit === undefined ? [] : [new RequestLimit(althing.resilience, limit, proxies)]),
+      new RequestDeadline(althing.world, options),
+    ]
+  }
+
+  /** The reply, or how the handler is to be run. */
+  async enter(request: WebRequest, native: Native): Promise<WebReply | Visit<Native>> {
+    const visit = new Visit(this.#options.althing.world, request, native, () => this.#ended(visit))
+    for (const step of this.#steps) {
+      const reply = await step.enter(visit)
+      if (reply !== undefined) return reply
+    }
+    visit.begin()
+    this.#visits.add(visit)
+    return visit
+  }
+
+  /** For the functions that the adapters make. */
+  get drainable(): Drainable {
+    return { drain: (within) => this.#drain(within) }
+  }
+
+  async #drain(within: Duration = '30s'): Promise<void> {
+    const withinMs = durationArgument('within', within)
+    this.#drained ??= createDeferred()
+    if (this.#visits.size === 0) this.#drained.resolve()
+    await settledWithin(this.#options.althing.world, this.#drained.promise, withinMs)
+  }
+
+  #ended(visit: Visit<Native>): void {
+    this.#visits.delete(visit)
+    if (this.#visits.size === 0) this.#drained?.resolve()
+  }
+}

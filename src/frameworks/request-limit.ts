@@ -1,0 +1,69 @@
+import { createHash } from 'node:crypto'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { invalidArgument, refusal } from '../contracts/errors.ts'
+import type { CallLimit } from '../resilience/call-limit.ts'
+import type { LimitRules } from '../resilience/rate-limit.ts'
+import type { ResilienceService } from '../resilience/resilience-service.ts'
+import { clientAddress } from '../traffic/client-identity.ts'
+import type { IpNetworks } from '../traffic/ip-address.ts'
+import type { RequestStep, Visit, WebReply } from './visit.ts'
+
+/** How many requests each client may send in a length of time. With `shared`, to all instances together. */
+export interface RequestLimitRules<Native> extends Omit<LimitRules, 'wait'> {
+  /** Who a request counts for, such as a user's id. Default, and where it gives nothing: the client's address. */
+  readonly by?: (request: Native) => string | undefined | Promise<string | undefined>
+  /** Clients see it in `RateLimit` fields, and instances share the limits of one name. Default 'default'. */
+  readonly name?: string
+}
+
+/** Answers 429 to clients that ask too often. */
+export class RequestLimit<Native> implements RequestStep<Native> {
+  readonly #limit: CallLimit
+  readonly #by: RequestLimitRules<Native>['by']
+  readonly #trustedProxies: IpNetworks
+  readonly #name: string
+  readonly #policy: string
+  readonly #everySeconds: number
+
+  /** Throws `invalid-argument`. */
+  constructor(
+    resilience: Pick<ResilienceService, 'limit'>,
+    { by, name = 'default', ...rules }: RequestLimitRules<Native>,
+    trustedProxies: IpNetworks,
+  ) {
+    if (typeof name !== 'string' || !/^[\w .:/-]{1,64}$/.test(name))
+      throw invalidArgument('limit.name', name, '1..64 letters, digits, spaces and any of _ . : / -')
+    if (by !== undefined && typeof by !== 'function')
+      throw invalidArgument('limit.by', by, 'a function that gets the request')
+    this.#limit = resilience.limit(`requests ${name}`, rules)
+    this.#by = by
+    this.#trustedProxies = trustedProxies
+    this.#name = `"${name}"`
+    this.#everySeconds = Math.ceil(durationArgument('limit.every', rules.every ?? '1s') / 1_000)
+    this.#policy = `${this.#name};q=${rules.calls};w=${this.#everySeconds}`
+  }
+
+  async enter(visit: Visit<Native>): Promise<WebReply | undefined> {
+    const { waitMs, left } = await this.#limit.take(await this.#clientOf(visit))
+    const seconds = waitMs === 0 ? this.#everySeconds : Math.ceil(waitMs / 1_000)
+    visit.headers['ratelimit-policy'] = this.#policy
+    visit.headers['ratelimit'] = `${this.#name};r=${left};t=${seconds}`
+    if (waitMs === 0) return undefined
+    visit.headers['retry-after'] = String(seconds)
+    const retryAfterMs = Math.ceil(waitMs)
+    return visit.refuse(429, refusal('overloaded', 'too many requests', { by: 'limit', retryAfterMs }))
+  }
+
+  /** Ids are hashed: they may be long, or secrets such as keys of an API, and shared limits stand in the store. */
+  async #clientOf({ request, native }: Visit<Native>): Promise<string> {
+    const id: unknown = await this.#by?.(native)
+    if (id === undefined || id === null || id === '')
+      return `address ${networkOf(clientAddress(request, this.#trustedProxies))}`
+    return `id ${createHash('sha256').update(String(id)).digest('base64url')}`
+  }
+}
+
+/** One client has a whole /64 of IPv6 addresses to choose from. */
+function networkOf(address: string): string {
+  return address.includes(':') ? address.split(':').slice(0, 4).join(':') : address
+}

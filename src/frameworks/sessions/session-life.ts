@@ -1,0 +1,31 @@
+/** Of a session's cookie, as `express-session` and `@fastify/session` have it, what says how long the session lasts. */
+export interface SessionCookie {
+  /** Milliseconds. `null`: until the browser is closed, or until `expires` if that is set. */
+  readonly originalMaxAge?: number | null
+  readonly expires?: Date | string | false | null
+}
+
+/** Until when a session may be kept, on the wall clock. Anything in between is right, so that most requests need not write a new time. */
+export interface SessionLife {
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** A session is stored to last this much longer than it must. */
+const spareShare = 1 / 8
+
+/** `idleMs`: for cookies that do not say. `lifeMsMax`: what the store can keep. */
+export function sessionLife(
+  cookie: SessionCookie | undefined,
+  nowMs: number,
+  { idleMs, lifeMsMax }: { readonly idleMs: number; readonly lifeMsMax: number },
+): SessionLife {
+  const { expires, originalMaxAge } = cookie ?? {}
+  const endMs =
+    typeof expires === 'object' && expires !== null ? expires.getTime() : Date.parse(expires || '')
+  // A fixed end, which requests do not put off.
+  if (!Number.isNaN(endMs) && typeof originalMaxAge !== 'number') return { fromMs: endMs, toMs: endMs }
+  const wantedMs = Number.isNaN(endMs) ? idleMs : endMs - nowMs
+  const leftMs = Math.min(wantedMs, lifeMsMax / (1 + spareShare))
+  return { fromMs: nowMs + leftMs, toMs: nowMs + leftMs * (1 + spareShare) }
+}

@@ -1,0 +1,203 @@
+import { createHash } from 'node:crypto'
+import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../../base/bytes.ts'
+import { errorText } from '../../base/error-text.ts'
+import { objectFromBytes } from '../../base/json-bytes.ts'
+import { utcText } from '../../base/time-text.ts'
+import { EntryLeases } from '../../coordination/leases/entry-leases.ts'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { type KeyValue, limitsOf, type Store } from '../../contracts/store.ts'
+import type { World } from '../../contracts/world.ts'
+import { keySegment } from '../../coordination/names.ts'
+import { readWholeRange } from '../../coordination/range-pages.ts'
+import { type SessionCookie, type SessionLife, sessionLife } from './session-life.ts'
+
+/** What a framework gives and gets: the user's data, with the cookie among them. */
+export interface SessionData {
+  readonly cookie?: SessionCookie
+  readonly [field: string]: unknown
+}
+
+/** As it stands in the store. */
+interface SessionRecord {
+  /** On the wall clock. */
+  readonly untilMs: number
+  readonly session: SessionData
+}
+
+export interface SessionRules {
+  readonly name: string
+  readonly idleMs: number
+  readonly bytesMax: number
+}
+
+/** A session that was ended cannot come back by a request that began before and ends within this time. */
+const endedMs = 3_600_000
+const keysPerStep = 1_000
+/** Sessions whose time this process knows. */
+const seenMax = 10_000
+const handlePrefix = 'sha256:'
+
+/**
+ * Sessions of web users in the store. Their ids are there as hashes only, because an id is all that it takes to be its user: so no log, console or backup has one.
+ */
+export class SessionRecords {
+  readonly #store: Store
+  readonly #world: Pick<World, 'clock'>
+  readonly #rules: SessionRules
+  readonly #leases: EntryLeases
+  readonly #live: KeySpan
+  readonly #ended: KeySpan
+  /** Until when a session lasts, by its key; what was seen last comes last. */
+  readonly #seen = new Map<ByteString, number>()
+
+  /** Throws `invalid-argument`. */
+  constructor(store: Store, world: World, rules: SessionRules) {
+    const name = keySegment('name', rules.name)
+    this.#store = store
+    this.#world = world
+    this.#rules = rules
+    this.#leases = new EntryLeases(store, world)
+    this.#live = prefixRange(`/althing/sessions/live/${name}/`)
+    this.#ended = prefixRange(`/althing/sessions/ended/${name}/`)
+  }
+
+  async get(id: string): Promise<SessionData | undefined> {
+    const key = this.#live.key + hashOf(id)
+    const record = this.#read((await this.#store.range({ key })).kvs[0])
+    if (record !== undefined) this.#see(key, record.untilMs)
+    return record && sessionIn(record)
+  }
+
+  /** Does nothing where the session was ended meanwhile. Rejects with `too-large` and `invalid-argument`. */
+  async set(id: string, session: SessionData): Promise<void> {
+    // Sessions of @fastify/session know whether they were changed, and are given to be stored all the same.
+    const { isModified } = session
+    if (
+      typeof isModified === 'function' &&
+      isModified.call(session) === false &&
+      (await this.touch(id, session))
+    )
+      return
+    const hash = hashOf(id)
+    const life = this.#lifeOf(session)
+    if (life.fromMs <= this.#world.clock.wallMs()) return await this.destroy(id)
+    const ended = { target: 'version', key: this.#ended.key + hash, op: '=', value: 0 } as const
+    await this.#write(this.#live.key + hash, session, life, [ended])
+  }
+
+  /** Puts the end of the session off, and leaves its data as they are. False: there is none. Writes only when an eighth of the time has passed since the last write. */
+  async touch(id: string, { cookie }: SessionData): Promise<boolean> {
+    const key = this.#live.key + hashOf(id)
+    const life = this.#lifeOf({ cookie })
+    if (isWithin(this.#seen.get(key), life)) return true
+    const [kv] = (await this.#store.range({ key })).kvs
+    const record = this.#read(kv)
+    if (kv === undefined || record === undefined) return false
+    this.#see(key, record.untilMs)
+    if (isWithin(record.untilMs, life)) return true
+    // Whoever has changed the session since has put its end off too.
+    const isSame = { target: 'modRevision', key, op: '=', value: kv.modRevision } as const
+    await this.#write(key, { ...record.session, cookie }, life, [isSame])
+    return true
+  }
+
+  /** `id`: also as {@link all} gives it. */
+  async destroy(id: string): Promise<void> {
+    const hash = id.startsWith(handlePrefix) ? id.slice(handlePrefix.length) : hashOf(id)
+    const key = this.#live.key + hash
+    this.#seen.delete(key)
+    await this.#leases.write(endedMs, 1, (lease) =>
+      this.#store.txn({
+        then: [
+          { op: 'delete', key },
+          { op: 'put', key: this.#ended.key + hash, value: new Uint8Array(), lease },
+        ],
+      }),
+    )
+  }
+
+  /** Each with an `id` that {@link destroy} takes, and that is of no use to anybody else. */
+  async all(): Promise<readonly SessionData[]> {
+    const { kvs } = await readWholeRange(this.#store, this.#live)
+    return kvs.flatMap((kv) => {
+      const record = this.#read(kv)
+      const id = handlePrefix + kv.key.slice(this.#live.key.length)
+      return record === undefined ? [] : [{ ...sessionIn(record), id }]
+    })
+  }
+
+  async clear(): Promise<void> {
+    const { key, end } = this.#live
+    this.#seen.clear()
+    for (let more = true; more; ) {
+      const found = await this.#store.range({ key, end, limit: keysPerStep, keysOnly: true })
+      const last = found.kvs.at(-1)
+      if (last === undefined) return
+      await this.#store.txn({ then: [{ op: 'delete', key, end: `${last.key}\u0000` }] })
+      more = found.more
+    }
+  }
+
+  #lifeOf({ cookie }: SessionData): SessionLife {
+    const lifeMsMax = limitsOf(this.#store.capabilities).leaseTtlMsMax
+    return sessionLife(cookie, this.#world.clock.wallMs(), { idleMs: this.#rules.idleMs, lifeMsMax })
+  }
+
+  async #write(
+    key: ByteString,
+    session: SessionData,
+    { toMs }: SessionLife,
+    compare: NonNullable<Parameters<Store['txn']>[0]['compare']>,
+  ): Promise<void> {
+    const value = this.#bytesOf({ untilMs: toMs, session })
+    const { succeeded } = await this.#leases.write(toMs - this.#world.clock.wallMs(), 1, (lease) =>
+      this.#store.txn({ compare, then: [{ op: 'put', key, value, lease }] }),
+    )
+    if (succeeded) this.#see(key, toMs)
+  }
+
+  #bytesOf(record: SessionRecord): Uint8Array {
+    const { bytesMax } = this.#rules
+    let text: string
+    try {
+      text = JSON.stringify(record)
+    } catch (error) {
+      throw invalidArgument('session', errorText(error), 'what JSON.stringify takes')
+    }
+    const bytes = bytesFromText(text)
+    if (bytes.length <= bytesMax) return bytes
+    const message = `the session has ${bytes.length} bytes, and may have ${bytesMax}: keep large data elsewhere, and their key in the session`
+    throw refusal('too-large', message, { bytes: bytes.length, bytesMax })
+  }
+
+  /** `undefined` where there is none, or none any more. */
+  #read(kv: KeyValue | undefined): SessionRecord | undefined {
+    const { untilMs, session } = (kv && objectFromBytes<SessionRecord>(kv.value)) ?? {}
+    if (typeof untilMs !== 'number' || typeof session !== 'object' || session === null) return undefined
+    return untilMs > this.#world.clock.wallMs() ? { untilMs, session } : undefined
+  }
+
+  #see(key: ByteString, untilMs: number): void {
+    this.#seen.delete(key)
+    this.#seen.set(key, untilMs)
+    if (this.#seen.size > seenMax) this.#seen.delete(this.#seen.keys().next().value as ByteString)
+  }
+}
+
+function hashOf(id: string): string {
+  if (typeof id !== 'string' || id === '') throw invalidArgument('session id', typeof id, 'a text')
+  return createHash('sha256').update(id).digest('base64url')
+}
+
+function isWithin(untilMs: number | undefined, { fromMs, toMs }: SessionLife): boolean {
+  return untilMs !== undefined && untilMs >= fromMs && untilMs <= toMs
+}
+
+/** The cookie's own end is as old as the last write. */
+function sessionIn({ session, untilMs }: SessionRecord): SessionData {
+  const { cookie } = session
+  if (typeof cookie?.originalMaxAge !== 'number') return session
+  // In whole seconds, rounded up.
+  const expires = `${utcText(untilMs + 999).replace(' ', 'T')}Z`
+  return { ...session, cookie: { ...cookie, expires } }
+}

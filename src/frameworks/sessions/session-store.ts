@@ -1,0 +1,93 @@
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { Duration } from '../../base/duration.ts'
+import { withDefaults } from '../../base/with-defaults.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import { limitsOf } from '../../contracts/store.ts'
+import { wholeNumber } from '../../coordination/names.ts'
+import type { Althing } from '../../node/althing.ts'
+import { type SessionData, SessionRecords } from './session-records.ts'
+
+export interface SessionStoreOptions {
+  /** From `open()`. All instances that open the same store share their sessions. */
+  readonly althing: Pick<Althing, 'raw' | 'world'>
+  /** Sessions under another name are others. Default 'web'. */
+  readonly name?: string
+  /** Ends a session so long after its last request where its cookie has no `maxAge`. Default '1d'. */
+  readonly idle?: Duration
+  /** A larger session is refused with `too-large`. Default 64 KiB. */
+  readonly bytesMax?: number
+}
+
+export const sessionStoreDefaults = { name: 'web', idle: '1d', bytesMax: 64 * 1024 } as const
+
+type Done = (error?: unknown) => void
+// Each framework has a type of its own for sessions, which users extend.
+// oxlint-disable-next-line no-explicit-any
+type AnySession = any
+
+/** What `express-session` and `@fastify/session` ask of a store. */
+export interface SessionStore {
+  get(id: string, callback: (error: unknown, session?: AnySession) => void): void
+  set(id: string, session: AnySession, callback?: Done): void
+  /** Puts the end of the session off. */
+  touch(id: string, session: AnySession, callback?: Done): void
+  destroy(id: string, callback?: Done): void
+  /** Each with an `id` for {@link destroy}, which is not the one in its user's cookie. */
+  all(callback: (error: unknown, sessions?: AnySession[]) => void): void
+  length(callback: (error: unknown, length?: number) => void): void
+  clear(callback?: Done): void
+}
+
+/** Throws `invalid-argument`. */
+export function createSessionStore(options: SessionStoreOptions): SessionStore {
+  assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
+  const { althing, name, idle, bytesMax } = withDefaults(sessionStoreDefaults, options)
+  if (althing?.raw === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+  const { raw, world } = althing
+  const records = new SessionRecords(raw, world, {
+    name,
+    idleMs: durationArgument('idle', idle, 1_000),
+    bytesMax: wholeNumber('bytesMax', bytesMax, 1, limitsOf(raw.capabilities).valueBytesMax),
+  })
+  return {
+    get: (id, callback) => tell(records.get(id), callback),
+    set: (id, session, callback) => tell(records.set(id, session as SessionData), callback),
+    touch: (id, session, callback) =>
+      tell(
+        records.touch(id, session as SessionData).then(() => undefined),
+        callback,
+      ),
+    destroy: (id, callback) => tell(records.destroy(id), callback),
+    all: (callback) => tell(records.all(), callback as (error: unknown, sessions?: unknown) => void),
+    length: (callback) =>
+      tell(
+        records.all().then((sessions) => sessions.length),
+        callback,
+      ),
+    clear: (callback) => tell(records.clear(), callback),
+  }
+}
+
+function tell<T>(result: Promise<T>, callback: ((error: unknown, value?: T) => void) | undefined): void {
+  result.then(
+    (value) => (value === undefined ? callback?.(null) : callback?.(null, value)),
+    (error: unknown) => callback?.(error),
+  )
+}
+
+/** The package `express-session`: stores must be made of its own class. */
+export interface ExpressSession<Base extends object> {
+  readonly Store: abstract new () => Base
+}
+
+/** Throws `invalid-argument`. */
+export function createExpressSessionStore<Base extends object>(
+  session: ExpressSession<Base>,
+  options: SessionStoreOptions,
+): Base & SessionStore {
+  if (typeof session?.Store !== 'function')
+    throw invalidArgument('session', typeof session, 'the package express-session')
+  const Store = session.Store as new () => Base
+  return Object.assign(new Store(), createSessionStore(options))
+}

@@ -1,0 +1,135 @@
+import { LazySignal } from '../base/lazy-signal.ts'
+import { type AlthingError, refusal } from '../contracts/errors.ts'
+import type { HttpHeaders } from '../contracts/http.ts'
+import { beginServed, endHttp } from '../contracts/http-tracing.ts'
+import { currentOperation, type Operation } from '../contracts/tracing.ts'
+import type { Timer, World } from '../contracts/world.ts'
+import { type CallScope, withinScope } from '../resilience/call-scope.ts'
+import { type TraceContext, traceContextIn } from '../contracts/trace-context.ts'
+
+/** A request as every framework has it. */
+export interface WebRequest {
+  readonly method: string
+  /** Path and query, as the client sent them. */
+  readonly target: string
+  readonly headers: HttpHeaders
+  /** Of the connection's other end. `''`: not known. */
+  readonly remoteAddress: string
+}
+
+export interface WebReply {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Uint8Array
+}
+
+export interface VisitEnd {
+  readonly status?: number | undefined
+  /** The pattern of the route that answered: `/orders/:id`. */
+  readonly route?: string | undefined
+}
+
+/** One thing that the middleware does for a request before its handler. `request-guard.ts` has them all, in their order. */
+export interface RequestStep<Native> {
+  /** With a reply the request is answered: neither later steps nor the handler see it. */
+  enter(visit: Visit<Native>): WebReply | undefined | Promise<WebReply | undefined>
+}
+
+/** One request on its way through the steps, and then the scope of all calls that its handler makes. */
+export class Visit<Native> implements CallScope {
+  readonly request: WebRequest
+  /** The request as the framework has it, for functions of users. */
+  readonly native: Native
+  /** Added to the response, whoever gives it. */
+  readonly headers: Record<string, string> = {}
+  deadlineMs = Number.POSITIVE_INFINITY
+  retriesLeft = Number.POSITIVE_INFINITY
+  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #over = new LazySignal()
+  readonly #onEnd: () => void
+  #timer: Timer | undefined
+  #operation: Operation | undefined
+  #hasEnded = false
+
+  constructor(
+    world: Pick<World, 'clock' | 'timers'>,
+    request: WebRequest,
+    native: Native,
+    onEnd: () => void,
+  ) {
+    this.#world = world
+    this.request = request
+    this.native = native
+    this.#onEnd = onEnd
+  }
+
+  get trace(): TraceContext | undefined {
+    return traceContextIn(this.request.headers)
+  }
+
+  get signal(): AbortSignal {
+    return this.#over.signal
+  }
+
+  /** Its handler is next. One middleware in another does not trace it twice. */
+  begin(): void {
+    if (currentOperation()?.kind !== 'server') this.#operation = beginServed(this.request)
+  }
+
+  /** Runs the handler. `answer` is called when the time is up before {@link end}, with what the client gets. */
+  run<T>(handler: () => T, answer: (reply: WebReply) => void): T {
+    if (this.deadlineMs !== Number.POSITIVE_INFINITY) {
+      const leftMs = Math.max(0, this.deadlineMs - this.#world.clock.monotonicMs())
+      this.#timer = this.#world.timers.after(leftMs, () => {
+        // First the answer: a handler may write its own as soon as the signal fires.
+        answer(this.refuse(504, tooLate()))
+        this.#over.abort(tooLate())
+      })
+    }
+    return this.within(handler)
+  }
+
+  /** For frameworks that lose the scope on the way to the handler. */
+  within<T>(work: () => T): T {
+    const operation = this.#operation
+    return withinScope(this, operation === undefined ? work : () => operation.run(work))
+  }
+
+  /** The response is complete, or the client has left. Idempotent. */
+  end(hasLeft: boolean, { status, route }: VisitEnd = {}): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    if (status === undefined) this.#operation?.end('succeeded')
+    else endHttp(this.#operation, status, { route })
+    this.#timer?.cancel()
+    this.#onEnd()
+    if (hasLeft) this.#over.abort(refusal('aborted', 'the client has left'))
+  }
+
+  refuse(status: number, error: AlthingError): WebReply {
+    return errorReply(status, error, this.headers)
+  }
+}
+
+export function tooLate(): AlthingError {
+  return refusal('timeout', 'the time for this request was up before its answer')
+}
+
+export function textReply(
+  status: number,
+  text: string,
+  type: 'text/plain' | 'application/json',
+  headers: Readonly<Record<string, string>> = {},
+): WebReply {
+  const body = Buffer.from(text)
+  const own = {
+    'content-type': `${type}; charset=utf-8`,
+    'content-length': String(body.length),
+    'cache-control': 'no-store',
+  }
+  return { status, headers: { ...headers, ...own }, body }
+}
+
+export function errorReply(status: number, error: AlthingError, headers: WebReply['headers']): WebReply {
+  return textReply(status, `${JSON.stringify({ error: error.toJSON() })}\n`, 'application/json', headers)
+}

@@ -1,0 +1,31 @@
+import type { HttpHeaders } from '../contracts/http.ts'
+import { formatTraceparent } from '../contracts/trace-context.ts'
+import type { CallScope } from './call-scope.ts'
+
+/** Milliseconds that are left when the request is sent: the clocks of two machines differ, so no time of day. */
+export const deadlineHeader = 'althing-deadline-ms'
+/** Retries that all calls on behalf of the request may still make. */
+export const retriesHeader = 'althing-retries-left'
+
+/** What a request says of its scope, as milliseconds left and retries left. `Infinity` where it says nothing that can be read. */
+export function limitsInHeaders(headers: HttpHeaders): {
+  readonly leftMs: number
+  readonly retriesLeft: number
+} {
+  return { leftMs: wholeIn(headers[deadlineHeader]), retriesLeft: wholeIn(headers[retriesHeader]) }
+}
+
+/** The fields by which a call carries the scope on. */
+export function headersOfScope(scope: CallScope, nowMs: number): Readonly<Record<string, string>> {
+  const leftMs = Math.max(0, Math.floor(scope.deadlineMs - nowMs))
+  const headers: Record<string, string> = {}
+  if (Number.isFinite(leftMs)) headers[deadlineHeader] = String(leftMs)
+  if (Number.isFinite(scope.retriesLeft)) headers[retriesHeader] = String(scope.retriesLeft)
+  if (scope.trace !== undefined) headers['traceparent'] = formatTraceparent(scope.trace)
+  if (scope.trace?.state !== undefined) headers['tracestate'] = scope.trace.state
+  return headers
+}
+
+function wholeIn(field: string | readonly string[] | undefined): number {
+  return typeof field === 'string' && /^\d{1,10}$/.test(field) ? Number(field) : Number.POSITIVE_INFINITY
+}
