@@ -1,41 +1,94 @@
 import { Hono } from 'hono'
+import { errorText } from '../base/error-text.ts'
+import { asAlthingError } from '../contracts/errors.ts'
+import { pause } from '../contracts/waiting.ts'
+import type { World } from '../contracts/world.ts'
 import type { Registration } from '../coordination/discovery/discovery-types.ts'
-import { createGateway, type Gateway, type GatewayOptions } from '../traffic/gateway.ts'
+import { gatewayMetrics } from '../observe/gateway-metrics.ts'
+import { metricsText } from '../observe/metrics-text.ts'
+import {
+  createGateway,
+  type Gateway,
+  type GatewayOptions,
+  type RoutedGatewayOptions,
+} from '../traffic/gateway.ts'
+import type { GatewayRule } from '../traffic/gateway-rule.ts'
+import { expandHome } from '../world/home-folder.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy.ts'
-import { type Althing, open } from './althing.ts'
-import { gatewayService } from './gateway-service.ts'
+import { NodeLogger } from '../world/logger.ts'
+import { createNodeWorld } from '../world/node-world.ts'
+import { type Althing, open, type OpenOptions } from './althing.ts'
+import { tlsOf } from './client-security.ts'
+import { adminMetadata } from './gateway/gateway-admin.ts'
+import { followRules } from './gateway/gateway-rules.ts'
+import { gatewayService } from './gateway/gateway-service.ts'
+import { RememberedDirectory } from './gateway/remembered-directory.ts'
 import { HttpListener } from './http-listener.ts'
 
-export interface GatewayServerOptions
-  extends Pick<GatewayOptions, 'service' | 'listen' | 'balancer' | 'routeHeaders'> {
+/** One of `service`, `routes` and `config`. */
+export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
+  readonly service?: string
+  readonly routes?: readonly GatewayRule[]
   /** Where the store is, with the discovery of the service's instances. */
   readonly url: string
+  /** The configuration that has the rules. */
+  readonly config?: string
+  /** `host:port` of this machine, for metrics and questions. Default: a free port. */
+  readonly admin?: string
+  /** A folder that keeps the last good rules and the instances, so that the gateway starts while the store (`althing://`) is away. Default: none. */
+  readonly data?: string
+  /** Traces requests, as `open` does. */
+  readonly traces?: OpenOptions['traces']
 }
 
 export interface GatewayServer {
   readonly gateway: Gateway
+  /** `host:port` of this machine: `/metrics`, `/stats`, `/why`. */
+  readonly admin: string
   /** Lets what is under way finish, then ends. Idempotent. */
   close(): Promise<void>
 }
 
+/** Enough to find a request a while later. */
+const recentRoutesMax = 10_000
+const retryMs = 1_000
+
 /** A gateway as a server: fed by the cluster's discovery, and found through it by the console. */
 export async function startGatewayServer(options: GatewayServerOptions): Promise<GatewayServer> {
-  const althing = await open(options.url)
+  const {
+    url,
+    config,
+    admin: adminAddress = '127.0.0.1:0',
+    data,
+    traces: wish = false,
+    ...gatewayOptions
+  } = options
+  const traces = wish === true ? { service: 'gateway' } : wish
+  const althing =
+    data === undefined
+      ? await open(url, { traces })
+      : await open(url, { traces, world: worldIn(data), awaitStore: false })
+  const { world, discovery } = althing
+  const ending = new AbortController()
   let gateway: Gateway | undefined
   let admin: HttpListener | undefined
   try {
-    const { url: _, ...gatewayOptions } = options
-    gateway = await createGateway(
-      { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },
-      gatewayOptions,
-    )
-    admin = await HttpListener.start(statsApp(gateway, options.service).fetch, '127.0.0.1:0')
-    const registration = await althing.discovery.register({
-      service: gatewayService,
-      address: gateway.address,
-      metadata: { admin: admin.address, upstream: options.service },
+    const directory = data === undefined ? discovery : await RememberedDirectory.open(discovery, world)
+    const copy = data === undefined ? undefined : 'rules'
+    const rules = config === undefined ? {} : { routes: followRules(althing, config, copy) }
+    gateway = await createGateway({ world, http: new NodeHttpProxyHost(), directory, store: althing.raw }, {
+      recentRoutesMax,
+      ...gatewayOptions,
+      ...rules,
+    } as RoutedGatewayOptions)
+    admin = await HttpListener.start(adminApp(gateway, options).fetch, adminAddress)
+    const registering = register(althing, gateway, ending.signal, {
+      ...adminMetadata(admin.address),
+      upstream: upstreamOf(options),
     })
-    return openGateway(althing, gateway, admin, registration)
+    // Without a folder there is no start without the store.
+    if (data === undefined) await registering
+    return openGateway(althing, gateway, admin, ending, registering)
   } catch (error) {
     await admin?.close()
     await gateway?.close()
@@ -44,48 +97,101 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
   }
 }
 
+/** Keeps its files in the folder. */
+function worldIn(data: string): World {
+  const tls = tlsOf({})
+  const options = { dataFolder: expandHome(data), logger: new NodeLogger('warn') }
+  return createNodeWorld(tls === undefined ? options : { ...options, tls })
+}
+
+/** Tries again while the store is away. `undefined`: the gateway ended before. */
+async function register(
+  { world, discovery }: Althing,
+  { address }: Gateway,
+  signal: AbortSignal,
+  metadata: Readonly<Record<string, string>>,
+): Promise<Registration | undefined> {
+  for (;;) {
+    try {
+      return await discovery.register({ service: gatewayService, address, metadata, signal })
+    } catch (error) {
+      if (signal.aborted) return undefined
+      if (!asAlthingError(error).retryable) throw error
+      await pause(world, retryMs, signal)
+    }
+  }
+}
+
 function openGateway(
   althing: Althing,
   gateway: Gateway,
   admin: HttpListener,
-  registration: Registration,
+  ending: AbortController,
+  registering: Promise<Registration | undefined>,
 ): GatewayServer {
+  registering.catch((error: unknown) =>
+    althing.world.logger.log('error', 'the gateway cannot register itself', { error: errorText(error) }),
+  )
   const end = async (): Promise<void> => {
     try {
-      await registration.drain()
+      ending.abort()
+      const registration = await registering.catch(() => undefined)
+      await registration?.drain()
       await gateway.drain({ within: '5s' })
-      await registration.deregister()
+      await registration?.deregister()
     } finally {
       await gateway.close()
       await admin.close()
       await althing.close()
     }
   }
-  let ending: Promise<void> | undefined
+  let ended: Promise<void> | undefined
   return {
     gateway,
+    admin: admin.address,
     close: () => {
-      ending ??= end()
-      return ending
+      ended ??= end()
+      return ended
     },
   }
 }
 
-/** What the gateway tells of itself, on this machine only: `/stats`, and `/why?user=…` for the route of one client. */
-function statsApp(gateway: Gateway, service: string): Hono {
+/** What it stands before, for those who look at its registration. */
+function upstreamOf({ service, config }: GatewayServerOptions): string {
+  return (
+    service ??
+    (config === undefined ? 'several services' : `several services, by the configuration ${config}`)
+  )
+}
+
+/** What the gateway tells of itself, on this machine only. */
+function adminApp(gateway: Gateway, options: GatewayServerOptions): Hono {
   const app = new Hono()
+  const metrics = gatewayMetrics(
+    () => gateway.services(),
+    () => gateway.metrics().unrouted,
+  )
+  app.get('/metrics', async (context) => {
+    const { text, contentType } = await metricsText(metrics, context.req.header('accept'))
+    return context.text(text, 200, { 'content-type': contentType })
+  })
   app.get('/stats', (context) =>
     context.json({
       address: gateway.address,
-      service,
+      service: upstreamOf(options),
       metrics: gateway.metrics(),
+      services: gateway.services(),
       instances: gateway.instances(),
       recentRoutes: gateway.recentRoutes().slice(0, 50),
     }),
   )
+  // By the id of a request, or for the next one of a client.
   app.get('/why', (context) => {
-    const { user, device, address } = context.req.query()
-    return context.json(gateway.why({ userId: user, deviceId: device, address }))
+    const { request, user, device, address, method, host, path } = context.req.query()
+    if (request === undefined)
+      return context.json(gateway.why({ userId: user, deviceId: device, address, method, host, path }))
+    const found = gateway.why({ requestId: request })
+    return found === undefined ? context.notFound() : context.json(found)
   })
   return app
 }

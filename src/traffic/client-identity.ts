@@ -1,5 +1,7 @@
 import type { HttpHeaders } from '../contracts/http.ts'
-import { formatIpAddress, type IpNetworks, parseIpAddress } from './ip-address.ts'
+import { fieldText } from './header-fields.ts'
+import type { StickyClaim } from './sticky-cookie.ts'
+import { formatIpAddress, type IpNetworks, normalIpAddress, parseIpAddress } from './ip-address.ts'
 
 export interface ClientIdentityOptions {
   /** Lower-case name of the field that carries the user's id. Default `x-user-id`. */
@@ -12,9 +14,13 @@ export interface ClientIdentityOptions {
 
 /** Who a request is counted for when it is routed. */
 export interface ClientIdentity {
-  readonly kind: 'user' | 'device' | 'address'
-  /** Unique over all kinds: `user:42`, `device:ab12`, `address:10.0.0.7`. */
+  readonly kind: 'user' | 'device' | 'cookie' | 'address'
+  /** Unique over all kinds: `user:42`, `device:ab12`, `cookie:Zm9v`, `address:10.0.0.7`. */
   readonly key: string
+  /** The id was proven, by a token or by `userOf`. Others are the client's claim. */
+  readonly isVerified?: boolean
+  /** What the client's cookie says. Absent when it brought none that counts. */
+  readonly cookie?: StickyClaim | undefined
   /** The client's own address, as far as it can be trusted. `''` when it is not known. */
   readonly address: string
 }
@@ -49,9 +55,10 @@ export function clientAddress(
   request: { readonly headers: HttpHeaders; readonly remoteAddress: string },
   trustedProxies: IpNetworks,
 ): string {
+  if (!trustedProxies.hasText(request.remoteAddress)) return normalIpAddress(request.remoteAddress) ?? ''
   let current = parseIpAddress(request.remoteAddress)
   if (current === undefined) return ''
-  for (const hop of hopsFromNearest(request.headers['x-forwarded-for'])) {
+  for (const hop of hopsFromNearest(fieldText(request.headers, 'x-forwarded-for'))) {
     if (!trustedProxies.has(current)) break
     const claimed = parseIpAddress(hop)
     if (claimed === undefined) break
@@ -60,10 +67,9 @@ export function clientAddress(
   return formatIpAddress(current)
 }
 
-function hopsFromNearest(field: string | readonly string[] | undefined): string[] {
-  if (field === undefined) return []
-  const text = typeof field === 'string' ? field : field.join(',')
-  const hops = text.split(',').map((hop) => hop.trim())
+/** Some proxies add the client's port. */
+function hopsFromNearest(field = ''): string[] {
+  const hops = field.split(',').map((hop) => hop.trim().replace(/^([\d.]+|\[[^\]]+\]):\d+$/, '$1'))
   return hops.slice(-forwardedHopsMax).reverse()
 }
 

@@ -1,5 +1,15 @@
-import type { HttpHeaders, ProxyRequest } from '../contracts/http.ts'
-import { formatIpAddress, type IpNetworks, parseIpAddress } from './ip-address.ts'
+import type { ProxyRequest } from '../contracts/http.ts'
+import { fieldText } from './header-fields.ts'
+import { type IpNetworks, normalIpAddress } from './ip-address.ts'
+
+/** Frameworks believe these too when they trust their proxy. */
+const otherProxyFields = [
+  'x-real-ip',
+  'x-forwarded-port',
+  'x-forwarded-prefix',
+  'x-forwarded-scheme',
+  'x-forwarded-ssl',
+]
 
 /**
  * Fields that tell the instance who called. What an untrusted client says about earlier hops is dropped, and it cannot pass off a
@@ -9,21 +19,33 @@ export function forwardedHeaders(
   request: ProxyRequest,
   trustedProxies: IpNetworks,
 ): Readonly<Record<string, string | undefined>> {
-  const peer = parseIpAddress(request.remoteAddress)
-  const isTrusted = peer !== undefined && trustedProxies.has(peer)
-  const said = (name: string): string | undefined => (isTrusted ? textOf(request.headers, name) : undefined)
-  const hops = [said('x-forwarded-for'), peer === undefined ? undefined : formatIpAddress(peer)]
-  return {
-    'x-forwarded-for': hops.filter((hop) => hop !== undefined).join(', ') || undefined,
-    'x-forwarded-proto': said('x-forwarded-proto') ?? 'http',
-    'x-forwarded-host': said('x-forwarded-host') ?? textOf(request.headers, 'host'),
-    forwarded: said('forwarded'),
+  const peer = normalIpAddress(request.remoteAddress)
+  const isTrusted = trustedProxies.hasText(request.remoteAddress)
+  const said = (name: string): string | undefined =>
+    isTrusted ? fieldText(request.headers, name) : undefined
+  const earlier = said('x-forwarded-for')
+  const fields: Record<string, string | undefined> = {
+    'x-forwarded-for': earlier && peer ? `${earlier}, ${peer}` : earlier || peer,
+    'x-forwarded-proto': said('x-forwarded-proto') ?? schemeOf(request),
+    'x-forwarded-host': said('x-forwarded-host') ?? fieldText(request.headers, 'host'),
+    forwarded: forwardedAfter(said('forwarded'), peer, schemeOf(request)),
     'x-althing-node': undefined,
     'x-althing-route': undefined,
   }
+  if (!isTrusted) for (const name of otherProxyFields) if (name in request.headers) fields[name] = undefined
+  return fields
 }
 
-function textOf(headers: HttpHeaders, name: string): string | undefined {
-  const value = headers[name]
-  return typeof value === 'string' || value === undefined ? value : value.join(', ')
+function schemeOf(request: ProxyRequest): 'http' | 'https' {
+  return request.isSecure === true ? 'https' : 'http'
+}
+
+/** RFC 7239: a chain of hops goes on, so that its last element is the last hop. None is begun: instances read the fields above. */
+function forwardedAfter(
+  earlier: string | undefined,
+  peer: string | undefined,
+  scheme: string,
+): string | undefined {
+  if (earlier === undefined || peer === undefined) return undefined
+  return `${earlier}, for=${peer.includes(':') ? `"[${peer}]"` : peer};proto=${scheme}`
 }

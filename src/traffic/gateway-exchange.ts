@@ -2,29 +2,38 @@ import { AlthingError, refusal } from '../contracts/errors.ts'
 import type {
   AttemptFailure,
   ExchangeEnd,
+  ForwardStep,
   ProxyExchange,
   ProxyRequest,
   ProxyStep,
 } from '../contracts/http.ts'
-import type { Clock, Logger } from '../contracts/world.ts'
+import { beginSent, beginServed, endHttp } from '../contracts/http-tracing.ts'
+import { traceHeaders } from '../contracts/trace-context.ts'
+import type { Operation } from '../contracts/tracing.ts'
 import type { ServiceInstance } from '../coordination/discovery/discovery-types.ts'
+import type { Admission } from './admission.ts'
 import type { ClientIdentity } from './client-identity.ts'
 import { forwardedHeaders } from './forwarded-headers.ts'
-import type { GatewayCounters } from './gateway-metrics.ts'
 import type { RoutingConfig } from './gateway-options.ts'
-import type { GatewayPolicy, Route, RouteQuestion } from './gateway-policy.ts'
-import type { RecentRoutes, RouteAttempt } from './recent-routes.ts'
+import type { Route, RouteQuestion } from './gateway-policy.ts'
+import { fieldText } from './header-fields.ts'
+import { type AttemptContext, InstanceAttempt, reportEjection } from './instance-attempt.ts'
+import {
+  recordedPath,
+  type RecentRoutes,
+  type RequestExplanation,
+  type RouteAttempt,
+} from './recent-routes.ts'
+import type { RuleMatch } from './rule-table.ts'
 import type { Session } from './session-table.ts'
-import { isBlameless, isRetrySafe, refusalAfter } from './retry-verdict.ts'
+import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
 
-export interface ExchangeContext {
-  readonly policy: GatewayPolicy
+/** What the requests to one service have in common. */
+export interface ExchangeContext extends AttemptContext {
   readonly config: RoutingConfig
-  readonly counters: GatewayCounters
   readonly recent: RecentRoutes
-  readonly clock: Clock
-  readonly logger: Logger
-  readonly service: string
+  /** Set until the instances of the service are known, or discovery has been silent for too long. Never rejects. */
+  readonly known?: Promise<void> | undefined
 }
 
 interface Failed {
@@ -32,98 +41,149 @@ interface Failed {
   readonly instanceId: string
 }
 
-/** Statuses by which an instance says that it could not serve, though it replied. */
-const failingStatuses: ReadonlySet<number> = new Set([502, 504])
+const handshakeMsMax = 5_000
 
-/** One request on its way through the gateway: asks the policy, and tells it what came of each attempt. */
+/** One request on its way through the gateway: decides whether it is served, where each attempt goes, and when to give up. */
 export class GatewayExchange implements ProxyExchange {
   readonly #context: ExchangeContext
   readonly #request: ProxyRequest
-  readonly #identity: ClientIdentity
+  readonly #requestId: string
+  readonly #match: Extract<RuleMatch, { kind: 'rule' }>
+  readonly ready: Promise<void> | undefined
+  #identity: ClientIdentity
+  #admission: Admission | undefined
   readonly #begunMs: number
+  readonly #recentNumber: number
   readonly #failedIds = new Set<string>()
   readonly #attempts: RouteAttempt[] = []
+  /** Set while somebody traces. */
+  readonly #served: Operation | undefined
   #last: Failed | undefined
-  #instance: ServiceInstance | undefined
-  /** What the instance is charged with for this exchange now. */
-  #charged: 'requests' | 'tunnels' | undefined
+  #attempt: InstanceAttempt | undefined
+  /** Beside `#attempt`, until one of the two is dropped. */
+  #hedge: InstanceAttempt | undefined
   /** The session as it was when the tunnel opened. */
   #tunnelSession: Session | undefined
   #status = 0
+  #refusal: string | undefined
 
-  constructor(context: ExchangeContext, request: ProxyRequest) {
+  constructor(
+    context: ExchangeContext,
+    request: ProxyRequest,
+    requestId: string,
+    match: Extract<RuleMatch, { kind: 'rule' }>,
+  ) {
     this.#context = context
     this.#request = request
-    this.#identity = context.policy.identify(request)
+    this.#requestId = requestId
+    this.#match = match
+    this.#served = beginServed(request, `${request.method} ${context.service}`)
+    this.#served?.set({ 'althing.request.id': requestId })
+    this.#identity = context.policy.identify(request, context.clock.wallMs())
+    this.ready = this.#whenReady()
     this.#begunMs = context.clock.monotonicMs()
-    context.counters.requests += 1
-    context.counters.requestsOpen += 1
+    context.counters.count('requests')
+    context.counters.count('requestsOpen')
     context.policy.retries.deposit()
+    this.#recentNumber = context.recent.begin(this)
+  }
+
+  #whenReady(): Promise<void> | undefined {
+    const { policy, clock, known } = this.#context
+    const checking = policy.checkToken(this.#request, clock.wallMs())
+    if (checking === undefined) return known
+    return Promise.all([known, checking]).then(() => {
+      this.#identity = policy.identify(this.#request, clock.wallMs())
+    })
   }
 
   next(): ProxyStep {
-    if (this.#last !== undefined) {
-      const refusal = this.#refusalUnlessRetry(this.#last)
-      if (refusal !== undefined) return refusal
-    } else {
-      const refusal = this.#refusalWhenOverloaded()
-      if (refusal !== undefined) return refusal
-    }
+    const refusal =
+      this.#last === undefined ? this.#refusalUnlessAdmitted() : this.#refusalUnlessRetry(this.#last)
+    if (refusal !== undefined) return refusal
     const nowMs = this.#context.clock.monotonicMs()
+    for (const { instance, cause } of this.#context.policy.ejectSilent(nowMs))
+      reportEjection(this.#context, instance, cause)
     const question = this.#question()
     const route = this.#context.policy.route(question, nowMs)
     if (route.kind === 'none') return this.#refuseUnrouted(route)
-    if (this.#last !== undefined) this.#context.counters.retries += 1
-    if (route.movedFrom !== undefined) this.#context.counters.moves[route.movedFrom.cause] += 1
+    if (this.#last !== undefined) this.#context.counters.count('retries')
+    if (route.movedFrom !== undefined) this.#context.counters.countMove(route.movedFrom.cause)
     this.#context.policy.commit(question, route, nowMs)
     return this.#forward(route)
   }
 
-  failed(failure: AttemptFailure): void {
-    const { policy, counters, clock } = this.#context
-    const instance = this.#instance as ServiceInstance
-    counters.failures[failure.kind] += 1
-    this.#charge(undefined)
-    if (!failure.wasIdle) this.#failedIds.add(instance.id)
-    this.#last = { failure, instanceId: instance.id }
-    const attempt = this.#attempts.at(-1) as RouteAttempt
-    this.#attempts[this.#attempts.length - 1] = {
-      ...attempt,
-      failure: `${failure.phase}: ${failure.kind}: ${failure.message}`,
+  failed(failure: AttemptFailure, attempt = this.#attempt as InstanceAttempt): void {
+    attempt.failed(failure)
+    if (!failure.wasIdle) this.#failedIds.add(attempt.instance.id)
+    this.#last = { failure, instanceId: attempt.instance.id }
+  }
+
+  hedge(): ForwardStep | undefined {
+    const { policy, counters, config, clock } = this.#context
+    if (this.#attempts.length >= config.attemptsMax) return undefined
+    const nowMs = clock.monotonicMs()
+    const failedIds = new Set(this.#failedIds).add((this.#attempt as InstanceAttempt).instance.id)
+    const route = policy.route({ ...this.#question(), failedIds, keepSession: true }, nowMs)
+    if (route.kind === 'none') return undefined
+    if (!policy.retries.tryWithdraw(nowMs)) {
+      counters.count('retriesDenied')
+      return undefined
     }
-    if (isBlameless(failure)) return
-    const outcome = failure.kind === 'refused' ? 'refused' : 'failure'
-    if (policy.record(instance.id, outcome, failure.message, clock.monotonicMs()))
-      this.#reportEjection(instance, failure.message)
+    counters.count('hedges')
+    return this.#forward(route, 'hedge')
+  }
+
+  dropped(which: 'first' | 'hedge', failure: AttemptFailure | undefined): void {
+    const loser = which === 'first' ? this.#attempt : this.#hedge
+    if (failure === undefined) loser?.giveUp(which === 'first' ? 'overtaken' : 'abandoned', 'not waited for')
+    else this.failed(failure, loser)
+    if (which === 'first') {
+      this.#attempt = this.#hedge
+      this.#context.counters.count('hedgesWon')
+    }
+    this.#hedge = undefined
   }
 
   answered(status: number): void {
+    const nowMs = this.#context.clock.monotonicMs()
     this.#status = status
-    this.#context.counters.countReply(status)
-    this.#recordReply(failingStatuses.has(status) ? `status ${status}` : undefined)
+    this.#attempt?.answered(status, nowMs)
+    this.#context.counters.countReply(status, nowMs - this.#begunMs)
     if (status === 101) this.#openTunnel()
   }
 
   ended(end: ExchangeEnd): void {
-    const { counters, recent, clock } = this.#context
-    if (end === 'broken') {
-      counters.broken += 1
-      this.#recordReply('broke off inside a reply')
-    }
-    if (end === 'abandoned') counters.abandoned += 1
-    if (this.#charged === 'tunnels') this.#closeTunnel()
-    else counters.requestsOpen -= 1
-    this.#charge(undefined)
-    recent.add({
-      atMs: clock.wallMs(),
+    const { policy, counters, recent } = this.#context
+    if (end === 'broken' || end === 'abandoned') counters.count(end)
+    if (end === 'broken') this.#attempt?.judge('failure', 'broke off inside a reply')
+    this.#attempt?.end()
+    if (this.#admission !== undefined) policy.admission.ended(this.#admission)
+    if (this.#status === 101) this.#closeTunnel()
+    else counters.count('requestsOpen', -1)
+    if (end === 'broken') this.#served?.end('failed', 'the instance broke off inside its reply')
+    if (end === 'abandoned') this.#served?.end('succeeded')
+    endHttp(this.#served, this.#status, { problem: this.#refusal })
+    recent.end(this.#recentNumber, end)
+  }
+
+  explain(): RequestExplanation {
+    const { service, clock } = this.#context
+    const durationMs = clock.monotonicMs() - this.#begunMs
+    return {
+      requestId: this.#requestId,
+      atMs: Math.round(clock.wallMs() - durationMs),
       method: this.#request.method,
-      path: pathOf(this.#request.target),
+      host: fieldText(this.#request.headers, 'host') ?? '',
+      path: recordedPath(this.#request.target),
       client: this.#identity.key,
-      attempts: this.#attempts,
+      rule: this.#match.rule.name,
+      service,
+      attempts: [...this.#attempts],
+      ...(this.#refusal === undefined ? {} : { refusal: this.#refusal }),
       status: this.#status,
-      end,
-      durationMs: clock.monotonicMs() - this.#begunMs,
-    })
+      durationMs,
+    }
   }
 
   #question(): RouteQuestion {
@@ -131,27 +191,46 @@ export class GatewayExchange implements ProxyExchange {
       identity: this.#identity,
       isUpgrade: this.#request.isUpgrade,
       failedIds: this.#failedIds,
-      keepSession: this.#last !== undefined && this.#last.failure.kind !== 'refused',
+      keepSession:
+        this.#last !== undefined &&
+        this.#last.failure.kind !== 'refused' &&
+        !this.#isHungHandshake(this.#last),
+      priority: this.#admission?.kind === 'admitted' ? this.#admission.priority : undefined,
     }
   }
 
-  #refusalWhenOverloaded(): ProxyStep | undefined {
-    const { counters, config } = this.#context
-    if (counters.requestsOpen > config.requestsMax)
-      return this.#refuse(503, overloaded('requests under way', config.requestsMax))
-    if (this.#request.isUpgrade && counters.tunnelsOpen >= config.tunnelsMax)
-      return this.#refuse(503, overloaded('open WebSocket connections', config.tunnelsMax))
-    return undefined
+  #refusalUnlessAdmitted(): ProxyStep | undefined {
+    const { policy, counters, clock } = this.#context
+    const open = { requests: counters.requestsOpen - 1, tunnels: counters.tunnelsOpen }
+    const { priority } = this.#match.rule
+    const admission = policy.admission.admit(
+      this.#request,
+      this.#identity,
+      open,
+      clock.monotonicMs(),
+      priority,
+    )
+    this.#admission = admission
+    if (admission.kind === 'admitted') return undefined
+    const { status, message, max, cause, retryAfterMs } = admission
+    return this.#refuse(status, refusal('overloaded', message, { max, cause }), retryAfterMs)
   }
 
   #refusalUnlessRetry({ failure, instanceId }: Failed): ProxyStep | undefined {
     const { policy, counters, config, clock } = this.#context
     const { status, error } = refusalAfter(this.#request.method, failure, instanceId)
     const isLast = this.#attempts.length >= config.attemptsMax
-    if (isLast || !isRetrySafe(this.#request.method, failure)) return this.#refuse(status, error)
+    const isSafe =
+      isRetrySafe(this.#request.method, failure) || this.#isHungHandshake({ failure, instanceId })
+    if (isLast || !isSafe) return this.#refuse(status, error)
     if (policy.retries.tryWithdraw(clock.monotonicMs())) return undefined
-    counters.retriesDenied += 1
+    counters.count('retriesDenied')
     return this.#refuse(status, error)
+  }
+
+  /** A WebSocket that did not open is tried elsewhere, and its session goes with it: nothing has been said yet. */
+  #isHungHandshake({ failure }: Failed): boolean {
+    return this.#request.isUpgrade && failure.phase === 'reply' && failure.kind === 'timeout'
   }
 
   #refuseUnrouted(route: Extract<Route, { kind: 'none' }>): ProxyStep {
@@ -160,11 +239,11 @@ export class GatewayExchange implements ProxyExchange {
       return this.#refuse(status, error)
     }
     const { service, config } = this.#context
-    if (route.cause === 'all-full')
-      return this.#refuse(
-        503,
-        overloaded('requests under way to each instance', config.requestsPerInstanceMax),
-      )
+    if (route.cause === 'all-full') {
+      const max = config.requestsPerInstanceMax
+      const full = `the gateway is at its bound of ${max} requests under way to each instance`
+      return this.#refuse(503, refusal('overloaded', full, { max }))
+    }
     const known = this.#context.policy.size
     const message =
       route.cause === 'no-instances'
@@ -173,25 +252,66 @@ export class GatewayExchange implements ProxyExchange {
     return this.#refuse(503, refusal('unavailable', message))
   }
 
-  #refuse(status: number, error: AlthingError): ProxyStep {
+  #refuse(status: number, error: AlthingError, retryAfterMs = 1_000): ProxyStep {
     this.#status = status
+    this.#refusal = error.message
     this.#context.counters.countRefusal(error.code)
-    const replyHeaders: Record<string, string> = error.retryable ? { 'retry-after': '1' } : {}
-    return { kind: 'refuse', status, error, replyHeaders }
+    return refuseStep(status, error, this.#requestId, retryAfterMs)
   }
 
-  #forward(route: Extract<Route, { kind: 'to' }>): ProxyStep {
-    const { instance } = route
-    const reason = this.#last === undefined ? route.reason : 'retry'
-    this.#attempts.push({ instanceId: instance.id, reason, movedFrom: route.movedFrom })
-    this.#instance = instance
-    this.#charge('requests')
+  #forward(
+    route: Extract<Route, { kind: 'to' }>,
+    reason: RouteAttempt['reason'] = this.#last === undefined ? route.reason : 'retry',
+  ): ForwardStep {
+    const { instance, movedFrom } = route
+    const { rule, target } = this.#match
+    const { policy, clock } = this.#context
+    const sentMs = clock.monotonicMs()
+    const record = { instanceId: instance.id, reason, movedFrom, startedMs: sentMs - this.#begunMs }
+    const attempt = new InstanceAttempt(this.#context, this.#request, instance, record, sentMs)
+    attempt.span = this.#beginSent(instance, reason)
+    this.#attempts.push(record)
+    if (reason === 'hedge') this.#hedge = attempt
+    else this.#attempt = attempt
+    const cookie = policy.cookieFor(this.#request, this.#identity, instance.id, clock.wallMs())
     return {
       kind: 'forward',
       address: instance.address,
-      requestHeaders: forwardedHeaders(this.#request, this.#context.config.identity.trustedProxies),
-      replyHeaders: this.#routeHeaders(instance, reason, route.movedFrom),
+      target,
+      replyTimeoutMs: this.#replyTimeoutMs(),
+      hedgeAfterMs: reason === 'hedge' ? undefined : policy.hedging.afterMs(this.#request),
+      // On Node.js 20, a literal that begins with a spread and then grows costs ten times as much.
+      requestHeaders: Object.assign(
+        {},
+        forwardedHeaders(this.#request, this.#context.config.identity.trustedProxies),
+        { 'x-request-id': this.#requestId },
+        // The state belongs to the place that it came with.
+        attempt.span && { tracestate: undefined, ...traceHeaders(attempt.span.context) },
+        rule.requestHeaders,
+      ),
+      replyHeaders: Object.assign(
+        {},
+        this.#routeHeaders(instance, reason, route.movedFrom),
+        { 'x-request-id': this.#requestId },
+        rule.replyHeaders,
+        cookie === undefined ? undefined : { 'set-cookie': cookie },
+      ),
     }
+  }
+
+  #beginSent(instance: ServiceInstance, reason: RouteAttempt['reason']): Operation | undefined {
+    if (this.#served === undefined) return undefined
+    const attributes = { 'althing.instance': instance.id, 'althing.route.reason': reason }
+    return beginSent(this.#request, instance.address, { cause: this.#served, attributes })
+  }
+
+  /** Undefined: the gateway's own bound. A WebSocket that could open elsewhere waits less for its instance, which may hang. */
+  #replyTimeoutMs(): number | undefined {
+    const { config, policy } = this.#context
+    const { replyTimeoutMs } = this.#match.rule
+    if (!this.#request.isUpgrade) return replyTimeoutMs
+    const canMove = this.#attempts.length < config.attemptsMax && policy.size > 1
+    return config.hangAfterMs ?? replyTimeoutMs ?? (canMove ? handshakeMsMax : undefined)
   }
 
   #routeHeaders(
@@ -207,55 +327,32 @@ export class GatewayExchange implements ProxyExchange {
     return { 'x-althing-node': instance.id, 'x-althing-route': why + moved }
   }
 
-  /** `failure` undefined: the instance did well. */
-  #recordReply(failure: string | undefined): void {
-    const instance = this.#instance
-    if (instance === undefined) return
-    const nowMs = this.#context.clock.monotonicMs()
-    const outcome = failure === undefined ? 'success' : 'failure'
-    if (this.#context.policy.record(instance.id, outcome, failure ?? '', nowMs))
-      this.#reportEjection(instance, failure ?? '')
-  }
-
-  #reportEjection(instance: ServiceInstance, cause: string): void {
-    this.#context.counters.ejections += 1
-    this.#context.logger.log('warn', 'instance ejected from the gateway', {
-      service: this.#context.service,
-      instance: instance.id,
-      address: instance.address,
-      cause,
-    })
-  }
-
   #openTunnel(): void {
     const { counters, policy } = this.#context
-    counters.requestsOpen -= 1
-    counters.tunnelsOpen += 1
-    counters.tunnelsOpened += 1
-    this.#charge('tunnels')
-    const instance = this.#instance as ServiceInstance
+    counters.count('requestsOpen', -1)
+    counters.count('tunnelsOpen')
+    counters.count('tunnelsOpened')
+    // A tunnel may stay open for days.
+    endHttp(this.#served, 101)
+    const { instance } = this.#attempt as InstanceAttempt
     this.#tunnelSession = policy.sessions.tunnelOpened(this.#identity.key, instance.id)
   }
 
   #closeTunnel(): void {
     const { counters, policy, clock } = this.#context
-    counters.tunnelsOpen -= 1
+    counters.count('tunnelsOpen', -1)
     policy.sessions.tunnelClosed(this.#tunnelSession, clock.monotonicMs())
   }
-
-  #charge(what: 'requests' | 'tunnels' | undefined): void {
-    if (this.#instance === undefined) return
-    if (this.#charged !== undefined) this.#context.policy.count(this.#instance.id, this.#charged, -1)
-    if (what !== undefined) this.#context.policy.count(this.#instance.id, what, 1)
-    this.#charged = what
-  }
 }
 
-function overloaded(what: string, max: number): AlthingError {
-  return refusal('overloaded', `the gateway is at its bound of ${max} ${what}`, { max })
-}
-
-function pathOf(target: string): string {
-  const query = target.indexOf('?')
-  return target.slice(0, Math.min(128, query < 0 ? target.length : query))
+/** A refusal by the gateway itself. */
+export function refuseStep(
+  status: number,
+  error: AlthingError,
+  requestId: string,
+  retryAfterMs = 1_000,
+): ProxyStep {
+  const seconds = String(Math.ceil(retryAfterMs / 1_000))
+  const replyHeaders = { 'x-request-id': requestId, ...(error.retryable ? { 'retry-after': seconds } : {}) }
+  return { kind: 'refuse', status, error, replyHeaders }
 }

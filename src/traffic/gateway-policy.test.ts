@@ -1,7 +1,9 @@
 import { beforeAll, describe, expect, test } from 'vitest'
+import type { ProxyRequest } from '../contracts/http.ts'
 import type { ServiceInstance } from '../coordination/discovery/discovery-types.ts'
 import { createKeyHash, type KeyHash } from '../protocols/ring/key-hash.ts'
 import { parseRoutingOptions, type RoutingOptions } from './gateway-options.ts'
+import { type Priority, priorities } from './load-shedding.ts'
 import { GatewayPolicy, type Route, type RouteQuestion } from './gateway-policy.ts'
 import { instanceOf } from './given-live-set.ts'
 
@@ -11,18 +13,18 @@ beforeAll(async () => {
 })
 
 /** A fixed sequence in [0, 1): tests of balance need no secrets. */
-function sequence(): { float(): number; integer(): number; bytes(): Uint8Array } {
+function sequence(): { float(): number; integer(): number; bytes(length: number): Uint8Array } {
   let state = 1
   const float = (): number => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
     return state / 2 ** 32
   }
-  return { float, integer: () => 0, bytes: () => new Uint8Array() }
+  return { float, integer: () => 0, bytes: (length: number) => new Uint8Array(length) }
 }
 
 function policyOf(instances: readonly ServiceInstance[], options: RoutingOptions = {}): GatewayPolicy {
   const policy = new GatewayPolicy(parseRoutingOptions(options), { hash, random: sequence(), nowMs: 0 })
-  policy.setInstances(instances)
+  policy.setInstances(instances, 0)
   return policy
 }
 
@@ -45,6 +47,14 @@ function send(policy: GatewayPolicy, question: RouteQuestion, nowMs = 0): Route 
 function sendTo(policy: GatewayPolicy, user: string, nowMs = 0): string {
   const route = send(policy, questionOf(user), nowMs)
   return route.kind === 'to' ? route.instance.id : route.cause
+}
+
+/** The length of an ejection: shorter than this by a random part, up to a fifth. */
+function upTo(ms: number): unknown {
+  return {
+    asymmetricMatch: (given: unknown) => typeof given === 'number' && given > 0.8 * ms && given <= ms,
+    toString: () => `0.8 to 1 times ${ms}`,
+  }
 }
 
 const users = Array.from({ length: 600 }, (_, i) => `u${i}`)
@@ -73,7 +83,7 @@ describe('sessions', () => {
   ])('%s moves only the sessions of that instance, to several others', (_title, later) => {
     const policy = policyOf(abc())
     const before = placements(policy)
-    policy.setInstances(later)
+    policy.setInstances(later, 0)
     const after = placements(policy)
     const moved = movedUsers(before, after)
     expect(moved).toEqual(users.filter((user) => before.get(user) === 'a'))
@@ -83,7 +93,7 @@ describe('sessions', () => {
   test('an instance that joins takes new clients only', () => {
     const policy = policyOf(abc())
     const before = placements(policy)
-    policy.setInstances([...abc(), instanceOf('d')])
+    policy.setInstances([...abc(), instanceOf('d')], 0)
     expect(movedUsers(before, placements(policy))).toEqual([])
     const newcomers = Array.from({ length: 400 }, (_, i) => sendTo(policy, `new${i}`))
     expect(newcomers.filter((id) => id === 'd').length).toBeGreaterThan(50)
@@ -96,16 +106,16 @@ describe('sessions', () => {
   test('a session that moved stays where it went when its first instance comes back', () => {
     const policy = policyOf(abc())
     placements(policy)
-    policy.setInstances(without('a'))
+    policy.setInstances(without('a'), 0)
     const moved = placements(policy)
-    policy.setInstances(abc())
+    policy.setInstances(abc(), 0)
     expect(movedUsers(moved, placements(policy))).toEqual([])
   })
 
   test('a move says from where and why', () => {
     const policy = policyOf([instanceOf('a')])
     send(policy, questionOf('u'))
-    policy.setInstances([instanceOf('b')])
+    policy.setInstances([instanceOf('b')], 0)
     expect(send(policy, questionOf('u'))).toMatchObject({
       reason: 'moved',
       instance: { id: 'b' },
@@ -118,7 +128,7 @@ describe('sessions', () => {
     const policy = policyOf([instanceOf('a')])
     send(policy, questionOf('u'))
     policy.sessions.tunnelOpened('user:u', 'a')
-    policy.setInstances([instanceOf('a', { state: 'draining' }), instanceOf('b')])
+    policy.setInstances([instanceOf('a', { state: 'draining' }), instanceOf('b')], 0)
     expect(sendTo(policy, 'u')).toBe('a')
     expect(sendTo(policy, 'someone else')).toBe('b')
     expect(send(policy, questionOf('u', { isUpgrade: true }))).toMatchObject({
@@ -188,10 +198,26 @@ describe('who is asked', () => {
       abc().map((i) => ({ ...i, state: 'draining' as const })),
       'all-draining-or-unhealthy',
     ],
-    ['all are unhealthy', abc().map((i) => ({ ...i, health: unhealthy })), 'all-draining-or-unhealthy'],
+    [
+      'none has said yet that it is ready',
+      abc().map((i) => ({ ...i, health: { ...unhealthy, state: 'unknown' as const } })),
+      'all-draining-or-unhealthy',
+    ],
     ['all have weight 0', abc().map((i) => ({ ...i, weight: 0 })), 'all-draining-or-unhealthy'],
   ])('none when %s', (_title, instances, cause) => {
     expect(policyOf(instances).route(questionOf('u'), 0)).toEqual({ kind: 'none', cause })
+  })
+
+  test('the instances that are there, when checks find all of them unhealthy; sessions stay', () => {
+    const policy = policyOf(abc(), { slowStart: '10s' })
+    const before = placements(policy)
+    const sick = abc().map((instance) => ({ ...instance, health: unhealthy }))
+    policy.setInstances(sick, 0)
+    expect(placements(policy)).toEqual(before)
+    expect(send(policy, questionOf('somebody new'))).toMatchObject({ kind: 'to', reason: 'panic' })
+    policy.setInstances(abc(), 0)
+    expect(placements(policy)).toEqual(before)
+    expect(policy.view(0).map(({ startShare }) => startShare)).toEqual([undefined, undefined, undefined])
   })
 
   test('none when the request has failed everywhere, or all are at their bound', () => {
@@ -219,7 +245,7 @@ describe('ejection', () => {
     expect(movedUsers(before, after)).toEqual(users.filter((user) => before.get(user) === 'a'))
     expect(policy.view(0).find(({ id }) => id === 'a')).toMatchObject({
       state: 'ejected',
-      ejectedForMs: 1_000,
+      ejectedForMs: upTo(1_000),
       ejectionCause: 'connect ECONNREFUSED',
     })
     expect(policy.view(1_000).find(({ id }) => id === 'a')?.state).toBe('up')
@@ -243,18 +269,18 @@ describe('ejection', () => {
       lengths.push(length)
       nowMs += length
     }
-    expect(lengths).toEqual([1_000, 2_000, 3_000, 3_000])
+    expect(lengths).toEqual([1_000, 2_000, 3_000, 3_000].map(upTo))
     policy.record('a', 'success', '', nowMs + 3_001)
     policy.record('a', 'refused', 'x', nowMs + 3_002)
-    expect(policy.view(nowMs + 3_002)[0]?.ejectedForMs).toBe(1_000)
+    expect(policy.view(nowMs + 3_002)[0]?.ejectedForMs).toEqual(upTo(1_000))
   })
 
   test('a new registration of the same id starts with a clean record', () => {
     const policy = policyOf(abc())
     policy.record('a', 'refused', 'x', 0)
-    policy.setInstances(withA({ weight: 200 }))
+    policy.setInstances(withA({ weight: 200 }), 0)
     expect(policy.view(0)[0]?.state).toBe('ejected')
-    policy.setInstances(withA({ registrationRevision: 2 }))
+    policy.setInstances(withA({ registrationRevision: 2 }), 0)
     expect(policy.view(0)[0]?.state).toBe('up')
   })
 
@@ -269,7 +295,7 @@ describe('ejection', () => {
   test('when only ejected instances are left they are used all the same, and the route says so', () => {
     const policy = policyOf([instanceOf('a'), instanceOf('b')])
     policy.record('a', 'refused', 'x', 0)
-    policy.setInstances([instanceOf('a'), instanceOf('b', { state: 'draining' })])
+    policy.setInstances([instanceOf('a'), instanceOf('b', { state: 'draining' })], 0)
     expect(policy.route(questionOf('u'), 0)).toMatchObject({ reason: 'panic', instance: { id: 'a' } })
   })
 })
@@ -325,6 +351,240 @@ describe('balancers', () => {
   })
 })
 
+describe('an instance that hangs', () => {
+  const hung = (options: RoutingOptions = {}): GatewayPolicy => {
+    const policy = policyOf(abc(), { hangAfter: '2s', ...options })
+    for (let i = 0; i < 5; i++) policy.sent('a', i * 100)
+    return policy
+  }
+
+  test('is ejected when it leaves several requests without a reply, and given another try later', () => {
+    const policy = hung()
+    expect(policy.ejectSilent(2_399)).toEqual([])
+    expect(policy.ejectSilent(2_600)).toMatchObject([
+      { instance: { id: 'a' }, cause: 'no reply for 2000 ms' },
+    ])
+    expect(policy.view(2_600)[0]).toMatchObject({ state: 'ejected', ejectionCause: 'no reply for 2000 ms' })
+    expect(policy.ejectSilent(9_000)).toEqual([])
+    expect(policy.view(9_000)[0]?.state).toBe('up')
+  })
+
+  test('is not taken for one that replies to some, or whose clients leave early', () => {
+    const replying = hung()
+    replying.settled('a', { sentMs: 0, outcome: 'replied', tellsLatency: true }, 1_000)
+    replying.sent('a', 1_500)
+    expect(replying.ejectSilent(2_600)).toEqual([])
+    expect(replying.ejectSilent(3_600)).toHaveLength(1)
+    const abandoned = hung()
+    abandoned.settled('a', { sentMs: 400, outcome: 'abandoned', tellsLatency: true }, 1_000)
+    expect(abandoned.ejectSilent(60_000)).toEqual([])
+  })
+
+  test('is noticed too when hedged requests are answered elsewhere', () => {
+    const policy = policyOf(abc(), { hangAfter: '2s' })
+    for (let i = 0; i < 5; i++) {
+      policy.sent('a', i * 100)
+      policy.settled('a', { sentMs: i * 100, outcome: 'overtaken', tellsLatency: true }, i * 100 + 50)
+    }
+    expect(policy.ejectSilent(2_600)).toHaveLength(1)
+  })
+
+  test('stays when it is the last, and when nobody asked for this', () => {
+    const policy = policyOf([instanceOf('a')], { hangAfter: '2s' })
+    for (let i = 0; i < 9; i++) policy.sent('a', 0)
+    expect(policy.ejectSilent(60_000)).toEqual([])
+    expect(hung({ hangAfter: undefined }).ejectSilent(60_000)).toEqual([])
+  })
+})
+
+describe('health', () => {
+  test('one failure is enough right after an ejection', () => {
+    const policy = policyOf(abc(), { ejectFor: 1_000 })
+    policy.record('a', 'refused', 'x', 0)
+    expect(policy.record('a', 'failure', 'reset', 1_001)).toBe(true)
+    expect(policy.view(1_001)[0]?.ejectedForMs).toEqual(upTo(2_000))
+    policy.record('a', 'success', '', 5_000)
+    expect(policy.record('a', 'failure', 'reset', 5_001)).toBe(false)
+  })
+
+  test('gateways that eject an instance at one moment take it back at different ones', () => {
+    const random = sequence()
+    const ends = Array.from({ length: 20 }, () => {
+      const policy = new GatewayPolicy(parseRoutingOptions({}), { hash, random, nowMs: 0 })
+      policy.setInstances(abc(), 0)
+      policy.record('a', 'refused', 'x', 0)
+      return policy.view(0)[0]?.ejectedForMs ?? 0
+    })
+    expect(Math.max(...ends) - Math.min(...ends)).toBeGreaterThan(500)
+  })
+
+  test('an instance that active checks find well again is back at once', () => {
+    const policy = policyOf(abc())
+    policy.record('a', 'refused', 'x', 0)
+    policy.setInstances(withA({ health: unhealthy }), 100)
+    policy.setInstances(abc(), 200)
+    expect(policy.view(200)[0]?.state).toBe('up')
+  })
+})
+
+describe('slow start', () => {
+  const four = (): ServiceInstance[] => [...abc(), instanceOf('d')]
+  /** Of new sessions, while 60 requests are under way. */
+  const shareOfD = (policy: GatewayPolicy, nowMs: number): number => {
+    const underWay: string[] = []
+    const ids = users.map((user) => {
+      const id = sendTo(policy, `${nowMs} ${user}`, nowMs)
+      policy.count(id, 'requests', 1)
+      underWay.push(id)
+      if (underWay.length > 60) policy.count(underWay.shift() as string, 'requests', -1)
+      return id
+    })
+    for (const id of underWay) policy.count(id, 'requests', -1)
+    return ids.filter((id) => id === 'd').length / users.length
+  }
+
+  test.each<RoutingOptions>([
+    { balancer: 'consistent-hash' },
+    { balancer: 'round-robin' },
+    { balancer: 'random' },
+    { balancer: 'least-connections' },
+    { balancer: 'two-choices' },
+    { balancer: 'least-latency' },
+  ])('%o: an instance that joins is given more and more new sessions', (options) => {
+    const policy = policyOf(abc(), { ...options, slowStart: '10s' })
+    policy.setInstances(four(), 1_000)
+    const shares = [1_000, 6_000, 11_000].map((nowMs) => shareOfD(policy, nowMs))
+    expect(shares[0]).toBeLessThan(0.08)
+    expect(shares[1]).toBeGreaterThan(shares[0] as number)
+    expect(shares[2]).toBeGreaterThan(0.17)
+    expect(policy.view(6_000)[3]).toMatchObject({ id: 'd', startShare: 0.5 })
+  })
+
+  test('sessions that it has stay, and instances that were there first start at once', () => {
+    const policy = policyOf(abc(), { slowStart: '10s', ejectFor: '1s' })
+    const before = placements(policy)
+    expect(new Set(before.values()).size).toBe(3)
+    policy.record('a', 'refused', 'x', 0)
+    const onB = users.filter((user) => before.get(user) === 'b')
+    expect(policy.view(1_000)[0]).toMatchObject({ state: 'up', startShare: 0.1 })
+    expect(onB.filter((user) => sendTo(policy, user, 1_000) !== 'b')).toEqual([])
+  })
+
+  test('a service whose instances are all new is served all the same', () => {
+    const policy = policyOf([instanceOf('a')], { slowStart: '10s' })
+    policy.setInstances([instanceOf('b'), instanceOf('c')], 0)
+    expect(new Set(placements(policy).values())).toEqual(new Set(['b', 'c']))
+  })
+})
+
+describe('who the client is', () => {
+  const request = (headers: Record<string, string>, remoteAddress = '10.1.1.1'): ProxyRequest => ({
+    method: 'GET',
+    target: '/',
+    headers,
+    remoteAddress,
+    isUpgrade: false,
+  })
+
+  test('with ip-hash its trusted address, whoever the user is', () => {
+    const policy = policyOf(abc(), { balancer: 'ip-hash', trustedProxies: ['10.0.0.0/8'] })
+    const seen = request({ 'x-user-id': '42', 'x-forwarded-for': '198.51.100.7' })
+    expect(policy.identify(seen, 0)).toMatchObject({ kind: 'address', key: 'address:198.51.100.7' })
+    expect(policy.config.sticky).toBe(true)
+  })
+
+  test('its cookie where nothing else names it, and the cookie leads to its instance', () => {
+    const options = { cookie: { secrets: ['a secret of gateways'] } }
+    const policy = policyOf(abc(), options)
+    expect(policy.identify(request({ 'x-user-id': '42' }), 0).kind).toBe('user')
+    const identity = policy.identify(request({}), 0)
+    const cookie = policy.cookieFor(request({}), identity, 'b', 0)?.split(';', 1)[0] ?? ''
+    const other = policyOf([...abc(), instanceOf('d'), instanceOf('e')], options)
+    const known = other.identify(request({ cookie }), 0)
+    expect(known.key).toBe(identity.key)
+    const question = { ...questionOf(''), identity: known }
+    expect(send(other, question)).toMatchObject({ reason: 'cookie', instance: { id: 'b' } })
+    expect(send(other, question)).toMatchObject({ reason: 'session', instance: { id: 'b' } })
+    const detour = { ...question, failedIds: new Set(['b']), keepSession: true }
+    const elsewhere = send(other, detour)
+    expect(elsewhere).toMatchObject({ movedFrom: { instanceId: 'b', cause: 'failed' } })
+    expect(other.cookieFor(request({ cookie }), known, 'c', 0)).toBeUndefined()
+    other.setInstances([instanceOf('a')], 0)
+    expect(send(other, question)).toMatchObject({ reason: 'moved', movedFrom: { instanceId: 'b' } })
+  })
+})
+
+describe('admission', () => {
+  const request = (headers: Record<string, string> = {}, remoteAddress = '10.1.1.1'): ProxyRequest => ({
+    method: 'GET',
+    target: '/',
+    headers,
+    remoteAddress,
+    isUpgrade: false,
+  })
+  const admit = (policy: GatewayPolicy, asked: ProxyRequest, requests: number, rule?: Priority): string => {
+    const identity = policy.identify(asked, 0)
+    const admission = policy.admission.admit(asked, identity, { requests, tunnels: 0 }, 0, rule)
+    return admission.kind === 'admitted' ? admission.priority : `${admission.status} ${admission.cause}`
+  }
+
+  test('as the gateway fills up, the lowest priority is refused first and the highest last', () => {
+    const policy = policyOf(abc(), { requestsMax: 100 })
+    const admitted = (requests: number): string[] =>
+      priorities.filter((priority) => admit(policy, request(), requests, priority) === priority)
+    expect(admitted(79)).toEqual(['low', 'normal', 'high', 'critical'])
+    expect(admitted(80)).toEqual(['normal', 'high', 'critical'])
+    expect(admitted(100)).toEqual(['high', 'critical'])
+    expect(admitted(110)).toEqual(['critical'])
+    expect(admitted(120)).toEqual([])
+  })
+
+  test('an instance that fills up takes the highest priority last too', () => {
+    const policy = policyOf([instanceOf('a')], { requestsPerInstanceMax: 10 })
+    for (let i = 0; i < 10; i++) policy.count('a', 'requests', 1)
+    expect(policy.route(questionOf('u'), 0)).toEqual({ kind: 'none', cause: 'all-full' })
+    expect(policy.route(questionOf('u', { priority: 'high' }), 0)).toMatchObject({ kind: 'to' })
+  })
+
+  test('a priority is that of the function, the trusted field, the rule, or the service, in this order', () => {
+    const policy = policyOf(abc(), {
+      priority: 'low',
+      priorityHeader: 'x-priority',
+      trustedProxies: ['10.0.0.0/8'],
+      priorityOf: ({ target }) => (target === '/health' ? 'critical' : undefined),
+    })
+    const marked = { 'x-priority': 'high' }
+    expect(admit(policy, { ...request(marked), target: '/health' }, 0, 'normal')).toBe('critical')
+    expect(admit(policy, request(marked), 0, 'normal')).toBe('high')
+    expect(admit(policy, request(marked, '198.51.100.7'), 0, 'normal')).toBe('normal')
+    expect(admit(policy, request({ 'x-priority': 'huge' }), 0)).toBe('low')
+  })
+
+  test('a client cannot get around its limits with other ids', () => {
+    const policy = policyOf(abc(), {
+      clientRequestsMax: 1,
+      userOf: ({ headers }) => headers['x-proven'] as string,
+    })
+    expect(admit(policy, request({ 'x-user-id': '1' }), 0)).toBe('normal')
+    expect(admit(policy, request({ 'x-user-id': '2' }), 0)).toBe('429 client-requests')
+    expect(admit(policy, request({ 'x-proven': '3' }), 0)).toBe('normal')
+    expect(admit(policy, request({}, '10.1.1.2'), 0)).toBe('normal')
+  })
+})
+
+test('options change while sessions, loads and ejections stay', () => {
+  const policy = policyOf(abc(), { ejectFor: '60s', requestsPerInstanceMax: 1 })
+  const before = placements(policy)
+  policy.record('a', 'refused', 'x', 0)
+  policy.count('b', 'requests', 1)
+  policy.reconfigure(
+    parseRoutingOptions({ balancer: 'round-robin', sticky: true, requestsPerInstanceMax: 2 }),
+  )
+  const after = placements(policy, 1)
+  expect(movedUsers(before, after)).toEqual(users.filter((user) => before.get(user) === 'a'))
+  expect(policy.view(1)).toMatchObject([{ id: 'a', state: 'ejected' }, { id: 'b', requests: 1 }, { id: 'c' }])
+})
+
 describe('options', () => {
   test.each<[string, RoutingOptions]>([
     ['balancer', { balancer: 'best' as 'random' }],
@@ -335,6 +595,17 @@ describe('options', () => {
     ['ejectFor', { ejectFor: 'soon' }],
     ['sessionsMax', { sessionsMax: 0.5 }],
     ['routeHeaders', { routeHeaders: 'all' as 'node' }],
+    ['slowStart', { slowStart: 'soon' }],
+    ['hangAfter', { hangAfter: 0 }],
+    ['priority', { priority: 'urgent' as 'high' }],
+    ['priorityHeader', { priorityHeader: 'X-Priority' }],
+    ['latencyTarget', { latencyTarget: -1 }],
+    ['clientRequestsMax', { clientRequestsMax: 0 }],
+    ['clientRequestsPerSecond', { clientRequestsPerSecond: 0 }],
+    ['clientBurst', { clientBurst: 1.5 }],
+    ['clientTunnelsMax', { clientTunnelsMax: -1 }],
+    ['cookie.secrets', { cookie: { secrets: [] } }],
+    ['token', { token: {} }],
   ])('%s out of its bounds is refused by name', (field, options) => {
     expect(() => parseRoutingOptions(options)).toThrow(
       expect.objectContaining({ code: 'invalid-argument', details: { field } }),

@@ -1,9 +1,12 @@
 import type { Socket } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
+import { hasOpenssl } from '../world/certificates.test-support.ts'
 import { GatewayTestBed } from './gateway-test-bed.test-support.ts'
+import { type Http2Answer, type Http2Case, http2Case } from './http2-case.test-support.ts'
 
 const bed = new GatewayTestBed()
-afterEach(() => bed.close())
+const secureBed = new GatewayTestBed(true)
+afterEach(() => Promise.all([bed.close(), secureBed.close()]))
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1')
 const ask = (method = 'GET', version = '1.1'): string =>
@@ -228,6 +231,55 @@ test.each(passed)('$title: passed on ($section)', async ({ request = ask(), repl
   }
   expect(gateway.metrics()).toMatchObject({ broken: 0, failures: { malformed: 0, reset: 0, 'too-large': 0 } })
 })
+
+/** What a client of HTTP/1.1 has read, in the form of HTTP/2. */
+function readOf(text: string): Omit<Http2Answer, 'trailers'> {
+  const early: number[] = []
+  let rest = text
+  for (let hint = earlyReply.exec(rest); hint !== null; hint = earlyReply.exec(rest)) {
+    early.push(Number(hint[1]))
+    rest = rest.slice(hint[0].length)
+  }
+  const [head = '', ...bodies] = rest.split('\r\n\r\n')
+  const [line = '', ...lines] = head.split('\r\n')
+  const fields: Record<string, string> = {}
+  for (const field of lines) {
+    const [, name = '', value = ''] = /^([^:]+): ?(.*)$/.exec(field) ?? []
+    const lower = name.toLowerCase()
+    fields[lower] = fields[lower] === undefined ? value : `${fields[lower]}, ${value}`
+  }
+  const body = bodies.join('\r\n\r\n')
+  const chunk =
+    fields['transfer-encoding'] === undefined ? body : (/^\d+\r\n([^]*?)\r\n0/.exec(body)?.[1] ?? '')
+  return { status: Number(line.split(' ')[1]), early, fields: ofMessage(fields), body: chunk }
+}
+
+const earlyReply = /^HTTP\/1\.1 (1\d\d)[^]*?\r\n\r\n/
+
+function ofMessage(fields: Http2Answer['fields']): Record<string, string> {
+  const { connection: _, 'transfer-encoding': __, date: ___, 'x-request-id': ____, ...others } = fields
+  return Object.fromEntries(Object.entries(others).map(([name, value]) => [name, [value].flat().join(', ')]))
+}
+
+/** Clients of HTTP/2, Node's own among them, take no heads as long as those of HTTP/1.1. */
+const passedInHttp2 = passed.filter(
+  ({ request = ask(), reply }) => http2Case(request) !== undefined && reply.length < 64 * 1024,
+)
+
+test.skipIf(!hasOpenssl).each(passedInHttp2)(
+  '$title: the same by HTTP/2 as by HTTP/1.1 ($section)',
+  async ({ request = ask(), reply, closes }) => {
+    const gateway = await secureBed.before((socket) => {
+      socket.write(reply, 'latin1')
+      if (closes === true) socket.end()
+    })
+    const known = readOf(await secureBed.exchange(gateway, request))
+    const { trailers, ...answer } = await secureBed.exchangeHttp2(gateway, http2Case(request) as Http2Case)
+    const status = (known.status as number) > 599 ? 500 : known.status
+    expect({ ...answer, fields: ofMessage(answer.fields) }).toEqual({ ...known, status })
+    expect(Object.entries(trailers)).toEqual(/\nX-Sum/.test(reply) ? [['x-sum', '1']] : [])
+  },
+)
 
 const malformed: readonly (readonly [section: string, title: string, reply: string])[] = [
   [

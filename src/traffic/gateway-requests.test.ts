@@ -1,8 +1,11 @@
-import { afterEach, expect, test } from 'vitest'
-import { GatewayTestBed } from './gateway-test-bed.test-support.ts'
+import { afterEach, describe, expect, test } from 'vitest'
+import { hasOpenssl } from '../world/certificates.test-support.ts'
+import { GatewayTestBed, type SeenRequest } from './gateway-test-bed.test-support.ts'
+import { type Http2Case, http2Case } from './http2-case.test-support.ts'
 
 const bed = new GatewayTestBed()
-afterEach(() => bed.close())
+const secureBed = new GatewayTestBed(true)
+afterEach(() => Promise.all([bed.close(), secureBed.close()]))
 
 const utf8 = (text: string): string => Buffer.from(text).toString('latin1')
 const h2c =
@@ -234,6 +237,13 @@ const served: readonly Served[] = [
     seen: { body: 'hello' },
   },
   {
+    section: '9112 7.1',
+    title: 'chunks that are longer than what is held to be sent again',
+    head: `POST / HTTP/1.1\r\n${chunked}`,
+    rest: `186a0\r\n${'x'.repeat(100_000)}\r\n0\r\n\r\n`,
+    seen: { body: 'x'.repeat(100_000) },
+  },
+  {
     section: '9110 6.5',
     title: 'fields after the body',
     head: `POST / HTTP/1.1\r\n${chunked}Trailer: X-Sum\r\n`,
@@ -256,18 +266,63 @@ const served: readonly Served[] = [
   },
 ]
 
-test.each(served)('$title is served ($section)', async ({ head, rest = '', seen, not = [] }) => {
-  const { gateway, requests } = await bed.recorder()
+function bytesOf({ head, rest = '' }: Served): string {
   const isOwnHost = !/^(\r\n)?\S+ http:/i.test(head)
-  const text = await bed.exchange(
-    gateway,
-    `${head}${isOwnHost ? 'Host: shop\r\n' : 'Host: ignored\r\n'}Connection: close\r\n\r\n${rest}`,
-  )
-  expect(text).toMatch(/^HTTP\/1\.1 200 /)
+  return `${head}${isOwnHost ? 'Host: shop\r\n' : 'Host: ignored\r\n'}Connection: close\r\n\r\n${rest}`
+}
+
+function expectSeen(requests: readonly SeenRequest[], { seen, not = [] }: Served): void {
   expect(requests).toHaveLength(1)
   expect(requests[0]).toMatchObject(seen)
   for (const name of not) expect(requests[0]?.fields).not.toHaveProperty(name)
   if ('trailers' in seen) expect(requests[0]?.trailers).toEqual(seen['trailers'])
+}
+
+/** A target names the scheme of its connection. */
+function overTls(bytes: string): string {
+  return bytes.replace(
+    /^(\S+ http)(s?):/i,
+    (_, start: string, s: string) => `${start}${s === '' ? 's' : ''}:`,
+  )
+}
+
+/** Those that exist in HTTP/2. */
+function inHttp2<Row>(
+  rows: readonly Row[],
+  textOf: (row: Row) => string,
+): { row: Row; request: Http2Case }[] {
+  return rows.flatMap((row) => {
+    const request = http2Case(textOf(row))
+    return request === undefined ? [] : [{ row, request }]
+  })
+}
+
+test.each(served)('$title is served ($section)', async (row) => {
+  const { gateway, requests } = await bed.recorder()
+  expect(await bed.exchange(gateway, bytesOf(row))).toMatch(/^HTTP\/1\.1 200 /)
+  expectSeen(requests, row)
+})
+
+describe.skipIf(!hasOpenssl)('over TLS', () => {
+  test.each(served)('$title is served ($section)', async (row) => {
+    const { gateway, requests } = await secureBed.recorder()
+    expect(await secureBed.exchange(gateway, overTls(bytesOf(row)))).toMatch(/^HTTP\/1\.1 200 /)
+    expectSeen(requests, row)
+    expect(requests[0]?.fields['x-forwarded-proto']).toBe('https')
+  })
+
+  test.each(inHttp2(served, bytesOf))(
+    'by HTTP/2, $row.title is served ($row.section)',
+    async ({ row, request }) => {
+      const { gateway, requests } = await secureBed.recorder()
+      expect((await secureBed.exchangeHttp2(gateway, request)).status).toBe(200)
+      const via = requests[0]?.fields.via?.replace(/2 althing$/, '1.1 althing')
+      expectSeen(
+        requests.map((each) => ({ ...each, fields: { ...each.fields, via } })),
+        row,
+      )
+    },
+  )
 })
 
 /** Whole requests, and the status that answers them. */
@@ -427,17 +482,36 @@ const refused: readonly (readonly [
   ],
 ]
 
+const isPlainOrSecure = hasOpenssl ? [false, true] : [false]
+
 test.each(
-  refused.map(([section, title, bytes, status, says = '']) => [section, title, bytes, status, says] as const),
-)('%s: %s reaches no instance', async (_section, _title, bytes, status, says) => {
-  const { gateway, requests } = await bed.recorder()
-  const text = await bed.exchange(gateway, bytes)
+  isPlainOrSecure.flatMap((isSecure) =>
+    refused.map(([section, title, bytes, status, says = '']) => {
+      const wire = isSecure ? 'over TLS, ' : ''
+      return [section, wire + title, isSecure ? overTls(bytes) : bytes, status, says, isSecure] as const
+    }),
+  ),
+)('%s: %s reaches no instance', async (_section, _title, bytes, status, says, isSecure) => {
+  const from = isSecure ? secureBed : bed
+  const { gateway, requests } = await from.recorder()
+  const text = await from.exchange(gateway, bytes)
   expect(text).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
   expect(text).toContain(says)
   expect(text.match(/HTTP\/1\.1 \d/g)).toHaveLength(1)
   expect(requests).toEqual([])
   expect(gateway.metrics().failures).toMatchObject({ malformed: 0, reset: 0 })
 })
+
+test.skipIf(!hasOpenssl).each(inHttp2(refused, ([, , bytes]) => bytes))(
+  'by HTTP/2, $row.1 reaches no instance ($row.0)',
+  async ({ row: [, , , status], request }) => {
+    const { gateway, requests } = await secureBed.recorder()
+    const answer = await secureBed.exchangeHttp2(gateway, request)
+    // A request that is malformed in HTTP/2 itself has its stream closed.
+    expect([status, undefined]).toContain(answer.status)
+    expect(requests).toEqual([])
+  },
+)
 
 test('requests that are sent behind each other are answered in their order', async () => {
   const { gateway, requests } = await bed.recorder()

@@ -7,6 +7,10 @@ import {
   type Server,
   type Socket,
 } from 'node:net'
+import { connect as connectHttp2 } from 'node:http2'
+import { connect as connectTls } from 'node:tls'
+import { testTls } from '../world/certificates.test-support.ts'
+import { answerTo, type Http2Answer, type Http2Case } from './http2-case.test-support.ts'
 import type { Timer, Timers } from '../contracts/world.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy.ts'
 import { NodeLogger } from '../world/logger.ts'
@@ -76,6 +80,11 @@ export class HandTimers implements Timers {
 /** Gateways before servers of this process, and clients that write what they like. */
 export class GatewayTestBed {
   readonly #cleanups: (() => unknown)[] = []
+  readonly #isSecure: boolean
+
+  constructor(isSecure = false) {
+    this.#isSecure = isSecure
+  }
 
   async close(): Promise<void> {
     for (const cleanup of this.#cleanups.splice(0).reverse()) await cleanup()
@@ -122,10 +131,11 @@ export class GatewayTestBed {
   }
 
   async client(gateway: Gateway): Promise<RawClient> {
-    const socket = connect(Number(gateway.address.split(':')[1]), '127.0.0.1')
+    const target = { port: Number(gateway.address.split(':')[1]), host: '127.0.0.1' }
+    const socket = this.#isSecure ? connectTls({ ...target, ca: testTls().ca }) : connect(target)
     this.#cleanups.push(() => socket.destroy())
     const client = new RawClient(socket)
-    await once(socket, 'connect')
+    await once(socket, this.#isSecure ? 'secureConnect' : 'connect')
     return client
   }
 
@@ -135,6 +145,17 @@ export class GatewayTestBed {
     client.write(bytes)
     await client.closed
     return client.received
+  }
+
+  /** The same request by HTTP/2. */
+  async exchangeHttp2(gateway: Gateway, request: Http2Case): Promise<Http2Answer> {
+    const session = connectHttp2(`https://${gateway.address}`, {
+      ca: testTls().ca,
+      maxHeaderListPairs: 10_000,
+      settings: { maxHeaderListSize: 1 << 20 },
+    })
+    this.#cleanups.push(() => session.destroy())
+    return answerTo(session, request)
   }
 
   /** Before a server that does not listen yet. */
@@ -147,7 +168,11 @@ export class GatewayTestBed {
     const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
     const gateway = await createGateway(
       { world, http: host, directory: { watch: () => liveSet } },
-      { service: 'shop', listen: '127.0.0.1:0' },
+      {
+        service: 'shop',
+        listen: '127.0.0.1:0',
+        ...(this.#isSecure ? { tls: testTls().tls } : {}),
+      },
     )
     this.#cleanups.push(() => gateway.close())
     return gateway

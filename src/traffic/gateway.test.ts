@@ -67,6 +67,26 @@ async function send(
   return { status: reply.statusCode, node: reply.headers['x-althing-node'], headers: reply.headers, body }
 }
 
+test('requests that come before discovery has answered wait for it', async () => {
+  const known = createDeferred<void>()
+  const liveSet = new GivenLiveSet()
+  const { address } = await instanceServer(ok)
+  const gateway = await createGateway(
+    {
+      world: createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') }),
+      http: new NodeHttpProxyHost(),
+      directory: { watch: () => Object.assign(liveSet, { ready: known.promise }) },
+    },
+    { service: 'agora', listen: '127.0.0.1:0' },
+  )
+  cleanups.push(() => gateway.close())
+  const reply = send(`http://${gateway.address}`, 'GET')
+  await expect.poll(() => gateway.metrics().requests).toBe(1)
+  liveSet.set([instanceOf('a', { address })])
+  known.resolve()
+  expect(await reply).toMatchObject({ status: 200, node: 'a' })
+})
+
 describe('retries', () => {
   test('a read is tried again elsewhere when its instance breaks off; the session stays where it was', async () => {
     let failures = 0
@@ -189,6 +209,7 @@ describe('what is told', () => {
     const trusting = await gatewayBefore([looking], { trustedProxies: ['127.0.0.0/8'] })
     await send(trusting.url, 'GET', claims)
     expect(seen).toMatchObject({ 'x-forwarded-for': '6.6.6.6, 127.0.0.1', 'x-forwarded-proto': 'https' })
+    expect(seen['forwarded']).toBe('for=6.6.6.6, for=127.0.0.1;proto=http')
     expect(trusting.gateway.recentRoutes()[0]?.client).toBe('address:6.6.6.6')
   })
 

@@ -4,15 +4,31 @@ export {
   type Gateway,
   type GatewayDependencies,
   type GatewayOptions,
+  type GatewayServiceView,
+  type RoutedGatewayOptions,
   type RouteExplanation,
+  type RuleSource,
   type WhyQuestion,
 } from './gateway.ts'
 export type { GatewayMetrics } from './gateway-metrics.ts'
 export { gatewayDefaults, type RoutingOptions } from './gateway-options.ts'
+export type { Priority } from './load-shedding.ts'
+export type { StickyCookieOptions } from './sticky-cookie.ts'
+export type { TokenOptions } from './token-identity.ts'
 export type { InstanceView, MoveCause, Route, RouteReason } from './gateway-policy.ts'
 export type { ClientIdentity } from './client-identity.ts'
-export type { RouteAttempt, RouteRecord } from './recent-routes.ts'
+export type { FieldChanges, GatewayRule, ServiceRouting } from './gateway-rule.ts'
+export { gatewayRules } from './gateway-rule-schema.ts'
+export type { RequestExplanation, RouteAttempt, RouteRecord } from './recent-routes.ts'
 export { HashRing, type HashRingOptions, hashRingDefaults } from '../protocols/ring/hash-ring.ts'
 export { createKeyHash, type KeyHash } from '../protocols/ring/key-hash.ts'
 export { jumpBucketsMax, jumpHash } from '../protocols/ring/jump-hash.ts'
 export { Rendezvous } from '../protocols/ring/rendezvous.ts'
+export type {
+  AcceptOptions,
+  DrainOptions,
+  Session,
+  Sessions,
+  SessionsOptions,
+  WorkerSocket,
+} from './sessions/session-types.ts'

@@ -9,10 +9,18 @@ export function parseIpAddress(text: string): Uint8Array | undefined {
 
 /** The usual text of the address, so that one client has one name: IPv4 dotted, IPv6 as eight groups without leading zeros. */
 export function formatIpAddress(bytes: Uint8Array): string {
-  if (bytes.length === 4) return bytes.join('.')
+  if (bytes.length === 4) return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`
   const groups: string[] = []
   for (let i = 0; i < 16; i += 2) groups.push((((bytes[i] ?? 0) << 8) | (bytes[i + 1] ?? 0)).toString(16))
   return groups.join(':')
+}
+
+/** The address in its usual text; `undefined` when it is none. */
+export function normalIpAddress(text: string): string | undefined {
+  // Most are: nothing need be taken apart.
+  if (dottedPattern.test(text)) return text
+  const bytes = parseIpAddress(text)
+  return bytes === undefined ? undefined : formatIpAddress(bytes)
 }
 
 /** A set of addresses and networks (`10.0.0.0/8`, `fd00::/8`, `127.0.0.1`). */
@@ -20,11 +28,18 @@ export class IpNetworks {
   readonly #networks: readonly { readonly bytes: Uint8Array; readonly bits: number }[]
 
   constructor(networks: readonly string[]) {
+    if (!Array.isArray(networks)) throw invalidArgument('trustedProxies', networks, 'a list of networks')
     this.#networks = networks.map(parseNetwork)
   }
 
   has(address: Uint8Array): boolean {
     return this.#networks.some((network) => matches(address, network.bytes, network.bits))
+  }
+
+  hasText(address: string): boolean {
+    if (this.#networks.length === 0) return false
+    const bytes = parseIpAddress(address)
+    return bytes !== undefined && this.has(bytes)
   }
 }
 
@@ -46,13 +61,19 @@ function matches(address: Uint8Array, network: Uint8Array, bits: number): boolea
   return true
 }
 
+/** No sign, no leading zero, which some readers take for octal. */
+const ipv4Pattern = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/
+
+const octet = String.raw`(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)`
+const dottedPattern = new RegExp(String.raw`^(?:${octet}\.){3}${octet}$`)
+
 function parseIpv4(text: string): Uint8Array | undefined {
-  const parts = text.split('.')
-  if (parts.length !== 4) return undefined
+  const parts = ipv4Pattern.exec(text)
+  if (parts === null) return undefined
   const bytes = new Uint8Array(4)
-  for (const [i, part] of parts.entries()) {
-    const value = parseDecimal(part)
-    if (value === undefined || value > 255) return undefined
+  for (let i = 0; i < 4; i++) {
+    const value = Number(parts[i + 1])
+    if (value > 255) return undefined
     bytes[i] = value
   }
   return bytes

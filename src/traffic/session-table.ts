@@ -9,6 +9,7 @@ export interface Session {
   readonly key: string
   readonly instanceId: string
   readonly tunnels: number
+  readonly usedMs: number
 }
 
 interface Entry {
@@ -23,7 +24,7 @@ const evictionLooks = 8
 
 /** Which instance serves which client, in order of use. Pure: time is given. */
 export class SessionTable {
-  readonly #options: SessionTableOptions
+  #options: SessionTableOptions
   /** Least recently used first: an entry that is used is put in anew. */
   readonly #entries = new Map<string, Entry>()
   readonly #counts = new Map<string, number>()
@@ -36,8 +37,26 @@ export class SessionTable {
     return this.#entries.size
   }
 
+  /** Holds for the sessions that there are too. */
+  reconfigure(options: SessionTableOptions): void {
+    this.#options = options
+  }
+
+  /** Sessions last used at this time or before, the oldest first. May be read on while the table changes. */
+  *usedUntil(timeMs: number): Generator<Session, void> {
+    for (const entry of this.#entries.values()) {
+      if (entry.usedMs > timeMs) return
+      yield entry
+    }
+  }
+
   countOn(instanceId: string): number {
     return this.#counts.get(instanceId) ?? 0
+  }
+
+  /** The instance of the session, whether it is idle or not. */
+  placeOf(key: string): string | undefined {
+    return this.#entries.get(key)?.instanceId
   }
 
   /** The session, unless it has been idle for too long. */
@@ -54,8 +73,9 @@ export class SessionTable {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
     entry.usedMs = nowMs
-    this.#entries.delete(key)
-    this.#entries.set(key, entry)
+    this.#entries.delete(entry.key)
+    // Not the request's own text: it would have to be kept.
+    this.#entries.set(entry.key, entry)
   }
 
   /** Begins the session, or moves it. */

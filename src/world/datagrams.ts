@@ -43,6 +43,9 @@ class NodeDatagramSocket implements DatagramSocket {
   #handler: ((packet: Uint8Array, from: string) => void) | undefined
   #closing: Promise<void> | undefined
   #droppedCount = 0
+  /** Packets whose address is still being looked up: closing would drop them. */
+  #unsent = 0
+  #onAllSent: (() => void) | undefined
 
   constructor(socket: dgram.Socket, logger: Logger) {
     this.#socket = socket
@@ -74,11 +77,18 @@ class NodeDatagramSocket implements DatagramSocket {
       return
     }
     // What the system says of a packet (no route, port unreachable) is one of the ways of being lost.
-    this.#socket.send(packet, port, host, () => {})
+    this.#socket.send(packet, port, host, () => {
+      if (--this.#unsent === 0) this.#onAllSent?.()
+    })
+    this.#unsent++
   }
 
   close(): Promise<void> {
-    this.#closing ??= new Promise((resolve) => this.#socket.close(() => resolve()))
+    this.#closing ??= new Promise((resolve) => {
+      this.#handler = undefined
+      this.#onAllSent = () => this.#socket.close(resolve)
+      if (this.#unsent === 0) this.#onAllSent()
+    })
     return this.#closing
   }
 }

@@ -1,5 +1,6 @@
 import { IncomingMessage } from 'node:http'
 import { type AlthingError, invalidArgument } from '../contracts/errors.ts'
+import type { IncomingRequest } from './http-proxy-client.ts'
 import { isNamed } from './http-proxy-headers.ts'
 
 /**
@@ -39,12 +40,19 @@ export interface Verdict {
  * Checks what a recipient must check before it passes a request on, and puts the request into the form that an instance expects: its target begins with
  * the path, and `Host` names what the target named.
  */
-export function admit(request: IncomingMessage): Verdict | undefined {
-  return refusedFraming(request) ?? refusedTarget(request) ?? refusedHost(request) ?? lastHop(request)
+export function admit(request: MutableRequest, isSecure: boolean): Verdict | undefined {
+  return (
+    refusedFraming(request) ?? refusedTarget(request, isSecure) ?? refusedHost(request) ?? lastHop(request)
+  )
+}
+
+interface MutableRequest extends Pick<IncomingRequest, 'method' | 'httpVersion' | 'headers'> {
+  url?: string
+  readonly rawHeaders: string[]
 }
 
 /** RFC 9112, 6.1. Node's parser has refused all that is ambiguous, but it reads only `chunked`. */
-function refusedFraming({ headers, httpVersion }: IncomingMessage): Verdict | undefined {
+function refusedFraming({ headers, httpVersion }: MutableRequest): Verdict | undefined {
   const coding = headers['transfer-encoding']
   if (coding === undefined) return undefined
   const error = invalidArgument('transfer-encoding', coding, 'chunked, alone, in HTTP/1.1')
@@ -53,15 +61,16 @@ function refusedFraming({ headers, httpVersion }: IncomingMessage): Verdict | un
 }
 
 /** RFC 9112, 3.2. */
-function refusedTarget(request: IncomingMessage): Verdict | undefined {
+function refusedTarget(request: MutableRequest, isSecure: boolean): Verdict | undefined {
   const target = request.url ?? ''
   if (/^\/[\x21-\xff]*$/.test(target) || (target === '*' && request.method === 'OPTIONS')) return undefined
-  const absolute = /^http:\/\/([^/?#@]+)([/?][\x21-\xff]*)?$/i.exec(target)
-  if (absolute === null) {
-    const allowed = 'a path that starts with / and has no blanks, or http://HOST/PATH'
+  const scheme = isSecure ? 'https' : 'http'
+  const absolute = /^(https?):\/\/([^/?#@]+)([/?][\x21-\xff]*)?$/i.exec(target)
+  if (absolute?.[1]?.toLowerCase() !== scheme) {
+    const allowed = `a path that starts with / and has no blanks, or ${scheme}://HOST/PATH`
     return { status: 400, error: invalidArgument('request target', target, allowed) }
   }
-  const [, host = '', rest] = absolute
+  const [, , host = '', rest] = absolute
   // Whatever host it names, the request goes to an instance of the service.
   if (rest === undefined) request.url = request.method === 'OPTIONS' ? '*' : '/'
   else request.url = rest.startsWith('/') ? rest : `/${rest}`
@@ -69,22 +78,22 @@ function refusedTarget(request: IncomingMessage): Verdict | undefined {
   return undefined
 }
 
-/** RFC 9112, 3.2, and RFC 3986, 3.2.2. */
-function refusedHost({ rawHeaders, httpVersion }: IncomingMessage): Verdict | undefined {
+/** RFC 3986, 3.2.2. */
+export const hostPattern = /^(\[[\da-f:.]+\]|[\w.~%!$&'()*+,;=-]*)(:\d*)?$/i
+
+/** RFC 9112, 3.2. */
+function refusedHost({ rawHeaders, httpVersion }: MutableRequest): Verdict | undefined {
   const hosts: string[] = []
   for (let i = 0; i < rawHeaders.length; i += 2)
     if (isNamed(rawHeaders[i], 'host')) hosts.push(rawHeaders[i + 1] as string)
   const [host] = hosts
-  const isValid =
-    host === undefined
-      ? httpVersion !== '1.1'
-      : hosts.length === 1 && /^(\[[\da-f:.]+\]|[\w.~%!$&'()*+,;=-]*)(:\d*)?$/i.test(host)
+  const isValid = host === undefined ? httpVersion !== '1.1' : hosts.length === 1 && hostPattern.test(host)
   if (isValid) return undefined
   return { status: 400, error: invalidArgument('host', hosts.join(', '), 'one HOST or HOST:PORT') }
 }
 
 /** RFC 9110, 7.6.2. */
-function lastHop(request: IncomingMessage): Verdict | undefined {
+function lastHop(request: MutableRequest): Verdict | undefined {
   const { method } = request
   if (method !== 'OPTIONS' && method !== 'TRACE') return undefined
   const hops = request.headers['max-forwards']
@@ -98,7 +107,7 @@ function lastHop(request: IncomingMessage): Verdict | undefined {
   return { status: 405, error, headers: { allow: 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS' } }
 }
 
-function setField(request: IncomingMessage, lowerName: string, value: string): void {
+export function setField(request: MutableRequest, lowerName: string, value: string): void {
   const { rawHeaders, headers } = request
   const at = rawHeaders.findIndex((_, i) => i % 2 === 0 && isNamed(rawHeaders[i], lowerName))
   if (at < 0) rawHeaders.push(lowerName, value)

@@ -1,6 +1,6 @@
-import type { IncomingMessage } from 'node:http'
 import type { Timers } from '../contracts/world.ts'
 import type { Attempt } from './http-proxy-attempt.ts'
+import type { IncomingRequest } from './http-proxy-client.ts'
 import { type Overrides, trailersOf } from './http-proxy-headers.ts'
 import { Patience } from './http-proxy-patience.ts'
 
@@ -23,7 +23,7 @@ export interface RequestBodyBounds {
  * instance, once.
  */
 export class RequestBody {
-  readonly #request: IncomingMessage
+  readonly #request: IncomingRequest
   readonly #bounds: RequestBodyBounds
   readonly #patience: Patience
   readonly #chunks: Buffer[] = []
@@ -31,19 +31,27 @@ export class RequestBody {
   #isWhole = false
   #isSpent = false
 
-  constructor(request: IncomingMessage, bounds: RequestBodyBounds, timers: Timers) {
+  constructor(request: IncomingRequest, bounds: RequestBodyBounds, timers: Timers) {
     this.#request = request
     this.#bounds = bounds
     this.#patience = new Patience(timers)
+    if (request.whole === undefined) return
+    this.#chunks.push(request.whole)
+    this.#bytes = request.whole.length
+    this.#isWhole = true
   }
 
-  static isAnnounced(request: IncomingMessage): boolean {
+  static isAnnounced(request: IncomingRequest): boolean {
     const length = request.headers['content-length']
     return request.headers['transfer-encoding'] !== undefined || (length !== undefined && length !== '0')
   }
 
-  static announcedBytes(request: IncomingMessage): number {
+  static announcedBytes(request: IncomingRequest): number {
     return Number(request.headers['content-length'] ?? 0)
+  }
+
+  get isWhole(): boolean {
+    return this.#isWhole
   }
 
   /** Nothing of it has gone out, or all of it is held. */
@@ -87,6 +95,7 @@ export class RequestBody {
         }
       }
       const onEnd = (): void => {
+        if (!request.complete) return
         this.#isWhole = true
         stop()
         resolve()
@@ -102,15 +111,13 @@ export class RequestBody {
 
   /** Sends all of it. A long one can be sent once; `onFailed` hears when it becomes too long, or the client falls silent. */
   sendTo(attempt: Attempt, overrides: Overrides, onFailed: (error: Error) => void): void {
-    const target = attempt.request
     const request = this.#request
     const end = (rest?: Buffer): void => {
       this.#patience.stop()
-      if (this.isChunked) target.addTrailers(trailersOf(request.rawTrailers, overrides))
-      target.end(rest)
+      attempt.end(rest, this.isChunked ? trailersOf(request.rawTrailers, overrides) : [])
     }
     if (this.#isWhole) {
-      end(Buffer.concat(this.#chunks))
+      end(this.#chunks.length === 1 ? this.#chunks[0] : Buffer.concat(this.#chunks))
       return
     }
     this.#isSpent = true
@@ -119,7 +126,7 @@ export class RequestBody {
       this.#awaitClient(onFailed)
     }
     const pass = (chunk: Buffer): void => {
-      if (target.write(chunk)) {
+      if (attempt.write(chunk)) {
         awaitMore()
         return
       }
@@ -133,20 +140,26 @@ export class RequestBody {
       if (this.#bytes > max) onFailed(new BodyTooLargeError(`the body is longer than ${max} bytes`))
       else pass(chunk)
     }
-    target.on('drain', () => {
-      awaitMore()
-      request.resume()
-    })
-    const onEnd = (): void => end()
-    target.once('close', () => {
-      this.#patience.stop()
-      request.off('data', onData).off('end', onEnd)
-      // What is left must be read, or the connection could not be used for the next request.
-      request.resume()
-    })
+    const onEnd = (): void => {
+      if (request.complete) end()
+    }
+    attempt.source = {
+      drained: () => {
+        awaitMore()
+        request.resume()
+      },
+      closed: () => {
+        this.#patience.stop()
+        request.off('data', onData).off('end', onEnd)
+        // What is left must be read, or the connection could not be used for the next request.
+        request.resume()
+      },
+    }
     request.on('data', onData).on('end', onEnd)
     for (const chunk of this.#chunks.splice(0)) pass(chunk)
-    if (!target.writableNeedDrain) request.resume()
+    // All of it may have come while the way to the instance was sought.
+    if (request.readableEnded) onEnd()
+    else if (!attempt.needsDrain) request.resume()
   }
 
   #awaitClient(onSilent: (error: Error) => void): void {

@@ -1,7 +1,7 @@
 import type { AttemptFailure } from '../contracts/http.ts'
 import type { Attempt } from './http-proxy-attempt.ts'
 
-/** Names what a socket or Node's HTTP client reports, for one who must decide whether to try again. */
+/** Names what a socket or the parser of replies reports, for one who must decide whether to try again. */
 export function attemptFailure(
   error: Error,
   attempt: Attempt | undefined,
@@ -11,7 +11,7 @@ export function attemptFailure(
   const message = error.message === '' ? code || error.name : error.message
   const wasSent = attempt?.wasSent ?? false
   const kind = kindOf(code, wasSent)
-  const wasIdle = kind === 'reset' && attempt?.request.reusedSocket === true
+  const wasIdle = kind === 'reset' && attempt?.isOnReused === true
   return { phase: wasSent ? 'reply' : 'connect', kind, message, canReplay, wasIdle }
 }
 

@@ -1,3 +1,5 @@
+import type { ForwardStep } from '../contracts/http.ts'
+
 /** Fields of one connection only (RFC 9110, 7.6.1, and its forerunners). `expect` has been answered by this side already. */
 const hopByHop: ReadonlySet<string> = new Set([
   'connection',
@@ -33,6 +35,18 @@ export function passOnHeaders(raw: readonly string[], overrides: Overrides, isCh
   return fields
 }
 
+/** The fields of a request for its instance. HTTP/1.1 needs a host, even if the client named none or a rule removed it. */
+export function instanceHeaders(
+  { rawHeaders, httpVersion }: { readonly rawHeaders: readonly string[]; readonly httpVersion: string },
+  step: ForwardStep,
+  isChunked = false,
+): FlatHeaders {
+  const headers = passOnHeaders(rawHeaders, step.requestHeaders, isChunked)
+  headers.push('Via', `${httpVersion} althing`)
+  if (fieldOf(headers, 'host') === undefined) headers.push('Host', step.address)
+  return headers
+}
+
 /** The fields after a body, in pairs. None replaces what stands before it. */
 export function trailersOf(raw: readonly string[], overrides: Overrides): [string, string][] {
   const fields = fieldsToKeep(raw, { ...overrides, ...notInTrailers }, false)
@@ -59,12 +73,18 @@ function fieldsToKeep(raw: readonly string[], overrides: Overrides, keepsTrailer
   for (let i = 0; i + 1 < raw.length; i += 2) {
     const name = raw[i] as string
     const lower = name.toLowerCase()
-    if (hopByHop.has(lower) || lower === 'content-length' || Object.hasOwn(overrides, lower)) continue
+    if (hopByHop.has(lower) || lower === 'content-length' || isReplaced(lower, overrides)) continue
     if (lower === 'trailer' && !keepsTrailer) continue
     // Who names the host in Connection wants to smuggle.
     if (!named.has(lower) || lower === 'host') kept.push(name, raw[i + 1] as string)
   }
   return kept
+}
+
+/** Cookies are added to those that came. */
+function isReplaced(lowerName: string, overrides: Overrides): boolean {
+  if (!Object.hasOwn(overrides, lowerName)) return false
+  return lowerName !== 'set-cookie' || overrides[lowerName] === undefined
 }
 
 /** Framing, routing and credentials (RFC 9110, 6.5.1). */

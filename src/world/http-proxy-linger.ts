@@ -1,18 +1,27 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Timers } from '../contracts/world.ts'
+import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
 import { Patience } from './http-proxy-patience.ts'
 
 const lingerMs = 30_000
 const silenceMs = 2_000
 
 /**
- * Ends a reply. One that comes before the end of the request would be lost if the connection were closed on unread bytes, and browsers read it only when
+ * Ends a reply with `rest`. One that comes before the end of the request would be lost if the connection were closed on unread bytes, and browsers read it only when
  * they have sent all: so what still comes is read for a while, and dropped.
  */
-export function endReply(request: IncomingMessage, response: ServerResponse, timers: Timers): void {
+export function endReply(
+  request: IncomingRequest,
+  response: OutgoingReply,
+  timers: Timers,
+  rest?: Buffer,
+): void {
+  if (request.complete) {
+    response.end(rest)
+    return
+  }
+  if (rest !== undefined) response.write(rest)
   // An end without a length must be written to be seen.
-  if (request.complete || response.chunkedEncoding) response.end()
-  if (request.complete) return
+  if (response.chunkedEncoding) response.end()
   const total = new Patience(timers)
   const silence = new Patience(timers)
   const finish = (): void => {

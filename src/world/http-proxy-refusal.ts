@@ -1,6 +1,7 @@
-import { STATUS_CODES, type ServerResponse } from 'node:http'
+import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { AlthingError } from '../contracts/errors.ts'
+import type { OutgoingReply } from './http-proxy-client.ts'
 
 /** A refusal is JSON: `{ "error": { "code", "message", "retryable", ... } }`. */
 function bodyOf(error: AlthingError): string {
@@ -9,19 +10,20 @@ function bodyOf(error: AlthingError): string {
 
 /** Writes the whole refusal. The caller ends it. */
 export function refuseRequest(
-  response: ServerResponse,
+  response: OutgoingReply,
   status: number,
   error: AlthingError,
   headers: Readonly<Record<string, string>>,
   keepsConnection: boolean,
 ): void {
   const body = bodyOf(error)
-  response.writeHead(status, {
+  const fields = {
     ...headers,
     'content-type': 'application/json; charset=utf-8',
-    'content-length': Buffer.byteLength(body),
+    'content-length': String(Buffer.byteLength(body)),
     ...(keepsConnection ? {} : { connection: 'close' }),
-  })
+  }
+  response.writeHead(status, STATUS_CODES[status] ?? 'Error', Object.entries(fields).flat())
   response.write(body)
 }
 

@@ -1,30 +1,34 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
-import type { ExchangeEnd, ProxyExchange, ProxyStep } from '../contracts/http.ts'
+import type { AttemptFailure, ExchangeEnd, ForwardStep, ProxyExchange, ProxyStep } from '../contracts/http.ts'
 import type { Timers } from '../contracts/world.ts'
 import {
   Attempt,
   type AttemptBounds,
   AttemptError,
   type AttemptEvents,
-  type InformationalReply,
+  boundsFor,
 } from './http-proxy-attempt.ts'
+import { UnfitHeadError } from './http-message-head.ts'
 import {
   BodyTooLargeError,
   ClientSilentError,
   RequestBody,
   type RequestBodyBounds,
 } from './http-proxy-body.ts'
+import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
 import { attemptFailure } from './http-proxy-failure.ts'
-import { fieldOf, passOnHeaders, trailersOf } from './http-proxy-headers.ts'
-import type { Instance, InstanceConnections } from './http-proxy-instances.ts'
+import { Hedge, type HedgeOwner } from './http-proxy-hedge.ts'
+import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './http-proxy-headers.ts'
+import type { InstanceConnections } from './http-proxy-instances.ts'
 import { endReply } from './http-proxy-linger.ts'
 import { Patience } from './http-proxy-patience.ts'
 import { refuseRequest } from './http-proxy-refusal.ts'
+import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface RequestBounds extends RequestBodyBounds, AttemptBounds {
   readonly bodyTimeoutMs: number
+  readonly replyHeadBytesMax: number
 }
 
 export interface ProxyContext {
@@ -34,13 +38,11 @@ export interface ProxyContext {
   readonly isDraining: () => boolean
 }
 
-type Forward = Extract<ProxyStep, { kind: 'forward' }>
-
 /** One plain request: its attempts, one after the other, and the passing on of one reply. */
-export class PlainRequest implements AttemptEvents {
+export class PlainRequest implements HedgeOwner {
   readonly #context: ProxyContext
-  readonly #request: IncomingMessage
-  readonly #response: ServerResponse
+  readonly #request: IncomingRequest
+  readonly #response: OutgoingReply
   readonly #exchange: ProxyExchange
   readonly #done: () => void
   readonly #silence: Patience
@@ -48,15 +50,20 @@ export class PlainRequest implements AttemptEvents {
   /** Bytes of a body are under way from the client: it may not listen before it has sent them. */
   #isBodyComing: boolean
   #body: RequestBody | undefined
-  #step: Forward | undefined
+  #step: ForwardStep | undefined
   #attempt: Attempt | undefined
-  #reply: IncomingMessage | undefined
+  /** Beside `#attempt`, while neither has a reply. */
+  #hedge: Hedge | undefined
+  readonly #untilHedge: Patience
+  /** The last part of the reply's body, which goes out with its end. */
+  #rest: Buffer | undefined
+  #hasBodyBegun = false
   #isEnded = false
 
   constructor(
     context: ProxyContext,
-    request: IncomingMessage,
-    response: ServerResponse,
+    request: IncomingRequest,
+    response: OutgoingReply,
     awaitsContinue: boolean,
     exchange: ProxyExchange,
     done: () => void,
@@ -69,12 +76,21 @@ export class PlainRequest implements AttemptEvents {
     this.#exchange = exchange
     this.#done = done
     this.#silence = new Patience(context.timers)
+    this.#untilHedge = new Patience(context.timers)
     request.on('error', () => {})
     response.on('error', () => {})
     response.once('close', () => this.#clientLeft())
   }
 
-  async run(): Promise<void> {
+  run(): void {
+    if (this.#isEnded) return
+    const { ready } = this.#exchange
+    // Most requests wait for nothing.
+    if (ready === undefined && !RequestBody.isAnnounced(this.#request)) this.#next()
+    else void this.#prepare()
+  }
+
+  async #prepare(): Promise<void> {
     const { bounds, timers } = this.#context
     if (RequestBody.isAnnounced(this.#request)) {
       if (RequestBody.announcedBytes(this.#request) > bounds.requestBodyBytesMax) {
@@ -85,13 +101,14 @@ export class PlainRequest implements AttemptEvents {
       this.#isBodyComing = true
       this.#body = new RequestBody(this.#request, bounds, timers)
       try {
-        await this.#body.gather()
+        if (!this.#body.isWhole) await this.#body.gather()
       } catch (error) {
         if (error instanceof ClientSilentError) this.#refuseSilent(error)
         else this.#clientLeft()
         return
       }
     }
+    if (this.#exchange.ready !== undefined) await this.#exchange.ready
     this.#next()
   }
 
@@ -110,52 +127,75 @@ export class PlainRequest implements AttemptEvents {
     }
   }
 
-  informed({ statusCode, statusMessage, rawHeaders }: InformationalReply): void {
-    const { socket, headersSent } = this.#response
-    // Whether the body is sent was settled with the client; HTTP/1.0 knows no such replies.
-    if (statusCode === 100 || this.#request.httpVersion === '1.0' || headersSent || !socket) return
+  informed({ statusCode, statusMessage, rawHeaders }: ReplyHead): void {
+    // Whether the body is sent was settled with the client.
+    if (statusCode === 100 || this.#response.headersSent) return
     const fields = passOnHeaders(rawHeaders, { 'content-length': undefined })
-    let text = `HTTP/1.1 ${statusCode} ${statusMessage}\r\n`
-    for (let i = 0; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`
-    socket.write(`${text}\r\n`, 'latin1')
+    this.#response.passInformation(statusCode, statusMessage, fields)
   }
 
-  replied(reply: IncomingMessage): void {
+  replied({ statusCode: status, statusMessage, rawHeaders, isChunked }: ReplyHead): void {
     if (this.#isEnded) return
-    const status = reply.statusCode as number
-    const coding = reply.headers['transfer-encoding']
-    const isChunked = coding !== undefined && this.#request.httpVersion !== '1.0'
-    const { replyHeaders } = this.#step as Forward
+    this.#untilHedge.stop()
+    this.#dropHedge(undefined)
+    const { replyHeaders } = this.#step as ForwardStep
     const hasNoBody = status === 204 || status === 304 || this.#request.method === 'HEAD'
     try {
-      if (coding !== undefined && coding.toLowerCase() !== 'chunked')
-        throw new AttemptError('HPE_CODING', `the reply has the transfer coding ${coding}, not chunked`)
       const headers = passOnHeaders(
-        reply.rawHeaders,
+        rawHeaders,
         status === 204 ? { ...replyHeaders, 'content-length': undefined } : replyHeaders,
-        isChunked && !hasNoBody,
+        isChunked && !hasNoBody && this.#request.httpVersion !== '1.0',
       )
       if (this.#context.isDraining()) headers.push('connection', 'close')
       // Throws when the head is not fit for HTTP: then nothing has been passed on, and the attempt has failed.
-      this.#response.writeHead(status, reply.statusMessage as string, headers)
+      this.#response.writeHead(status, statusMessage, headers)
     } catch (error) {
       this.#attempt?.abort()
       this.failed(error as Error)
       return
     }
-    this.#reply = reply
     this.#exchange.answered(status)
-    this.#passOn(reply, hasNoBody)
   }
 
-  switched(_reply: IncomingMessage, socket: Socket): void {
+  body(chunk: Buffer, isLast: boolean): void {
+    this.#hasBodyBegun = true
+    if (isLast) this.#rest = chunk
+    else this.#response.write(chunk)
+  }
+
+  awaiting(): void {
+    // A stream may be silent after its head, which Node.js would hold back until the first byte of the body.
+    if (!this.#hasBodyBegun) this.#response.write(nothing)
+    this.#hasBodyBegun = true
+    if (!this.#response.writableNeedDrain) {
+      this.#awaitMore()
+      return
+    }
+    this.#attempt?.pause()
+    this.#silence.stop()
+    this.#response.once('drain', () => {
+      this.#awaitMore()
+      this.#attempt?.resume()
+    })
+  }
+
+  completed(trailers: readonly string[]): void {
+    if (this.#isEnded) return
+    const { replyHeaders } = this.#step as ForwardStep
+    if (this.#response.chunkedEncoding && trailers.length > 0)
+      this.#response.addTrailers(trailersOf(trailers, replyHeaders))
+    this.#end('replied')
+    endReply(this.#request, this.#response, this.#context.timers, this.#rest)
+  }
+
+  switched(_reply: ReplyHead, socket: Socket): void {
     socket.destroy()
     this.failed(new AttemptError('HPE_UPGRADE', 'the reply switches to another protocol, unasked'))
   }
 
   failed(error: Error): void {
     const attempt = this.#attempt as Attempt
-    if (this.#isEnded || this.#reply?.complete) return
+    if (this.#isEnded) return
     if (error instanceof BodyTooLargeError || error instanceof ClientSilentError) {
       attempt.abort()
       if (error instanceof ClientSilentError) this.#refuseSilent(error)
@@ -168,107 +208,117 @@ export class PlainRequest implements AttemptEvents {
       return
     }
     const failure = attemptFailure(error, attempt, this.#body?.canReplay ?? true)
-    if (failure.wasIdle) this.#context.instances.closeIdle((this.#step as Forward).address)
+    if (failure.wasIdle) this.#context.instances.closeIdle((this.#step as ForwardStep).address)
+    this.#untilHedge.stop()
+    if (this.#hedge !== undefined) {
+      this.#followHedge(failure)
+      return
+    }
     this.#exchange.failed(failure)
     this.#next()
+  }
+
+  hedgeReplied(): void {
+    this.#attempt?.abort()
+    this.#followHedge(undefined)
+  }
+
+  hedgeFailed(error: Error): void {
+    this.#dropHedge(attemptFailure(error, this.#hedge?.attempt, true))
+  }
+
+  #askSecond(): void {
+    const step = this.#exchange.hedge?.()
+    if (step === undefined) return
+    const hedge = new Hedge(step, this)
+    this.#hedge = hedge
+    try {
+      hedge.attempt = this.#attemptAt(step, hedge)
+      hedge.attempt.end()
+    } catch (error) {
+      this.hedgeFailed(error as Error)
+    }
+  }
+
+  #dropHedge(failure: AttemptFailure | undefined): void {
+    const hedge = this.#hedge
+    if (hedge === undefined) return
+    this.#hedge = undefined
+    hedge.attempt?.abort()
+    this.#exchange.dropped?.('hedge', failure)
+  }
+
+  /** The first attempt is over. */
+  #followHedge(failure: AttemptFailure | undefined): void {
+    const hedge = this.#hedge as Hedge
+    this.#hedge = undefined
+    hedge.isAlone = true
+    this.#attempt = hedge.attempt
+    this.#step = hedge.step
+    this.#exchange.dropped?.('first', failure)
   }
 
   #next(): void {
     if (this.#isEnded) return
     const step = this.#exchange.next()
+    if (step instanceof Promise) void step.then((known) => this.#take(known))
+    else this.#take(step)
+  }
+
+  #take(step: ProxyStep): void {
+    if (this.#isEnded) return
     if (step.kind === 'refuse') this.#refuse(step.status, step.error, step.replyHeaders)
     else this.#forward(step)
   }
 
-  #forward(step: Forward): void {
-    const { instances, bounds, timers } = this.#context
+  #forward(step: ForwardStep): void {
     this.#step = step
-    let instance: Instance
     try {
-      instance = instances.to(step.address)
+      this.#attempt = this.#attemptAt(step, this)
     } catch (error) {
+      if (error instanceof UnfitHeadError) {
+        this.#refuse(400, invalidArgument('request', error.message, 'one that can be passed on'), {})
+        return
+      }
       this.#exchange.failed(attemptFailure(error as Error, undefined, true))
       this.#next()
       return
     }
-    const head = {
-      method: this.#request.method as string,
-      path: this.#request.url as string,
-      headers: this.#requestHeaders(step),
-    }
-    try {
-      this.#attempt = new Attempt(instance, head, bounds, timers, this)
-    } catch (error) {
-      const { message } = error as Error
-      this.#refuse(400, invalidArgument('request', message, 'one that can be passed on'), {})
-      return
-    }
-    if (this.#body === undefined) this.#attempt.request.end()
+    this.#attempt.callOffAt(step.signal)
+    if (this.#body === undefined) this.#attempt.end()
     else this.#body.sendTo(this.#attempt, step.requestHeaders, (error) => this.failed(error))
+    if (step.hedgeAfterMs !== undefined && this.#body === undefined)
+      this.#untilHedge.start(step.hedgeAfterMs, () => this.#askSecond())
   }
 
-  #requestHeaders(step: Forward): string[] {
-    const { rawHeaders, httpVersion, method } = this.#request
-    const headers = passOnHeaders(rawHeaders, step.requestHeaders, this.#body?.isChunked)
-    headers.push('Via', `${httpVersion} althing`)
-    if (fieldOf(rawHeaders, 'host') === undefined) headers.push('Host', step.address)
+  /** Throws when the address cannot be one, or the head cannot be sent. */
+  #attemptAt(step: ForwardStep, events: AttemptEvents): Attempt {
+    const { instances, bounds, timers } = this.#context
+    const head = {
+      method: this.#request.method as string,
+      path: step.target ?? (this.#request.url as string),
+      headers: this.#requestHeaders(step),
+      isChunked: this.#body?.isChunked ?? false,
+    }
+    return new Attempt(instances.to(step.address), head, boundsFor(step, bounds), timers, events)
+  }
+
+  #requestHeaders(step: ForwardStep): string[] {
+    const { rawHeaders, method } = this.#request
+    const headers = instanceHeaders(this.#request, step, this.#body?.isChunked)
     if (this.#body !== undefined) headers.push(...this.#body.framing)
     else if (fieldOf(rawHeaders, 'content-length') === undefined && !bodiless.has(method as string))
       headers.push('Content-Length', '0')
     return headers
   }
 
-  #passOn(reply: IncomingMessage, hasNoBody: boolean): void {
-    const response = this.#response
-    const { bodyTimeoutMs } = this.#context.bounds
-    let hasBegun = hasNoBody
-    let isLong = false
-    let isOver = false
-    const awaitMore = (): void =>
-      this.#silence.start(bodyTimeoutMs, () => {
-        this.#attempt?.abort()
-        this.failed(new AttemptError('ETIMEDOUT', `the reply fell silent for ${bodyTimeoutMs} ms`))
-      })
-    const pause = (): void => {
-      reply.pause()
-      this.#silence.stop()
-      response.once('drain', () => {
-        awaitMore()
-        reply.resume()
-      })
-    }
-    reply.on('data', (chunk: Buffer) => {
-      hasBegun = true
-      const isTaken = response.write(chunk)
-      if (!isLong) return
-      if (isTaken) awaitMore()
-      else pause()
-    })
-    reply.once('end', () => {
-      isOver = true
-      if (reply.complete) this.#replyEnded(reply)
-    })
-    reply.once('error', (error) => this.failed(error))
-    // Most replies are over by then, and need no more care.
-    setImmediate(() => {
-      if (isOver || this.#isEnded) return
-      isLong = true
-      // A stream may be silent after its head, which Node.js would hold back until the first byte of the body.
-      if (!hasBegun) response.write(nothing)
-      if (response.writableNeedDrain) pause()
-      else awaitMore()
-    })
-  }
-
-  #replyEnded(reply: IncomingMessage): void {
+  #awaitMore(): void {
     if (this.#isEnded) return
-    const { replyHeaders } = this.#step as Forward
-    if (this.#response.chunkedEncoding && reply.rawTrailers.length > 0)
-      this.#response.addTrailers(trailersOf(reply.rawTrailers, replyHeaders))
-    this.#end('replied')
-    // The instance has answered without all of the body: it needs no more.
-    if (!this.#attempt?.request.writableFinished) this.#attempt?.abort()
-    endReply(this.#request, this.#response, this.#context.timers)
+    const { bodyTimeoutMs } = this.#context.bounds
+    this.#silence.start(bodyTimeoutMs, () => {
+      this.#attempt?.abort()
+      this.failed(new AttemptError('ETIMEDOUT', `the reply fell silent for ${bodyTimeoutMs} ms`))
+    })
   }
 
   #refuseTooLarge(): void {
@@ -285,12 +335,14 @@ export class PlainRequest implements AttemptEvents {
 
   #refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>>): void {
     if (this.#isEnded) return
+    this.#dropHedge(undefined)
+    this.#attempt?.abort()
     this.#end('refused')
     if (this.#response.headersSent) {
       this.#response.destroy()
       return
     }
-    const isRead = this.#request.complete || this.#body === undefined
+    const isRead = this.#request.complete || !RequestBody.isAnnounced(this.#request)
     const keepsConnection = isRead && status !== 413 && !this.#context.isDraining()
     refuseRequest(this.#response, status, error, headers, keepsConnection)
     if (this.#isBodyComing) endReply(this.#request, this.#response, this.#context.timers)
@@ -299,6 +351,7 @@ export class PlainRequest implements AttemptEvents {
 
   #clientLeft(): void {
     if (this.#isEnded) return
+    this.#dropHedge(undefined)
     this.#end('abandoned')
     this.#attempt?.abort()
   }
@@ -307,6 +360,7 @@ export class PlainRequest implements AttemptEvents {
     if (this.#isEnded) return
     this.#isEnded = true
     this.#silence.stop()
+    this.#untilHedge.stop()
     this.#exchange.ended(end)
     this.#done()
   }

@@ -1,14 +1,13 @@
-import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { ExchangeEnd, ProxyExchange, ProxyStep } from '../contracts/http.ts'
-import { Attempt, type AttemptEvents } from './http-proxy-attempt.ts'
+import type { ExchangeEnd, ForwardStep, ProxyExchange, ProxyStep } from '../contracts/http.ts'
+import { Attempt, AttemptError, type AttemptEvents, boundsFor } from './http-proxy-attempt.ts'
+import type { IncomingRequest } from './http-proxy-client.ts'
 import { attemptFailure } from './http-proxy-failure.ts'
-import { passOnHeaders } from './http-proxy-headers.ts'
-import { refuseConnection } from './http-proxy-refusal.ts'
+import { instanceHeaders, passOnHeaders } from './http-proxy-headers.ts'
 import type { ProxyContext } from './http-proxy-request.ts'
-
-type Forward = Extract<ProxyStep, { kind: 'forward' }>
+import type { TunnelClient } from './http-proxy-tunnel-client.ts'
+import type { ReplyHead } from './http-reply-parser.ts'
 
 /** After one side has ended, the other has so long to follow. */
 const lingerMs = 10_000
@@ -20,13 +19,14 @@ const keepAliveMs = 30_000
  */
 export class Tunnel implements AttemptEvents {
   readonly #context: ProxyContext
-  readonly #request: IncomingMessage
-  readonly #client: Duplex
+  readonly #request: IncomingRequest
+  readonly #client: TunnelClient
+  readonly #stream: Duplex
   /** Bytes that the client sent after its handshake without waiting. */
   readonly #early: Buffer
   readonly #exchange: ProxyExchange
   readonly #done: () => void
-  #step: Forward | undefined
+  #step: ForwardStep | undefined
   #attempt: Attempt | undefined
   #instance: Duplex | undefined
   #isAnswered = false
@@ -34,8 +34,8 @@ export class Tunnel implements AttemptEvents {
 
   constructor(
     context: ProxyContext,
-    request: IncomingMessage,
-    client: Duplex,
+    request: IncomingRequest,
+    client: TunnelClient,
     early: Buffer,
     exchange: ProxyExchange,
     done: () => void,
@@ -43,27 +43,44 @@ export class Tunnel implements AttemptEvents {
     this.#context = context
     this.#request = request
     this.#client = client
+    this.#stream = client.stream
     this.#early = early
     this.#exchange = exchange
     this.#done = done
-    client.on('error', () => client.destroy())
-    client.once('close', () => this.#clientClosed())
+    this.#stream.on('error', () => this.#stream.destroy())
+    this.#stream.once('close', () => this.#clientClosed())
+    this.#stream.once('end', () => {
+      // Without a tunnel, nothing passes the client's end on to the instance.
+      if (this.#instance === undefined) this.#stream.destroy()
+    })
   }
 
   start(): void {
+    const { ready } = this.#exchange
+    if (ready === undefined) this.#next()
+    else void ready.then(() => this.#next())
+  }
+
+  #next(): void {
     if (this.#isEnded) return
     const step = this.#exchange.next()
+    if (step instanceof Promise) void step.then((known) => this.#take(known))
+    else this.#take(step)
+  }
+
+  #take(step: ProxyStep): void {
+    if (this.#isEnded) return
     if (step.kind === 'forward') {
       this.#forward(step)
       return
     }
     this.#end('refused')
-    refuseConnection(this.#client, step.status, step.error, step.replyHeaders)
+    this.#client.refuse(step.status, step.error, step.replyHeaders)
   }
 
   /** Cuts it. */
   abort(): void {
-    this.#client.destroy()
+    this.#stream.destroy()
     this.#attempt?.abort()
     this.#instance?.destroy()
   }
@@ -71,19 +88,37 @@ export class Tunnel implements AttemptEvents {
   /** Nothing is passed on before the answer: a WebSocket has no use for hints. */
   informed(): void {}
 
-  switched(reply: IncomingMessage, socket: Socket, early: Buffer): void {
+  switched(reply: ReplyHead, socket: Socket, early: Buffer): void {
+    if (!this.#client.accepts(reply)) {
+      socket.destroy()
+      this.failed(new AttemptError('HPE_UPGRADE', 'the reply has the wrong Sec-WebSocket-Accept'))
+      return
+    }
     socket.setKeepAlive(true, keepAliveMs)
-    this.#answer(reply, ['Connection', 'Upgrade', 'Upgrade', 'websocket'])
-    if (early.length > 0) this.#client.write(early)
+    this.#answer(reply, true)
+    if (early.length > 0) this.#stream.write(early)
     if (this.#early.length > 0) socket.write(this.#early)
-    this.#client.pipe(socket)
+    this.#stream.pipe(socket)
     this.#carry(socket)
   }
 
   /** The instance does not open a WebSocket: its reply ends with the connection. */
-  replied(reply: IncomingMessage): void {
-    this.#answer(reply, ['Connection', 'close'])
-    this.#carry(reply)
+  replied(reply: ReplyHead): void {
+    this.#answer(reply, false)
+  }
+
+  body(chunk: Buffer): void {
+    this.#stream.write(chunk)
+  }
+
+  awaiting(): void {
+    if (!this.#stream.writableNeedDrain) return
+    this.#attempt?.pause()
+    this.#stream.once('drain', () => this.#attempt?.resume())
+  }
+
+  completed(): void {
+    this.#stream.end(() => this.#stream.destroy())
   }
 
   failed(error: Error): void {
@@ -93,45 +128,51 @@ export class Tunnel implements AttemptEvents {
       return
     }
     this.#exchange.failed(attemptFailure(error, this.#attempt, true))
-    this.start()
+    this.#next()
   }
 
-  #forward(step: Forward): void {
+  #forward(step: ForwardStep): void {
     this.#step = step
-    const { rawHeaders, httpVersion, url } = this.#request
-    const headers = passOnHeaders(rawHeaders, step.requestHeaders)
-    headers.push('Via', `${httpVersion} althing`, 'Connection', 'Upgrade', 'Upgrade', 'websocket')
+    const { url } = this.#request
+    const headers = instanceHeaders(this.#request, step)
+    headers.push('Connection', 'Upgrade', 'Upgrade', 'websocket')
     try {
       const { instances, bounds, timers } = this.#context
-      const head = { method: 'GET', path: url as string, headers }
-      this.#attempt = new Attempt(instances.to(step.address), head, bounds, timers, this)
-      this.#attempt.request.end()
+      const head = { method: 'GET', path: step.target ?? (url as string), headers, isChunked: false }
+      this.#attempt = new Attempt(
+        instances.to(step.address),
+        head,
+        boundsFor(step, bounds),
+        timers,
+        this,
+        true,
+      )
+      this.#attempt.end()
+      this.#attempt.callOffAt(step.signal)
     } catch (error) {
       this.#attempt = undefined
       this.failed(error as Error)
     }
   }
 
-  #answer(reply: IncomingMessage, connection: readonly string[]): void {
+  #answer(reply: ReplyHead, isOpen: boolean): void {
     this.#isAnswered = true
     const { statusCode, statusMessage, rawHeaders } = reply
-    const fields = passOnHeaders(rawHeaders, (this.#step as Forward).replyHeaders).concat(connection)
-    this.#exchange.answered(statusCode as number)
-    let text = `HTTP/1.1 ${statusCode} ${statusMessage}\r\n`
-    for (let i = 0; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`
-    this.#client.write(`${text}\r\n`, 'latin1')
+    const fields = passOnHeaders(rawHeaders, (this.#step as ForwardStep).replyHeaders)
+    this.#exchange.answered(statusCode)
+    this.#client.answer(statusCode, statusMessage, fields, isOpen)
   }
 
-  #carry(instance: Duplex | IncomingMessage): void {
-    if ('write' in instance) this.#instance = instance
+  #carry(instance: Duplex): void {
+    this.#instance = instance
     instance.on('error', () => instance.destroy())
-    instance.pipe(this.#client)
-    this.#lingerAfter(instance, this.#client)
-    this.#lingerAfter(this.#client, instance)
+    instance.pipe(this.#stream)
+    this.#lingerAfter(instance, this.#stream)
+    this.#lingerAfter(this.#stream, instance)
     instance.once('close', () => this.#end('replied'))
   }
 
-  #lingerAfter(one: Duplex | IncomingMessage, other: Duplex | IncomingMessage): void {
+  #lingerAfter(one: Duplex, other: Duplex): void {
     one.once('end', () => {
       const timer = setTimeout(() => other.destroy(), lingerMs)
       timer.unref()
@@ -144,9 +185,8 @@ export class Tunnel implements AttemptEvents {
   }
 
   #clientClosed(): void {
-    const wasAnswered = this.#isAnswered
-    this.#end(wasAnswered ? 'replied' : 'abandoned')
-    if (!wasAnswered) this.#attempt?.abort()
+    this.#end(this.#isAnswered ? 'replied' : 'abandoned')
+    this.#attempt?.abort()
   }
 
   #end(end: ExchangeEnd): void {

@@ -1,170 +1,48 @@
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import {
-  type AddressInfo,
-  connect,
-  createServer as createTcpServer,
-  type Server as TcpServer,
-  type Socket,
-} from 'node:net'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { connect } from 'node:net'
 import { Agent, request as send } from 'undici'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createDeferred } from '../base/deferred.ts'
-import { refusal } from '../contracts/errors.ts'
-import type {
-  AttemptFailure,
-  HttpProxyOptions,
-  HttpProxyServer,
-  ProxyExchange,
-  ProxyHandler,
-  ProxyRequest,
-  ProxyStep,
-} from '../contracts/http.ts'
-import { NodeHttpProxyHost } from './http-proxy.ts'
+import type { HttpProxyServer } from '../contracts/http.ts'
+import {
+  cleanups,
+  deadAddress,
+  echo,
+  exchangeBytes,
+  listening,
+  opaque,
+  proxyTo,
+  rawUpstream,
+  ScriptedHandler,
+  upstream,
+} from './http-proxy-test-bed.test-support.ts'
+import { http1Wires, wires } from './http-proxy-wires.test-support.ts'
 
-const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
-
-/** Tries the given addresses in turn, then refuses; writes down all that it is told. */
-class ScriptedHandler implements ProxyHandler {
-  readonly calls: string[] = []
-  readonly requests: ProxyRequest[] = []
-  readonly failures: AttemptFailure[] = []
-  readonly ended = createDeferred<void>()
-  readonly #addresses: readonly string[]
-
-  constructor(...addresses: string[]) {
-    this.#addresses = addresses
-  }
-
-  begin(request: ProxyRequest): ProxyExchange {
-    this.requests.push(request)
-    let attempt = 0
-    return {
-      next: (): ProxyStep => {
-        const address = this.#addresses[attempt++]
-        this.calls.push(`next ${attempt}`)
-        if (address === undefined) {
-          const error = refusal('unavailable', 'nobody left')
-          return { kind: 'refuse', status: 503, error, replyHeaders: { 'retry-after': '1' } }
-        }
-        const requestHeaders = { 'x-forwarded-for': '9.9.9.9', 'x-secret': undefined }
-        return { kind: 'forward', address, requestHeaders, replyHeaders: { 'x-althing-node': `n${attempt}` } }
-      },
-      failed: (failure): void => {
-        this.failures.push(failure)
-        this.calls.push(`failed ${failure.phase} ${failure.kind} ${failure.canReplay}`)
-      },
-      answered: (status): void => void this.calls.push(`answered ${status}`),
-      ended: (end): void => {
-        this.calls.push(`ended ${end}`)
-        this.ended.resolve()
-      },
-    }
-  }
-}
-
-async function listening(server: Server | TcpServer): Promise<string> {
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  cleanups.push(() => {
-    if ('closeAllConnections' in server) server.closeAllConnections()
-    server.close()
-  })
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`
-}
-
-async function upstream(
-  listener: (request: IncomingMessage, response: ServerResponse) => void,
-): Promise<string> {
-  return listening(createServer(listener))
-}
-
-/** Answers each connection as told, without knowing HTTP. */
-async function rawUpstream(onConnection: (socket: Socket) => void): Promise<string> {
-  const sockets = new Set<Socket>()
-  cleanups.push(() => sockets.forEach((socket) => socket.destroy()))
-  return listening(
-    createTcpServer((socket) => {
-      sockets.add(socket)
-      socket.on('error', () => {})
-      onConnection(socket)
-    }),
-  )
-}
-
-async function proxyTo(
-  handler: ProxyHandler,
-  options: Partial<HttpProxyOptions> = {},
-): Promise<HttpProxyServer> {
-  const proxy = await new NodeHttpProxyHost().listen({ address: '127.0.0.1:0', ...options }, handler)
-  cleanups.push(() => proxy.close())
-  return proxy
-}
-
-/** The near end of a connection: nobody listens there, and nobody else is given it, as could happen to a port that is let go. */
-async function deadAddress(): Promise<string> {
-  const server = createTcpServer()
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const held = connect((server.address() as AddressInfo).port, '127.0.0.1')
-  const [far] = (await once(server, 'connection')) as [Socket]
-  cleanups.push(() => {
-    held.destroy()
-    far.destroy()
-    server.close()
-  })
-  return `127.0.0.1:${held.localPort}`
-}
-
-/** Sends bytes as they are; resolves with all that comes back until the other side closes. */
-async function exchangeBytes(address: string, ...parts: (string | Buffer)[]): Promise<string> {
-  const socket = connect(Number(address.split(':')[1]), '127.0.0.1')
-  cleanups.push(() => socket.destroy())
-  let received = ''
-  socket.on('data', (chunk) => {
-    received += chunk.toString('latin1')
-  })
-  socket.on('error', () => {})
-  for (const part of parts) socket.write(typeof part === 'string' ? Buffer.from(part, 'latin1') : part)
-  await once(socket, 'close')
-  return received
-}
-
-function echo(request: IncomingMessage, response: ServerResponse): void {
-  const chunks: Buffer[] = []
-  request.on('error', () => {})
-  request.on('data', (chunk: Buffer) => chunks.push(chunk))
-  response.setHeader('set-cookie', ['a=1', 'b=2'])
-  request.on('end', () => response.end(Buffer.concat(chunks)))
-}
-
-const opaque = (bytes: number): Buffer => Buffer.from(Array.from({ length: bytes }, (_, i) => (i * 31) % 251))
-
-describe('requests and replies', () => {
+describe.each(wires)('requests and replies over $name', (wire) => {
   test.each([0, 1, 1_000, 65_536, 65_537, 3_000_000])(
     'carries a body of %i bytes both ways',
     async (size) => {
       const handler = new ScriptedHandler(await upstream(echo))
-      const proxy = await proxyTo(handler)
+      const proxy = await wire.proxyTo(handler)
       const body = opaque(size)
-      const reply = await send(`http://${proxy.address}/echo?x=1`, { method: 'POST', body })
+      const reply = await wire.send(proxy, '/echo?x=1', { method: 'POST', body })
       expect(Buffer.from(await reply.body.arrayBuffer()).equals(body)).toBe(true)
       expect(reply.statusCode).toBe(200)
       expect(reply.headers['set-cookie']).toEqual(['a=1', 'b=2'])
       expect(reply.headers['x-althing-node']).toBe('n1')
       await handler.ended.promise
       expect(handler.calls).toEqual(['next 1', 'answered 200', 'ended replied'])
+      const httpVersion = wire.isHttp2 ? '2' : '1.1'
+      expect(handler.requests).toMatchObject([{ isSecure: wire.isSecure, httpVersion, target: '/echo?x=1' }])
     },
   )
 
   test('carries a body of unknown length', async () => {
-    const proxy = await proxyTo(new ScriptedHandler(await upstream(echo)))
+    const proxy = await wire.proxyTo(new ScriptedHandler(await upstream(echo)))
     const parts = Array.from({ length: 40 }, (_, i) => Buffer.alloc(10_000, i))
-    const reply = await send(`http://${proxy.address}/`, {
+    const reply = await wire.send(proxy, '/', {
       method: 'PUT',
       body: (async function* () {
         yield* parts
@@ -180,9 +58,9 @@ describe('requests and replies', () => {
       response.writeHead(200, { 'x-kept': 'yes', 'x-althing-node': 'forged', 'proxy-authenticate': 'Basic' })
       response.end()
     })
-    const proxy = await proxyTo(new ScriptedHandler(address))
-    const text = await exchangeBytes(
-      proxy.address,
+    const proxy = await wire.proxyTo(new ScriptedHandler(address))
+    const text = await wire.exchangeBytes(
+      proxy,
       'GET / HTTP/1.1\r\nHost: h\r\nConnection: close, X-Mine\r\nX-Mine: 1\r\nTE: trailers\r\nProxy-Authorization: s\r\n' +
         'X-Forwarded-For: 1.1.1.1\r\nX-Secret: s\r\nX-Kept: \xe9\r\n\r\n',
     )
@@ -202,14 +80,14 @@ describe('requests and replies', () => {
           .writeHead(200, { 'content-length': '12' })
           .end(request.method === 'HEAD' ? '' : 'twelve bytes')
     })
-    const proxy = await proxyTo(new ScriptedHandler(address))
-    const unchanged = await send(`http://${proxy.address}/304`)
+    const proxy = await wire.proxyTo(new ScriptedHandler(address))
+    const unchanged = await wire.send(proxy, '/304')
     expect([unchanged.statusCode, unchanged.headers.etag, await unchanged.body.text()]).toEqual([
       304,
       '"e"',
       '',
     ])
-    const head = await send(`http://${proxy.address}/`, { method: 'HEAD' })
+    const head = await wire.send(proxy, '/', { method: 'HEAD' })
     expect([head.headers['content-length'], await head.body.text()]).toEqual(['12', ''])
   })
 
@@ -234,12 +112,12 @@ describe('requests and replies', () => {
       }
       write()
     })
-    const proxy = await proxyTo(new ScriptedHandler(address))
-    const reply = await send(`http://${proxy.address}/`)
+    const proxy = await wire.proxyTo(new ScriptedHandler(address))
+    const reply = await wire.send(proxy, '/')
     let before = -1
     while (written !== before) {
       before = written
-      for (let i = 0; i < 20; i++) await (await send(`http://${proxy.address}/other`)).body.dump()
+      for (let i = 0; i < 20; i++) await (await wire.send(proxy, '/other')).body.dump()
     }
     expect(written).toBeLessThan(64 * 1024 * 1024)
     let received = 0
@@ -247,15 +125,39 @@ describe('requests and replies', () => {
     expect(received).toBe(total)
   })
 
+  test('events reach the client as they are sent, and a client that leaves frees the instance', async () => {
+    const events = createDeferred<ServerResponse>()
+    const left = createDeferred<void>()
+    const address = await upstream((_request, response) => {
+      response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
+      response.once('close', () => left.resolve())
+      events.resolve(response)
+    })
+    const handler = new ScriptedHandler(address)
+    const proxy = await wire.proxyTo(handler)
+    const { headers, body } = await wire.send(proxy, '/events')
+    expect(headers['content-type']).toBe('text/event-stream')
+    const instance = await events.promise
+    const received = body[Symbol.asyncIterator]()
+    for (const event of ['data: 1\n\n', 'data: 2\n\n']) {
+      instance.write(event)
+      expect(String((await received.next()).value)).toBe(event)
+    }
+    body.on('error', () => {}).destroy()
+    await left.promise
+    await handler.ended.promise
+    expect(handler.calls.at(-1)).toBe('ended abandoned')
+  })
+
   test('a body over the bound is refused, announced or not', async () => {
     const handler = new ScriptedHandler(await upstream(echo), await upstream(echo))
-    const proxy = await proxyTo(handler, { requestBodyBytesMax: 100_000 })
-    const announced = await send(`http://${proxy.address}/`, { method: 'POST', body: Buffer.alloc(100_001) })
+    const proxy = await wire.proxyTo(handler, { requestBodyBytesMax: 100_000 })
+    const announced = await wire.send(proxy, '/', { method: 'POST', body: Buffer.alloc(100_001) })
     expect(announced.statusCode).toBe(413)
     expect(await announced.body.json()).toMatchObject({ error: { code: 'too-large', outcome: 'none' } })
     const chunk = 'x'.repeat(0x8000)
-    const chunked = await exchangeBytes(
-      proxy.address,
+    const chunked = await wire.exchangeBytes(
+      proxy,
       'POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n',
       ...Array.from({ length: 5 }, () => `8000\r\n${chunk}\r\n`),
     )
@@ -264,20 +166,20 @@ describe('requests and replies', () => {
   })
 
   test('a request that waits for 100 is told to go on, or is refused', async () => {
-    const proxy = await proxyTo(new ScriptedHandler(await upstream(echo)), { requestBodyBytesMax: 10 })
+    const proxy = await wire.proxyTo(new ScriptedHandler(await upstream(echo)), { requestBodyBytesMax: 10 })
     const head = 'POST / HTTP/1.1\r\nHost: h\r\nConnection: close\r\nExpect: 100-continue\r\n'
-    expect(await exchangeBytes(proxy.address, `${head}Content-Length: 5\r\n\r\nhello`)).toMatch(
+    expect(await wire.exchangeBytes(proxy, `${head}Content-Length: 5\r\n\r\nhello`)).toMatch(
       /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200 OK[^]*hello/,
     )
-    expect(await exchangeBytes(proxy.address, `${head}Content-Length: 50\r\n\r\n`)).toMatch(/^HTTP\/1.1 413 /)
+    expect(await wire.exchangeBytes(proxy, `${head}Content-Length: 50\r\n\r\n`)).toMatch(/^HTTP\/1.1 413 /)
   })
 })
 
-describe('failing instances', () => {
+describe.each(wires)('failing instances, over $name', (wire) => {
   test('a refused connection is a failure before anything was sent, and the body goes whole to the next', async () => {
     const handler = new ScriptedHandler(await deadAddress(), await upstream(echo))
-    const proxy = await proxyTo(handler)
-    const reply = await send(`http://${proxy.address}/`, { method: 'POST', body: 'once' })
+    const proxy = await wire.proxyTo(handler)
+    const reply = await wire.send(proxy, '/', { method: 'POST', body: 'once' })
     expect(await reply.body.text()).toBe('once')
     expect(reply.headers['x-althing-node']).toBe('n2')
     await handler.ended.promise
@@ -291,8 +193,8 @@ describe('failing instances', () => {
   })
 
   test('when the handler has no more to try, its refusal reaches the client as JSON', async () => {
-    const proxy = await proxyTo(new ScriptedHandler(await deadAddress()))
-    const reply = await send(`http://${proxy.address}/`)
+    const proxy = await wire.proxyTo(new ScriptedHandler(await deadAddress()))
+    const reply = await wire.send(proxy, '/')
     expect([reply.statusCode, reply.headers['retry-after']]).toEqual([503, '1'])
     expect(await reply.body.json()).toEqual({
       error: { code: 'unavailable', message: 'nobody left', retryable: true, outcome: 'none' },
@@ -303,8 +205,8 @@ describe('failing instances', () => {
     const handler = new ScriptedHandler(
       await rawUpstream((socket) => socket.once('data', () => socket.destroy())),
     )
-    const proxy = await proxyTo(handler)
-    expect((await send(`http://${proxy.address}/`)).statusCode).toBe(503)
+    const proxy = await wire.proxyTo(handler)
+    expect((await wire.send(proxy, '/')).statusCode).toBe(503)
     expect(handler.calls).toContain('failed reply reset true')
   })
 
@@ -312,8 +214,8 @@ describe('failing instances', () => {
     const handler = new ScriptedHandler(
       await rawUpstream((socket) => socket.once('data', () => socket.destroy())),
     )
-    const proxy = await proxyTo(handler)
-    const reply = await send(`http://${proxy.address}/`, { method: 'POST', body: Buffer.alloc(1_000_000) })
+    const proxy = await wire.proxyTo(handler)
+    const reply = await wire.send(proxy, '/', { method: 'POST', body: Buffer.alloc(1_000_000) })
     expect(reply.statusCode).toBe(503)
     expect(handler.failures).toMatchObject([{ phase: 'reply', canReplay: false }])
   })
@@ -328,8 +230,8 @@ describe('failing instances', () => {
         }),
       ),
     )
-    const proxy = await proxyTo(handler)
-    const reply = await send(`http://${proxy.address}/`)
+    const proxy = await wire.proxyTo(handler)
+    const reply = await wire.send(proxy, '/')
     await expect(reply.body.text()).rejects.toThrow()
     await handler.ended.promise
     expect(handler.calls).toEqual(['next 1', 'answered 200', 'ended broken'])
@@ -337,8 +239,8 @@ describe('failing instances', () => {
 
   test('no reply in time is a timeout', async () => {
     const handler = new ScriptedHandler(await rawUpstream(() => {}))
-    const proxy = await proxyTo(handler, { replyTimeoutMs: 100 })
-    expect((await send(`http://${proxy.address}/`)).statusCode).toBe(503)
+    const proxy = await wire.proxyTo(handler, { replyTimeoutMs: 100 })
+    expect((await wire.send(proxy, '/')).statusCode).toBe(503)
     expect(handler.calls).toContain('failed reply timeout true')
   })
 
@@ -349,8 +251,8 @@ describe('failing instances', () => {
     const handler = new ScriptedHandler(
       await rawUpstream((socket) => socket.once('data', () => socket.write(reply, 'latin1'))),
     )
-    const proxy = await proxyTo(handler)
-    expect((await send(`http://${proxy.address}/`)).statusCode).toBe(503)
+    const proxy = await wire.proxyTo(handler)
+    expect((await wire.send(proxy, '/')).statusCode).toBe(503)
     expect(handler.failures).toMatchObject([{ phase: 'reply', kind: 'malformed' }])
   })
 
@@ -358,8 +260,8 @@ describe('failing instances', () => {
     'an instance that gave %j as its address is skipped',
     async (bad) => {
       const handler = new ScriptedHandler(bad, await upstream(echo))
-      const proxy = await proxyTo(handler)
-      expect((await send(`http://${proxy.address}/`)).statusCode).toBe(200)
+      const proxy = await wire.proxyTo(handler)
+      expect((await wire.send(proxy, '/')).statusCode).toBe(200)
       expect(handler.calls[1]).toMatch(/^failed connect/)
     },
   )
@@ -372,9 +274,9 @@ describe('failing instances', () => {
       arrived.resolve()
     })
     const handler = new ScriptedHandler(address)
-    const proxy = await proxyTo(handler)
+    const proxy = await wire.proxyTo(handler)
     const abort = new AbortController()
-    const reply = send(`http://${proxy.address}/`, { signal: abort.signal })
+    const reply = wire.send(proxy, '/', { signal: abort.signal })
     await arrived.promise
     abort.abort()
     await expect(reply).rejects.toThrow()
@@ -474,7 +376,7 @@ describe('WebSocket', () => {
   })
 })
 
-describe('hostile input', () => {
+describe.each(http1Wires)('hostile input over $name', (wire) => {
   const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n'
   test.each([
     ['bytes that are no HTTP', '\x16\x03\x01\x02\x00garbage\r\n\r\n', 400],
@@ -502,12 +404,12 @@ describe('hostile input', () => {
     '%s gets an error and a closed connection, and nothing reaches an instance',
     async (_title, bytes, status) => {
       const handler = new ScriptedHandler(await upstream(echo))
-      const proxy = await proxyTo(handler)
-      const text = await exchangeBytes(proxy.address, Buffer.from(bytes, 'latin1'))
+      const proxy = await wire.proxyTo(handler)
+      const text = await wire.exchangeBytes(proxy, Buffer.from(bytes, 'latin1'))
       expect(text).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
       expect(handler.calls).toEqual([])
       if (status !== 405 && !/Host/.test(bytes)) expect(text).not.toBe('')
-      expect((await send(`http://${proxy.address}/`)).statusCode).toBe(200)
+      expect((await wire.send(proxy, '/')).statusCode).toBe(200)
     },
   )
 
@@ -518,16 +420,16 @@ describe('hostile input', () => {
       response.write('01234')
       void release.promise.then(() => response.end('56789'))
     })
-    const proxy = await proxyTo(new ScriptedHandler(address))
-    const bytes = exchangeBytes(proxy.address, 'GET / HTTP/1.1\r\nHost: h\r\n\r\n\x00\x01garbage\r\n\r\n')
+    const proxy = await wire.proxyTo(new ScriptedHandler(address))
+    const bytes = wire.exchangeBytes(proxy, 'GET / HTTP/1.1\r\nHost: h\r\n\r\n\x00\x01garbage\r\n\r\n')
     const text = await bytes
     release.resolve()
     expect(text).not.toMatch(/01234.*HTTP\/1.1 400/s)
   })
 
   test('a client that never finishes its head is cut off', async () => {
-    const proxy = await proxyTo(new ScriptedHandler(), { requestTimeoutMs: 200 })
-    expect(await exchangeBytes(proxy.address, 'GET / HT')).toMatch(/^HTTP\/1.1 408 /)
+    const proxy = await wire.proxyTo(new ScriptedHandler(), { requestTimeoutMs: 200 })
+    expect(await wire.exchangeBytes(proxy, 'GET / HT')).toMatch(/^HTTP\/1.1 408 /)
   })
 })
 
@@ -544,12 +446,60 @@ describe('drain and close', () => {
     reply.catch(() => {})
     await arrived.promise
     const drained = proxy.drain(30_000)
-    await expect(send(`http://${proxy.address}/`, { dispatcher: new Agent() })).rejects.toThrow(
-      'ECONNREFUSED',
-    )
+    const isRefused = (): Promise<boolean> =>
+      new Promise((resolve) => {
+        const socket = connect(Number(proxy.address.split(':')[1]), '127.0.0.1', () => {
+          socket.destroy()
+          resolve(false)
+        })
+        socket.on('error', () => resolve(true))
+      })
+    await expect.poll(isRefused).toBe(true)
     release.resolve()
     const { headers, body } = await reply
     expect([headers.connection, await body.text()]).toEqual(['close', 'late'])
+    await drained
+  })
+
+  test('a request on a kept connection is answered, and told to be the last there', async () => {
+    const proxy = await proxyTo(new ScriptedHandler(await upstream(echo), await upstream(echo)))
+    const dispatcher = new Agent({ connections: 1 })
+    cleanups.push(() => dispatcher.destroy())
+    const first = await send(`http://${proxy.address}/`, { dispatcher })
+    await first.body.dump()
+    expect(first.headers.connection).toBe('keep-alive')
+    const drained = proxy.drain(30_000)
+    const last = await send(`http://${proxy.address}/`, { dispatcher })
+    await last.body.dump()
+    expect([last.statusCode, last.headers.connection]).toEqual([200, 'close'])
+    await drained
+  })
+
+  test('a reply that a slow reader has not taken yet is not cut short', async () => {
+    const size = 8 * 1024 * 1024
+    const address = await upstream((_request, response) => response.end(Buffer.alloc(size)))
+    const handler = new ScriptedHandler(address)
+    const proxy = await proxyTo(handler)
+    const { body } = await send(`http://${proxy.address}/`)
+    const drained = proxy.drain(30_000)
+    expect((await body.arrayBuffer()).byteLength).toBe(size)
+    await drained
+  })
+
+  test('connections that wait to be accepted are served', async () => {
+    const proxy = await proxyTo(new ScriptedHandler(await upstream(echo)))
+    const port = Number(proxy.address.split(':')[1])
+    const replies = Array.from({ length: 50 }, async () => {
+      const socket = connect(port, '127.0.0.1')
+      socket.write('GET / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
+      const chunks: Buffer[] = []
+      for await (const chunk of socket) chunks.push(chunk as Buffer)
+      return Buffer.concat(chunks).toString('latin1').slice(0, 12)
+    })
+    // The system has taken them by the next turn, and the proxy at most one of them.
+    await new Promise((resolve) => setImmediate(resolve))
+    const drained = proxy.drain(20_000)
+    expect(new Set(await Promise.all(replies))).toEqual(new Set(['HTTP/1.1 200']))
     await drained
   })
 

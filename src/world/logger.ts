@@ -1,5 +1,6 @@
 import pino from 'pino'
 import { visibleJson } from '../base/visible-text.ts'
+import { currentTrace } from '../contracts/tracing.ts'
 import type { Logger, LogLevel } from '../contracts/world.ts'
 
 /** JSON lines on stderr, with nothing in them that a terminal obeys. Synchronous: the lines before a crash are the ones that matter. */
@@ -15,8 +16,14 @@ export class NodeLogger implements Logger {
   }
 
   log(level: LogLevel, message: string, fields: Readonly<Record<string, unknown>> = {}): void {
-    this.#pino[level](plainFields(fields), message)
+    this.#pino[level]({ ...plainFields(fields), ...traceFields() }, message)
   }
+}
+
+/** By the names that OpenTelemetry gives them in logs. */
+export function traceFields(): { readonly trace_id?: string; readonly span_id?: string } {
+  const place = currentTrace()
+  return place === undefined ? {} : { trace_id: place.traceId, span_id: place.spanId }
 }
 
 /** JSON has no form for an `Error`: it would be written as `{}`. */

@@ -39,7 +39,7 @@ export class NodeProbes implements Probes {
         response.on('end', () => resolve({ status: response.statusCode ?? 0, text: text.text }))
       })
       asked.on('error', (cause) => reject(unavailable(request.url, cause)))
-      asked.end()
+      asked.end(request.body)
       return () => asked.destroy()
     })
   }

@@ -1,0 +1,95 @@
+import type { Agent } from 'undici'
+import { LinkedSignal } from '../base/any-signal.ts'
+import { errorText } from '../base/error-text.ts'
+import { AlthingError } from '../contracts/errors.ts'
+import type { HttpAnswer, HttpCall, HttpClient } from '../contracts/http-client.ts'
+
+/** Shorter than most servers keep an idle connection (5 s in Node.js): a request that meets the close of its connection is lost. */
+const idleMs = 4_000
+
+/** Errors that say that no byte of the request has left. */
+const refusals: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'UND_ERR_CONNECT_TIMEOUT',
+])
+
+export class NodeHttpClient implements HttpClient {
+  #agent: Promise<Agent> | undefined
+
+  async send(address: string, { method, target, headers, body, signals }: HttpCall): Promise<HttpAnswer> {
+    this.#agent ??= createAgent()
+    const agent = await this.#agent
+    const linked = new LinkedSignal(signals)
+    const { signal } = linked
+    try {
+      const reply = await agent.request({
+        origin: `http://${address}`,
+        path: target,
+        method: method as 'GET',
+        headers,
+        body: body ?? null,
+        signal,
+      })
+      reply.body.once('close', () => linked.release())
+      return new NodeHttpAnswer(reply)
+    } catch (cause) {
+      linked.release()
+      if (signal.aborted) throw signal.reason
+      const { code = '' } = cause as NodeJS.ErrnoException
+      if (code === 'UND_ERR_INVALID_ARG')
+        throw new AlthingError('invalid-argument', `the request cannot be sent: ${errorText(cause)}`, {
+          cause,
+          outcome: 'none',
+        })
+      throw new AlthingError('unavailable', `${address} does not answer: ${errorText(cause)}`, {
+        cause,
+        outcome: refusals.has(code) ? 'none' : 'unknown',
+      })
+    }
+  }
+
+  async close(): Promise<void> {
+    await (await this.#agent)?.close()
+  }
+}
+
+async function createAgent(): Promise<Agent> {
+  const undici = await import('undici')
+  return new undici.Agent({
+    keepAliveTimeout: idleMs,
+    connect: { timeout: 2_000 },
+    // The caller has its own time limits.
+    headersTimeout: 0,
+    bodyTimeout: 0,
+  })
+}
+
+type Reply = Awaited<ReturnType<Agent['request']>>
+
+class NodeHttpAnswer implements HttpAnswer {
+  readonly #reply: Reply
+
+  constructor(reply: Reply) {
+    this.#reply = reply
+  }
+
+  get status(): number {
+    return this.#reply.statusCode
+  }
+
+  get headers(): Reply['headers'] {
+    return this.#reply.headers
+  }
+
+  get body(): ReadableStream<Uint8Array> {
+    return this.#reply.body.body as unknown as ReadableStream<Uint8Array>
+  }
+
+  text(): Promise<string> {
+    return this.#reply.body.text()
+  }
+}

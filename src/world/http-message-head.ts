@@ -1,0 +1,23 @@
+/** A message that cannot be sent as HTTP/1.1. */
+export class UnfitHeadError extends Error {
+  override readonly name = 'UnfitHeadError'
+  readonly code = 'ERR_INVALID_CHAR'
+}
+
+const linesPattern = /^[\t -~\x80-\xff]+\r\n(?:[!#$%&'*+\-.^_`|~\w]+: [\t -~\x80-\xff]*\r\n)*$/
+
+/** The first line of a message and its fields (names and values in turn), without the empty line at the end. Throws an {@link UnfitHeadError}. */
+export function headText(firstLine: string, fields: readonly string[]): string {
+  let text = `${firstLine}\r\n`
+  for (let i = 0; i < fields.length; i += 2) text += `${fields[i]}: ${fields[i + 1]}\r\n`
+  if (!linesPattern.test(text) || !hasLines(text, 1 + fields.length / 2))
+    throw new UnfitHeadError('its target or one of its fields is not fit for HTTP/1.1')
+  return text
+}
+
+/** More lines would be fields that were hidden in the value of another. */
+function hasLines(text: string, count: number): boolean {
+  let at = -1
+  for (let i = 0; i < count; i++) at = text.indexOf('\n', at + 1)
+  return at === text.length - 1
+}

@@ -1,0 +1,108 @@
+import type { Socket } from 'node:net'
+import type { Exchanges, Origin } from './http-proxy-exchanges.ts'
+import { SimpleReply } from './http-proxy-simple-reply.ts'
+import { readSimpleRequest } from './http-proxy-simple-request.ts'
+
+/** Bytes held that came before the reply to the request before them was written. */
+const heldBytesMax = 64 * 1024
+
+export interface SimpleClientOwner {
+  readonly exchanges: Exchanges
+  readonly keepAliveSeconds: number
+  /** The connection is Node's from now on, with `bytes` as the next that come. */
+  passOn(client: SimpleClient, bytes: Buffer | undefined): void
+  closed(client: SimpleClient): void
+}
+
+/**
+ * A connection whose requests have all been simple so far. The first that is not goes to the HTTP server of Node.js with all its bytes, and the connection with it: so each
+ * request is read by one reader only.
+ */
+export class SimpleClient {
+  readonly socket: Socket
+  readonly #owner: SimpleClientOwner
+  readonly #origin: Origin
+  #reply: SimpleReply | undefined
+  #held: Buffer[] = []
+  #heldBytes = 0
+  #hasServed = false
+  #quietSeconds = 0
+  #isLast = false
+
+  constructor(socket: Socket, isSecure: boolean, owner: SimpleClientOwner) {
+    this.socket = socket
+    this.#owner = owner
+    this.#origin = { remoteAddress: socket.remoteAddress ?? '', isSecure }
+    socket
+      .on('data', this.#read)
+      .on('drain', this.#drained)
+      .on('end', this.#ended)
+      .on('error', this.#failed)
+      .on('close', this.#closed)
+  }
+
+  /** Closes the connection, after the reply that is under way. */
+  leave(): void {
+    this.#isLast = true
+    if (this.#reply === undefined) this.socket.destroySoon()
+  }
+
+  /** Called once a second. A client that has yet to send something is watched by Node.js. */
+  passSecond(): void {
+    if (this.#reply !== undefined) return
+    this.#quietSeconds += 1
+    if (!this.#hasServed) this.#passOn(undefined)
+    else if (this.#quietSeconds > this.#owner.keepAliveSeconds) this.socket.destroySoon()
+  }
+
+  readonly #read = (bytes: Buffer): void => {
+    if (this.#isLast) return
+    if (this.#reply !== undefined) {
+      this.#held.push(bytes)
+      this.#heldBytes += bytes.length
+      if (this.#heldBytes > heldBytesMax) this.socket.pause()
+      return
+    }
+    const { exchanges, keepAliveSeconds } = this.#owner
+    const request = readSimpleRequest(bytes, exchanges.context.bounds)
+    if (request === undefined) {
+      this.#passOn(bytes)
+      return
+    }
+    this.#hasServed = true
+    this.#quietSeconds = 0
+    this.#reply = new SimpleReply(this.socket, request.method, keepAliveSeconds, this.#replied)
+    exchanges.serve(request, this.#reply, false, this.#origin)
+  }
+
+  readonly #replied = (closes: boolean): void => {
+    this.#reply = undefined
+    if (closes || this.#isLast) this.socket.destroySoon()
+    else if (this.#heldBytes > 0) this.#passOn(Buffer.concat(this.#held))
+  }
+
+  readonly #drained = (): void => this.#reply?.drained()
+
+  readonly #ended = (): void => {
+    // As Node.js does it: a client that has ended its side gets no reply any more.
+    if (this.#reply === undefined) this.socket.destroySoon()
+    else this.socket.destroy()
+  }
+
+  readonly #failed = (): void => void this.socket.destroy()
+
+  readonly #closed = (): void => {
+    this.#owner.closed(this)
+    this.#reply?.closed()
+  }
+
+  #passOn(bytes: Buffer | undefined): void {
+    this.socket
+      .off('data', this.#read)
+      .off('drain', this.#drained)
+      .off('end', this.#ended)
+      .off('error', this.#failed)
+      .off('close', this.#closed)
+    this.#owner.passOn(this, bytes)
+  }
+}
