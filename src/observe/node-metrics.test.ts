@@ -1,8 +1,10 @@
+import { FigureTotals } from './figures/figure-totals.ts'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { type NodeGauges, NodeMetrics } from './node-metrics.ts'
-import type { OperationGauges } from './operation-metrics.ts'
+import { gatewayMetrics } from './gateway-metrics.ts'
+import { NodeMetrics } from './node-metrics.ts'
+import type { NodeGauges, OperationGauges } from './cluster-metrics.ts'
 
 const textOf = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../../docs/${path}`, import.meta.url)), 'utf8')
@@ -61,6 +63,7 @@ function bedOf(now: NodeGauges): Bed {
     metrics: new NodeMetrics({
       labels: {},
       version: '1.0.0',
+      figures: new FigureTotals({ monotonicMs: () => 0 }, 10),
       gauges: () => {
         bed.asked++
         return bed.now
@@ -82,9 +85,13 @@ async function samplesOf({ metrics }: Bed): Promise<Map<string, number>> {
   return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(' ')), Number(line.split(' ').at(-1))]))
 }
 
-/** Without what a histogram makes of its name. */
-async function namesOf({ metrics }: Bed): Promise<string[]> {
-  const { text } = await metrics.text()
+/** Those of nodes and gateways, without what a histogram makes of its name. */
+async function allNames(): Promise<string[]> {
+  const ofGateways = gatewayMetrics(
+    () => [],
+    () => 0,
+  )
+  const text = (await bedOf(node).metrics.text()).text + (await ofGateways.metrics())
   return [...text.matchAll(/^# TYPE (\w+) /gm)].map(([, name]) => name as string).toSorted()
 }
 
@@ -117,7 +124,7 @@ describe('the metrics of a node', () => {
     expect([...samples.keys()].some((name) => name.includes('check="clock"'))).toBe(false)
   })
 
-  test('tell of the queues and caches that are given, and forget them when they are gone', async () => {
+  test('tell of the queues, caches and policies that are given, and forget them when they are gone', async () => {
     const { metrics } = bedOf(node)
     const counts = { waiting: 4, delayed: 0, active: 1, retrying: 0, dead: 2, workers: 3 }
     const queue = { name: 'mails', ...counts, isPaused: true, dueSinceMs: 5_000, perSecond: { added: 0.5 } }
@@ -125,13 +132,35 @@ describe('the metrics of a node', () => {
       ...{ name: 'users', processes: 2, entries: 10, hits: 7, sharedHits: 2, misses: 1 },
       ...{ staleHits: 1, loads: 3, loadsFailed: 1, stalenessMsMax: 1_500 },
     }
-    const { text } = await metrics.text({ queues: [queue], caches: [cache] })
+    const policy = {
+      ...{ name: 'orders', instances: 3, open: 2, alone: ['shop'], calls: 9, failures: 4 },
+      ...{ timeouts: 1, retries: 2, fallbacks: 0, refused: 5 },
+    }
+    const { text } = await metrics.text({
+      compute: {
+        tenants: [{ name: 'a', running: 1, waiting: 4 }],
+        workers: [{ id: 'w', alarms: ['disk'] }],
+        services: [{ name: 'web', running: 1, wanted: 3 }],
+      },
+      transactions: [{ name: 'order', open: 3, failing: 0, parked: 1 }],
+      queues: [queue],
+      caches: [cache],
+      policies: [policy],
+      sessions: [{ name: 'chat', sessions: 3 }],
+    })
     for (const line of [
       'althing_queue_jobs{queue="mails",state="dead"} 2',
       'althing_cache_answers{cache="users",from="process"} 7',
       'althing_cache_loads_failed{cache="users"} 1',
       'althing_cache_staleness_seconds_max{cache="users"} 1.5',
       'althing_queue_workers{queue="mails"} 3',
+      'althing_policy_events{policy="orders",event="refused"} 5',
+      'althing_compute_tasks{tenant="a",state="waiting"} 4',
+      'althing_compute_worker_alarm{worker="w",resource="disk"} 1',
+      'althing_compute_instances_missing{service="web"} 2',
+      'althing_transactions{name="order",state="parked"} 1',
+      'althing_sessions{name="chat"} 3',
+      'althing_policy_instances{policy="orders",state="alone"} 1',
       'althing_queue_paused{queue="mails"} 1',
       'althing_queue_due_timestamp_seconds{queue="mails"} 5',
       'althing_queue_jobs_per_second{queue="mails",event="added"} 0.5',
@@ -169,6 +198,14 @@ describe('the metrics of a node', () => {
     expect((await samplesOf(bed)).get('althing_reads_total')).toBe(10)
   })
 
+  // prometheus/client_python#875
+  test('forget a member that was removed', async () => {
+    const bed = bedOf(node)
+    expect((await bed.metrics.text()).text).toContain('peer="2"')
+    bed.now = { ...node, members: node.members.slice(0, 1) }
+    expect([...(await samplesOf(bed)).keys()].filter((name) => name.includes('peer="2"'))).toEqual([])
+  })
+
   test('look at the node once for each scrape', async () => {
     const bed = bedOf(node)
     await bed.metrics.text()
@@ -182,13 +219,13 @@ describe('the metrics of a node', () => {
       if (cell === undefined) continue
       for (const [, name] of cell.matchAll(/`(althing_\w+)/g)) listed.add(name as string)
     }
-    expect([...listed].toSorted()).toEqual(await namesOf(bedOf(node)))
+    expect([...listed].toSorted()).toEqual(await allNames())
   })
 
   test('include every one that the alerts of the examples name, and each alert says what to do', async () => {
     const rules = textOf('examples/alerts.yml')
     const named = new Set([...rules.matchAll(/\balthing_\w+/g)].map(([name]) => name.replace(/_bucket$/, '')))
-    const known = await namesOf(bedOf(node))
+    const known = await allNames()
     expect([...named].filter((name) => !known.includes(name))).toEqual([])
     const alerts = rules.split(/^ {6}- alert: /m).slice(1)
     expect(alerts.length).toBeGreaterThan(15)
@@ -197,6 +234,28 @@ describe('the metrics of a node', () => {
       expect(alert).toMatch(/severity: (page|ticket)/)
       expect(alert).toMatch(/summary: '.+'/)
       expect(alert).toMatch(/description: '.{20,}'/)
+    }
+  })
+
+  test('include every one that the dashboard for Grafana draws, with the labels it asks for', async () => {
+    const { panels } = JSON.parse(textOf('examples/grafana-dashboard.json')) as {
+      readonly panels: readonly { readonly targets?: readonly { readonly expr: string }[] }[]
+    }
+    const asked = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
+    expect(asked.length).toBeGreaterThan(25)
+    const page = textOf('blocks/metrics.md')
+    const known = await allNames()
+    for (const expr of asked) {
+      const named = [...expr.matchAll(/\b(althing_\w+?)(?:_bucket)?\b/g)].map(([, name = '']) => name)
+      expect(named).not.toEqual([])
+      expect(known).toEqual(expect.arrayContaining(named))
+      const labels = [...expr.matchAll(/by \(([^)]+)\)|(\w+)(?:=~|!=|=)"/g)]
+        .flatMap(([, by, own]) => (by ?? own ?? '').split(', '))
+        .filter((label) => !['le', 'cluster', 'node', 'service'].includes(label))
+      const [name = ''] = named
+      const listed = page.split('\n').find((line) => line.startsWith('|') && line.includes(`\`${name}`)) ?? ''
+      for (const label of labels)
+        expect([name, listed]).toEqual([name, expect.stringMatching(`\\b${label}\\b`)])
     }
   })
 })

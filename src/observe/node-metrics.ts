@@ -1,56 +1,28 @@
-import { Counter, Gauge, Histogram, Registry } from 'prom-client'
-import type { LoopDelay } from '../contracts/vitals.ts'
+import { Counter, Histogram, Registry } from 'prom-client'
+import type { Sample } from './alerts/alert-readings.ts'
+import { type BlockGauges, blockMetrics } from './block-metrics.ts'
 import {
-  type BlockGauges,
-  type FoundGauge,
-  type OperationGauges,
-  registerOperationMetrics,
-  type WatchedMember,
-} from './operation-metrics.ts'
+  memberMetrics,
+  type NodeGauges,
+  type ProcessGauges,
+  processMetrics,
+  upkeepMetrics,
+} from './cluster-metrics.ts'
+import { FigureMetrics } from './figures/figure-metrics.ts'
+import type { FigureTotals } from './figures/figure-totals.ts'
+import { type MetricValue, registerTable } from './metric-table.ts'
+import { type MetricsText, metricsText } from './metrics-text.ts'
+import { OperationMeter } from './operation-meter.ts'
 
-/** What a node is like at the moment its metrics are asked for. */
-export interface NodeGauges {
-  readonly role: string
-  readonly term: number
-  readonly leader: number
-  readonly commitIndex: number
-  readonly appliedIndex: number
-  readonly lastIndex: number
-  readonly firstIndex: number
-  readonly persistedIndex: number
-  readonly revision: number
-  readonly compactRevision: number
-  readonly keys: number
-  readonly leases: number
-  readonly watchers: number
-  readonly clients: number
-  readonly isReady: boolean
-  readonly members: readonly {
-    readonly id: number
-    readonly isVoter: boolean
-    readonly isConnected: boolean
-    readonly matchIndex?: number
-    readonly seen?: WatchedMember['seen']
-  }[]
-  readonly groups?: { readonly copies: number; readonly leading: number }
-  readonly operations?: OperationGauges
-  readonly vitals?: {
-    readonly certificates?: readonly { readonly file: string; readonly endsWallMs: number }[]
-  }
-}
-
-export interface NodeMetricsOptions {
+export interface NodeMetricsOptions extends ProcessGauges {
   /** Labels on every metric. */
   readonly labels: Readonly<Record<string, string>>
-  readonly version: string
+  /** What programs count. */
+  readonly figures: FigureTotals
   /** Asked for once for each scrape. */
   gauges(): NodeGauges
-  findings(): readonly FoundGauge[]
-  loopDelay(): LoopDelay
 }
 
-const noBlocks: BlockGauges = { queues: [], caches: [] }
-const roles = ['follower', 'pre-candidate', 'candidate', 'leader']
 /** From a fast disk or a busy memory to what a person would notice. */
 const secondsBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
@@ -58,7 +30,9 @@ const secondsBuckets = [
 
 /** The metrics of one node, in a registry of their own. Names begin with `althing_`; `docs/blocks/metrics.md` tells what each means. */
 export class NodeMetrics {
-  readonly registry = new Registry()
+  readonly #registry = new Registry()
+  /** Of this process, once it is started. */
+  readonly operations = new OperationMeter()
   readonly #proposals: Counter
   readonly #reads: Counter
   readonly #leaderChanges: Counter
@@ -69,12 +43,14 @@ export class NodeMetrics {
   readonly #requests: Counter<'route' | 'method' | 'status'>
   readonly #requestSeconds: Histogram<'route' | 'method'>
   readonly #options: NodeMetricsOptions
+  readonly #figures: FigureMetrics
   #now: NodeGauges | undefined
-  #blocks: BlockGauges = noBlocks
+  #blocks: BlockGauges | undefined
 
   constructor(options: NodeMetricsOptions) {
     this.#options = options
-    this.registry.setDefaultLabels(options.labels)
+    this.#registry.setDefaultLabels(options.labels)
+    this.#figures = new FigureMetrics(options.figures, this.#registry)
     this.#proposals = this.#counter(
       'raft_proposals_total',
       'Commands that this node put into the log as leader',
@@ -94,7 +70,7 @@ export class NodeMetrics {
     )
     this.#apply = this.#histogram('raft_apply_seconds', 'To apply a batch of committed entries to the store')
     this.#sync = this.#histogram('disk_sync_seconds', 'To make a write durable (fdatasync)')
-    const registers = [this.registry]
+    const registers = [this.#registry]
     this.#requests = new Counter({
       name: 'althing_http_requests_total',
       help: 'HTTP requests answered',
@@ -108,18 +84,11 @@ export class NodeMetrics {
       buckets: secondsBuckets,
       registers,
     })
-    const now = (): NodeGauges => this.#now ?? options.gauges()
-    registerNodeGauges(this.registry, { ...options, gauges: now })
-    registerOperationMetrics(this.registry, {
-      operations: () => now().operations,
-      groups: () => now().groups,
-      members: () => now().members,
-      certificates: () => now().vitals?.certificates ?? [],
-      findings: () => options.findings(),
-      blocks: () => this.#blocks,
-    })
-    registerLoopGauges(this.registry, options.loopDelay)
-    registerProcessMetrics(this.registry)
+    registerTable(this.#registry, memberMetrics, () => this.#now)
+    registerTable(this.#registry, upkeepMetrics(), () => this.#now?.operations)
+    registerTable(this.#registry, blockMetrics, () => this.#blocks)
+    registerTable(this.#registry, processMetrics, () => options)
+    this.operations.register(this.#registry)
   }
 
   proposed(commands: number): void {
@@ -155,15 +124,33 @@ export class NodeMetrics {
     this.#requestSeconds.observe({ route, method }, seconds)
   }
 
-  /** `blocks`: as of now, on the one node that tells of them. */
-  async text(blocks = noBlocks): Promise<{ readonly text: string; readonly contentType: string }> {
+  /** `blocks`: as of now, on the one node that tells of them. `accept`: the formats that the scraper takes. */
+  async text(blocks?: BlockGauges, accept?: string): Promise<MetricsText> {
     this.#now = this.#options.gauges()
     this.#blocks = blocks
-    return { text: await this.registry.metrics(), contentType: this.registry.contentType }
+    this.#figures.refresh()
+    return await metricsText(this.#registry, accept)
+  }
+
+  /** The present values of the metrics of these names; those of a histogram have its endings. */
+  async samples(names: readonly string[], blocks?: BlockGauges): Promise<Sample[]> {
+    this.#now = this.#options.gauges()
+    this.#blocks = blocks
+    this.#figures.refresh()
+    const families = new Set(names.flatMap((name) => [name, name.replace(/_(bucket|sum|count)$/, '')]))
+    const metrics = [...families].flatMap((name) => this.#registry.getSingleMetric(name) ?? [])
+    const found = await Promise.all(metrics.map(async (metric) => await metric.get()))
+    return found.flatMap(({ name: family, values }) =>
+      (values as readonly MetricValue[]).flatMap(({ metricName: name = family, labels, value }) => {
+        if (!names.includes(name)) return []
+        const texts = Object.entries(labels).map(([label, text]) => [label, String(text)])
+        return [{ name, value, labels: { ...this.#options.labels, ...Object.fromEntries(texts) } }]
+      }),
+    )
   }
 
   #counter(name: string, help: string): Counter {
-    return new Counter({ name: `althing_${name}`, help, registers: [this.registry] })
+    return new Counter({ name: `althing_${name}`, help, registers: [this.#registry] })
   }
 
   #histogram(name: string, help: string): Histogram {
@@ -171,128 +158,7 @@ export class NodeMetrics {
       name: `althing_${name}`,
       help,
       buckets: secondsBuckets,
-      registers: [this.registry],
+      registers: [this.#registry],
     })
   }
-}
-
-type NumberGauge = {
-  readonly [Key in keyof NodeGauges]-?: NodeGauges[Key] extends number ? Key : never
-}[keyof NodeGauges]
-
-const numberGauges: Readonly<Record<NumberGauge, readonly [name: string, help: string]>> = {
-  term: ['raft_term', 'Term'],
-  leader: ['raft_leader', 'Member that leads, as this node knows; 0: none'],
-  commitIndex: ['raft_commit_index', 'Last log entry known to be committed'],
-  appliedIndex: ['raft_applied_index', 'Last log entry applied to the store'],
-  lastIndex: ['raft_last_index', 'Last log entry'],
-  firstIndex: ['raft_first_index', 'First log entry that is kept'],
-  persistedIndex: ['raft_persisted_index', 'Last log entry that is on the disk of this node'],
-  revision: ['store_revision', 'Revision of the copy of this node'],
-  compactRevision: ['store_compact_revision', 'Oldest revision that can be read'],
-  keys: ['store_keys', 'Keys'],
-  leases: ['store_leases', 'Leases'],
-  watchers: ['store_watchers', 'Watches that this node serves'],
-  clients: ['clients', 'Client connections'],
-}
-
-function registerNodeGauges(registry: Registry, options: NodeMetricsOptions): void {
-  const info = new Gauge({
-    name: 'althing_info',
-    help: 'Always 1',
-    labelNames: ['version'],
-    registers: [registry],
-  })
-  info.set({ version: options.version }, 1)
-  for (const [field, [name, help]] of Object.entries(numberGauges)) {
-    gauge(registry, name, help, () => options.gauges()[field as NumberGauge])
-  }
-  gauge(registry, 'ready', '1: this node knows a leader and has caught up', () =>
-    Number(options.gauges().isReady),
-  )
-  registry.registerMetric(
-    new Gauge({
-      name: 'althing_raft_role',
-      help: '1 for the role that the node has, 0 for the others',
-      labelNames: ['role'],
-      registers: [],
-      collect() {
-        const { role } = options.gauges()
-        for (const each of roles) this.set({ role: each }, Number(each === role))
-      },
-    }),
-  )
-  registry.registerMetric(
-    new Gauge({
-      name: 'althing_peer_connected',
-      help: '1: this node has a connection to the member',
-      labelNames: ['peer'],
-      registers: [],
-      collect() {
-        for (const { id, isConnected } of options.gauges().members)
-          this.set({ peer: String(id) }, Number(isConnected))
-      },
-    }),
-  )
-  registry.registerMetric(
-    new Gauge({
-      name: 'althing_peer_match_index',
-      help: 'On the leader: last log entry that the member is known to have',
-      labelNames: ['peer'],
-      registers: [],
-      collect() {
-        this.reset()
-        for (const { id, matchIndex } of options.gauges().members)
-          if (matchIndex !== undefined) this.set({ peer: String(id) }, matchIndex)
-      },
-    }),
-  )
-}
-
-function registerLoopGauges(registry: Registry, loopDelay: () => LoopDelay): void {
-  registry.registerMetric(
-    new Gauge({
-      name: 'althing_event_loop_delay_seconds',
-      help: 'How late the event loop runs its timers',
-      labelNames: ['stat'],
-      registers: [],
-      collect() {
-        const { meanMs, p50Ms, p99Ms, maxMs } = loopDelay()
-        for (const [stat, ms] of Object.entries({ mean: meanMs, p50: p50Ms, p99: p99Ms, max: maxMs }))
-          this.set({ stat }, ms / 1_000)
-      },
-    }),
-  )
-}
-
-function registerProcessMetrics(registry: Registry): void {
-  let seenMicros = 0
-  registry.registerMetric(
-    new Counter({
-      name: 'althing_process_cpu_seconds_total',
-      help: 'User and system time of the process',
-      registers: [],
-      collect() {
-        const { user, system } = process.cpuUsage()
-        this.inc((user + system - seenMicros) / 1_000_000)
-        seenMicros = user + system
-      },
-    }),
-  )
-  gauge(registry, 'process_resident_bytes', 'Memory of the process', () => process.memoryUsage.rss())
-  gauge(registry, 'process_heap_used_bytes', 'JavaScript heap in use', () => process.memoryUsage().heapUsed)
-  gauge(registry, 'process_uptime_seconds', 'Since the process began', () => process.uptime())
-}
-
-function gauge(registry: Registry, name: string, help: string, value: () => number): void {
-  registry.registerMetric(
-    new Gauge({
-      name: `althing_${name}`,
-      help,
-      registers: [],
-      collect() {
-        this.set(value())
-      },
-    }),
-  )
 }

@@ -1,0 +1,157 @@
+import { AlertReadings, groupOf, type Labels, type Reading, type Sample } from './alert-readings.ts'
+import type { AlertSeverity, RulePlan } from './alert-rule.ts'
+import type { KnownHours } from './usual-hours.ts'
+
+/** Something that a rule found, from its first sign until some days after its end. */
+export interface Alert {
+  readonly rule: string
+  readonly labels: Labels
+  readonly severity: AlertSeverity
+  readonly summary: string
+  readonly advice?: string | undefined
+  /** `pending`: not for long enough yet. */
+  readonly state: 'pending' | 'firing' | 'ended'
+  readonly value?: number | undefined
+  /** Since when it has been so. */
+  readonly sinceMs: number
+  readonly endedMs?: number | undefined
+  /** The last state that the webhook has taken. */
+  readonly told?: 'firing' | 'ended' | undefined
+  /** While pending: the ended alert that this replaces. It returns if this never fires, since its end may still have to be told. */
+  readonly replaced?: Alert | undefined
+}
+
+/** What is to be stored: alerts and hours by their keys. `undefined`: delete it. */
+export interface Judgement {
+  readonly alerts: ReadonlyMap<string, Alert | undefined>
+  readonly hours: ReadonlyMap<string, KnownHours>
+}
+
+const alertsMax = 1_000
+const keptMs = 7 * 86_400_000
+
+/**
+ * Decides which alerts begin and end. What fires stands in the store, not here: whoever goes on with that decides the same. Here is only what may be
+ * lost: how fast counters grew, and since when it has been well again.
+ */
+export class AlertJudge {
+  readonly #hours: ReadonlyMap<string, KnownHours>
+  readonly #wellSinceMs = new Map<string, number>()
+  #readings = new Map<string, AlertReadings>()
+
+  constructor(hours: ReadonlyMap<string, KnownHours> = new Map()) {
+    this.#hours = hours
+  }
+
+  /** `known`: the alerts as they are stored. */
+  judge(
+    plans: readonly RulePlan[],
+    samples: readonly Sample[],
+    known: ReadonlyMap<string, Alert>,
+    nowMs: number,
+  ): Judgement {
+    const alerts = new Map<string, Alert | undefined>()
+    const hours = new Map<string, KnownHours>()
+    const seen = new Set<string>()
+    const change = (key: string, before: Alert | undefined, after: Alert | undefined): void => {
+      if (after !== before) alerts.set(key, after)
+    }
+    this.#readings = new Map(plans.map((plan) => [plan.rule.name, this.#readingsOf(plan)]))
+    for (const [name, readings] of this.#readings) {
+      const onHours = (group: string, each: KnownHours): void => void hours.set(alertKey(name, group), each)
+      for (const reading of readings.read(samples, nowMs, onHours)) {
+        const key = alertKey(name, groupOf(reading.labels, Object.keys(reading.labels)))
+        seen.add(key)
+        const before = known.get(key)
+        change(key, before, this.#next(key, before, readings.plan, reading, nowMs))
+      }
+    }
+    for (const [key, alert] of known)
+      if (!seen.has(key)) change(key, alert, this.#withoutReading(key, alert, nowMs))
+    keepWithinBound(alerts, known)
+    return { alerts, hours }
+  }
+
+  #readingsOf(plan: RulePlan): AlertReadings {
+    const { name } = plan.rule
+    const before = this.#readings.get(name)
+    if (before !== undefined && JSON.stringify(before.plan) === JSON.stringify(plan)) return before
+    const own = [...this.#hours].filter(([key]) => key.startsWith(`${name} `))
+    return new AlertReadings(plan, new Map(own.map(([key, known]) => [key.slice(name.length + 1), known])))
+  }
+
+  #next(
+    key: string,
+    before: Alert | undefined,
+    plan: RulePlan,
+    reading: Reading,
+    nowMs: number,
+  ): Alert | undefined {
+    if (before?.state === 'firing') return this.#goesOn(key, before, reading.state, plan.quietMs, nowMs)
+    if (reading.state !== 'bad')
+      return before?.state === 'pending' ? before.replaced : this.#kept(before, nowMs)
+    const isNew = before?.state !== 'pending'
+    const sinceMs = isNew ? nowMs : before.sinceMs
+    const state = nowMs - sinceMs >= plan.forMs ? 'firing' : 'pending'
+    const alert = alertOf(plan, reading, state, sinceMs)
+    if (state === 'firing') return alert
+    return isNew ? { ...alert, replaced: before } : before
+  }
+
+  /** Ends only when it has been well for long enough. */
+  #goesOn(key: string, alert: Alert, state: Reading['state'], quietMs: number, nowMs: number): Alert {
+    if (state !== 'well') {
+      this.#wellSinceMs.delete(key)
+      return alert
+    }
+    const wellSinceMs = this.#wellSinceMs.get(key) ?? nowMs
+    this.#wellSinceMs.set(key, wellSinceMs)
+    if (nowMs - wellSinceMs < quietMs) return alert
+    this.#wellSinceMs.delete(key)
+    return { ...alert, state: 'ended', endedMs: nowMs }
+  }
+
+  /** Its series or its rule are gone. */
+  #withoutReading(key: string, alert: Alert, nowMs: number): Alert | undefined {
+    if (alert.state === 'ended') return this.#kept(alert, nowMs)
+    if (alert.state === 'pending') return alert.replaced
+    const quietMs = this.#readings.get(alert.rule)?.plan.quietMs ?? 0
+    return this.#goesOn(key, alert, 'well', quietMs, nowMs)
+  }
+
+  #kept(alert: Alert | undefined, nowMs: number): Alert | undefined {
+    return nowMs - (alert?.endedMs ?? nowMs) > keptMs ? undefined : alert
+  }
+}
+
+/** At the bound, a new alert takes the place of the one that ended first. If none has ended, it is left out. */
+function keepWithinBound(changes: Map<string, Alert | undefined>, known: ReadonlyMap<string, Alert>): void {
+  const added = [...changes.keys()].filter((key) => !known.has(key))
+  const ended = [...known]
+    .filter(([key, { state }]) => state === 'ended' && !changes.has(key))
+    .sort(([, a], [, b]) => (b.endedMs ?? 0) - (a.endedMs ?? 0))
+  for (const key of added.slice(Math.max(0, alertsMax - known.size))) {
+    const [oldest] = ended.pop() ?? []
+    if (oldest === undefined) changes.delete(key)
+    else changes.set(oldest, undefined)
+  }
+}
+
+export function alertKey(rule: string, group: string): string {
+  return `${rule} ${group}`
+}
+
+function alertOf(
+  { rule, severity }: RulePlan,
+  { labels, value }: Reading,
+  state: Alert['state'],
+  sinceMs: number,
+): Alert {
+  const fill = (text: string): string =>
+    text.replaceAll(/\{(\w+)\}/g, (all, name: string) =>
+      name === 'value' && value !== undefined ? String(Number(value.toPrecision(3))) : (labels[name] ?? all),
+    )
+  const { name, summary, advice } = rule
+  const texts = { summary: fill(summary), advice: advice === undefined ? undefined : fill(advice) }
+  return { rule: name, labels, severity, ...texts, state, value, sinceMs }
+}

@@ -1,0 +1,39 @@
+const pointsMax = 60
+
+/** By how much a counter grew over a time, whatever restarts it saw. */
+export class CounterGrowth {
+  readonly #overMs: number
+  readonly #points: { readonly atMs: number; readonly total: number }[] = []
+  #last: number
+  #total = 0
+
+  /** `first`: what the counter stood at when it was not looked at yet. */
+  constructor(overMs: number, first: number, nowMs: number) {
+    this.#overMs = overMs
+    this.#last = first
+    this.#points.push({ atMs: nowMs, total: 0 })
+  }
+
+  get lastMs(): number {
+    return this.#points.at(-1)?.atMs ?? 0
+  }
+
+  add(value: number, nowMs: number): void {
+    // A counter that fell began at 0 again.
+    this.#total += value >= this.#last ? value - this.#last : value
+    this.#last = value
+    const point = { atMs: nowMs, total: this.#total }
+    const before = this.#points.at(-2)
+    // Few points are enough: the newest one moves along.
+    if (before !== undefined && nowMs - before.atMs < this.#overMs / pointsMax) this.#points.pop()
+    this.#points.push(point)
+    while ((this.#points[1]?.atMs ?? nowMs) <= nowMs - this.#overMs) this.#points.shift()
+  }
+
+  /** `isWhole`: it was looked at for all of that time. */
+  read(nowMs: number): { readonly increase: number; readonly isWhole: boolean } {
+    const first = this.#points[0]
+    if (first === undefined) return { increase: 0, isWhole: false }
+    return { increase: this.#total - first.total, isWhole: nowMs - first.atMs >= this.#overMs }
+  }
+}

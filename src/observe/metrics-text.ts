@@ -1,0 +1,72 @@
+import { Registry } from 'prom-client'
+import type { MetricValue } from './metric-table.ts'
+
+export interface MetricsText {
+  readonly text: string
+  readonly contentType: string
+}
+
+/** In the format that the scraper asks for (`Accept`): that of Prometheus, or OpenMetrics, which has exemplars. */
+export async function metricsText(registry: Registry, accept = ''): Promise<MetricsText> {
+  if (!prefersOpenMetrics(accept))
+    return { text: await registry.metrics(), contentType: registry.contentType }
+  return { text: await openMetricsText(registry), contentType: Registry.OPENMETRICS_CONTENT_TYPE }
+}
+
+function prefersOpenMetrics(accept: string): boolean {
+  let [open, plain] = [0, 0]
+  for (const part of accept.toLowerCase().split(',')) {
+    const [media = '', ...parameters] = part.split(';').map((text) => text.trim())
+    const q = Number(parameters.find((text) => text.startsWith('q='))?.slice(2) ?? 1)
+    if (media === 'application/openmetrics-text') open = Math.max(open, q)
+    else if (media === 'text/plain') plain = Math.max(plain, q)
+  }
+  return open > 0 && open >= plain
+}
+
+/** The library's own writer renames counters for good, so that the other format would lose their endings. */
+async function openMetricsText(registry: Registry): Promise<string> {
+  const metrics = await registry.getMetricsAsJSON()
+  const names = new Set(metrics.map(({ name }) => name))
+  const families = metrics.map((metric) => {
+    const {
+      name,
+      help,
+      type,
+      values = [],
+    } = metric as unknown as {
+      readonly name: string
+      readonly help: string
+      readonly type: string
+      readonly values?: readonly MetricValue[]
+    }
+    const counted = name.replace(/_total$/, '')
+    // A gauge has the name that this counter's family would have: its type is left open then.
+    const isCounter = type === 'counter' && counted !== name && !names.has(counted)
+    const family = isCounter ? counted : name
+    const shown = isCounter || type !== 'counter' ? type : 'unknown'
+    const lines = values.map((value) => line(name, value))
+    return [`# TYPE ${family} ${shown}`, `# HELP ${family} ${escaped(help)}`, ...lines].join('\n')
+  })
+  return `${families.join('\n')}\n# EOF\n`
+}
+
+function line(name: string, { metricName = name, labels, value, exemplar }: MetricValue): string {
+  const sample = `${metricName}${labelSet(labels)} ${numberText(value)}`
+  if (exemplar === undefined || exemplar === null) return sample
+  const at = exemplar.timestamp === undefined ? '' : ` ${exemplar.timestamp}`
+  return `${sample} # ${labelSet(exemplar.labelSet) || '{}'} ${numberText(exemplar.value)}${at}`
+}
+
+function labelSet(labels: MetricValue['labels']): string {
+  const pairs = Object.entries(labels).map(([name, value]) => `${name}="${escaped(String(value))}"`)
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`
+}
+
+function numberText(value: number): string {
+  return Number.isFinite(value) || Number.isNaN(value) ? String(value) : value > 0 ? '+Inf' : '-Inf'
+}
+
+function escaped(text: string): string {
+  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('"', '\\"')
+}

@@ -1,0 +1,32 @@
+import { errorText } from '../base/error-text.ts'
+import type { AttributeValue } from '../contracts/tracing.ts'
+
+const textMax = 4_096
+
+export function bounded(text: string): string {
+  return text.slice(0, textMax)
+}
+
+/** What is no text, number or truth value becomes text. */
+export function plainFields(fields: Readonly<Record<string, unknown>>): Record<string, AttributeValue> {
+  return Object.fromEntries(
+    Object.entries(fields)
+      .filter(([, value]) => value !== undefined && value !== null)
+      .map(([name, value]) => [name, plainValue(value)]),
+  )
+}
+
+function plainValue(value: unknown): AttributeValue {
+  if (typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))) return value
+  return bounded(textOf(value))
+}
+
+export function textOf(value: unknown): string {
+  if (typeof value === 'string') return value
+  if (value instanceof Error) return errorText(value)
+  try {
+    return JSON.stringify(value) ?? String(value)
+  } catch {
+    return String(value)
+  }
+}
