@@ -1,0 +1,57 @@
+import type { Command } from 'commander'
+import { textLines } from '../../base/text-lines.ts'
+import { visibleJson } from '../../base/visible-text.ts'
+import { progressBar } from '../../compute/map-reduce/progress-bar.ts'
+import { abortedError } from '../../contracts/waiting.ts'
+import { jsonFrom } from '../../coordination/operation-fields.ts'
+import { wholeNumber } from '../arguments.ts'
+import { addCommand } from '../command-form.ts'
+import { write } from '../output.ts'
+import { countingProgress } from '../progress.ts'
+import { withStore } from '../target.ts'
+import { untilStopped } from '../until-stopped.ts'
+import { coresIn } from './work-command.ts'
+
+/** `althing compute map-reduce wordCount ./books > counts.jsonl`. */
+export function registerMapReduceCommand(compute: Command): void {
+  addCommand(compute, 'map-reduce', {
+    about: 'run a map-reduce job over text files, and print each result as a line of JSON',
+    takes: {
+      '<job>': "its name in the workers' module",
+      '<files...>': 'files or folders that the workers see at the same path',
+      '--params <json>': 'for map and reduce',
+      '--partitions <number>': 'how many reduce tasks',
+      '--cpu <cores>': 'for each task (default 1)',
+      '--memory <size>': 'for each task (default 512MiB)',
+      '--compress': 'deflate the data that travel',
+    },
+    run: ({ job, rest: files, params, partitions, cpu, memory = '512MiB', compress, ...target }) =>
+      withStore(target, async (althing) => {
+        const needs = { cpu: coresIn(cpu), memory }
+        const { reason, summary } = await althing.compute.dryRun(job, needs)
+        if (reason !== 'starting' && target.json !== true)
+          process.stderr.write(textLines([`${job} has to wait. ${summary}`]))
+        const stopping = new AbortController()
+        void untilStopped().then(() => stopping.abort())
+        const progress = countingProgress(job, target.json !== true, progressBar)
+        try {
+          const results = await althing.compute.mapReduce(job, {
+            ...needs,
+            input: { files },
+            params: params === undefined ? undefined : jsonFrom('--params', params),
+            partitions: wholeNumber('--partitions', partitions),
+            compress,
+            onProgress: (stages) => progress.show(stages),
+            signal: stopping.signal,
+          })
+          progress.end()
+          for await (const batch of results.batches()) {
+            if (stopping.signal.aborted) throw abortedError(stopping.signal)
+            await write(batch.map((pair) => `${visibleJson(JSON.stringify(pair))}\n`).join(''))
+          }
+        } finally {
+          progress.end()
+        }
+      }),
+  })
+}

@@ -1,0 +1,67 @@
+import { invalidArgument } from '../../contracts/errors.ts'
+import { untilAborted } from '../../contracts/waiting.ts'
+import type { StageProgress } from '../records.ts'
+import type { Key } from './job-definition.ts'
+import { checkInput, type JobInput } from './job-input.ts'
+import { JobRun, type JobRunParts, type MapReduceOptions } from './job-run.ts'
+
+/** The result of a map-reduce job. It stays on the workers until it is closed, and can be the input of further jobs. Lost parts are computed again. */
+export class DataSet<K extends Key = string, Value = unknown> {
+  readonly #run: JobRun
+
+  static async compute<K extends Key, Value>(
+    parts: JobRunParts,
+    name: string,
+    options: MapReduceOptions & { readonly signal: AbortSignal },
+  ): Promise<DataSet<K, Value>> {
+    const { input, inputs = [input as JobInput], signal } = options
+    if (!Array.isArray(inputs) || (input !== undefined && options.inputs !== undefined))
+      throw invalidArgument('inputs', options.inputs, 'a list, given in place of input')
+    for (const each of inputs) checkInput(each)
+    const run = new JobRun(parts, name, options, await parts.openMachine({}))
+    try {
+      const sources = inputs.map((each: JobInput) => (each instanceof DataSet ? each.#run : each))
+      await untilAborted(run.compute(sources, signal), signal)
+      return new DataSet(run)
+    } catch (error) {
+      await run.close()
+      throw error
+    }
+  }
+
+  private constructor(run: JobRun) {
+    this.#run = run
+  }
+
+  get stages(): readonly StageProgress[] {
+    return this.#run.stages
+  }
+
+  /** All pairs, sorted by key, a few thousand at a time. Faster than one by one. */
+  async *batches(): AsyncGenerator<[K, Value][]> {
+    for await (const pairs of this.#run.pairs()) {
+      const batch: [K, Value][] = []
+      for (let at = 0; at < pairs.length; at += 2) batch.push([pairs[at] as K, pairs[at + 1] as Value])
+      yield batch
+    }
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<[K, Value]> {
+    for await (const batch of this.batches()) yield* batch
+  }
+
+  async toArray(): Promise<[K, Value][]> {
+    const all: [K, Value][][] = []
+    for await (const batch of this.batches()) all.push(batch)
+    return all.flat()
+  }
+
+  /** Frees its room on the workers. Data sets made from it stay usable. Idempotent. */
+  async close(): Promise<void> {
+    await this.#run.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+}

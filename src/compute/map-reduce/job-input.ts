@@ -1,0 +1,58 @@
+import { invalidArgument } from '../../contracts/errors.ts'
+import type { InputFiles } from '../workers/machine.ts'
+import type { ChunkWriter } from './chunks.ts'
+import { splitFiles } from './lines.ts'
+import { snapshot } from './snapshot.ts'
+import type { Split } from './step.ts'
+
+/** Text files or folders, which all workers see at the same path. Or JSON values, which the caller hands to the workers. */
+export type JobInput =
+  | { readonly files: string | readonly string[] }
+  | Iterable<unknown>
+  | AsyncIterable<unknown>
+
+const mebibyte = 1024 ** 2
+const splitBytesMax = 64 * mebibyte
+/** Enough tasks that a lost one costs little. */
+const splitsWanted = 16
+
+export function checkInput(input: JobInput): void {
+  const isObject = typeof input === 'object' && input !== null
+  if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
+  if (isObject && [input.files].flat().every((path) => typeof path === 'string')) return
+  throw invalidArgument('input', input, "{ files: ['a.txt'] }, an array, an async iterable or a data set")
+}
+
+export async function fileSplits(
+  files: InputFiles,
+  paths: readonly string[],
+  splitBytes: number | undefined,
+): Promise<Split[]> {
+  const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
+  const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
+  const size = splitBytes ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / splitsWanted)))
+  return splitFiles(listed, size).map((ranges) => ({ kind: 'lines', ranges }))
+}
+
+/** Stores the values on the caller's disk, so that a lost task can read them again. Their total is unknown, so splits grow as more arrives. */
+export async function valueSplits(
+  values: Iterable<unknown> | AsyncIterable<unknown>,
+  writer: ChunkWriter,
+  splitBytes: number | undefined,
+  signal: AbortSignal,
+): Promise<Split[]> {
+  const splits: Split[] = []
+  const cut = async (): Promise<void> => {
+    const segments = await writer.cut()
+    if (segments.length > 0) splits.push({ kind: 'values', segments })
+  }
+  for await (const value of values) {
+    signal.throwIfAborted()
+    writer.add(0, snapshot(value))
+    if (!writer.isFull) continue
+    await writer.flush()
+    if (writer.chars >= (splitBytes ?? Math.min(splitBytesMax, mebibyte * (1 + splits.length)))) await cut()
+  }
+  await cut()
+  return splits
+}

@@ -1,0 +1,12 @@
+import type { StageProgress } from '../records.ts'
+
+const width = 20
+
+/** One line for a terminal: `map [##########----------] 8/16, reduce [--------------------] 0/0`. */
+export function progressBar(stages: readonly StageProgress[]): string {
+  const bars = stages.map(({ name, done, tasks }) => {
+    const filled = '#'.repeat(tasks === 0 ? 0 : Math.floor((width * done) / tasks))
+    return `${name} [${filled.padEnd(width, '-')}] ${done}/${tasks}`
+  })
+  return bars.join(', ')
+}

@@ -1,0 +1,75 @@
+import type { TaskSpec, WorkerRecord } from '../records.ts'
+import { plus, type ResourceName, resourceNames, type Resources, shortOf } from '../resources.ts'
+import type { Candidate } from './fit-score.ts'
+import type { Run } from './pool.ts'
+
+/** Why a worker takes no task of a kind, however much room it has. */
+export const mismatches = ['unknown-task', 'labels', 'draining', 'event-loop', 'heap'] as const
+
+export type Mismatch = (typeof mismatches)[number]
+
+/** Above these shares of real use a worker raises an alarm. */
+export const alarmLevels: Resources = { cpu: 0.9, memory: 0.85, disk: 0.8, network: 0.8 }
+
+const loopDelayMsMax = 1_000
+const heapMax = 0.9
+
+export function alarmsOf({ capacity, measured }: WorkerRecord): (ResourceName | 'event-loop' | 'heap')[] {
+  const strain = strainOf(measured)
+  const full = resourceNames.filter((name) => measured.use[name] > alarmLevels[name] * capacity[name])
+  return strain === undefined ? full : [...full, strain]
+}
+
+function strainOf({ loopDelayMs, heap }: WorkerRecord['measured']): 'event-loop' | 'heap' | undefined {
+  if (loopDelayMs > loopDelayMsMax) return 'event-loop'
+  return heap > heapMax ? 'heap' : undefined
+}
+
+/** One worker during one round of planning. */
+export class Room implements Candidate {
+  readonly id: string
+  readonly worker: WorkerRecord
+  readonly load: number
+  readonly runs: Run[] = []
+  /** The services with an instance here, once for each. */
+  readonly services: string[] = []
+  /** Below zero where room is saved for a task. */
+  free: Resources
+  /** What is free once all tasks have ended. Services stay. */
+  freeAtLast: Resources
+  savedFor: string | undefined
+
+  constructor(id: string, worker: WorkerRecord) {
+    this.id = id
+    this.worker = worker
+    this.load = Math.min(1, worker.measured.use.cpu / worker.capacity.cpu)
+    this.free = worker.capacity
+    this.freeAtLast = worker.capacity
+  }
+
+  take(needs: Resources, service?: string): void {
+    this.free = plus(this.free, needs, -1)
+    if (service === undefined) return
+    this.services.push(service)
+    this.freeAtLast = plus(this.freeAtLast, needs, -1)
+  }
+
+  /** Other programs use the machine too, so it may have less than the books say. */
+  limitToMeasured(): void {
+    const { free } = this
+    const { memory, disk } = this.worker.measured.available
+    if (memory < free.memory || disk < free.disk)
+      this.free = { ...free, memory: Math.min(free.memory, memory), disk: Math.min(free.disk, disk) }
+  }
+
+  mismatch({ name, args, labels }: TaskSpec): Mismatch | undefined {
+    const { worker } = this
+    if (!(args === undefined ? worker.functions : worker.commands).includes(name)) return 'unknown-task'
+    for (const label in labels) if (worker.labels[label] !== labels[label]) return 'labels'
+    return worker.isDraining ? 'draining' : strainOf(worker.measured)
+  }
+
+  fits(task: TaskSpec, free = this.free): boolean {
+    return shortOf(task.needs, free) === undefined && this.mismatch(task) === undefined
+  }
+}

@@ -1,0 +1,56 @@
+import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
+import type { SchedulerSettings, TenantRules } from './settings.ts'
+
+/** What each tenant holds of the pool, and what the policy makes of that. */
+export class Shares {
+  readonly #settings: SchedulerSettings
+  readonly #total: Resources
+  readonly #held = new Map<string, Resources>()
+
+  constructor(settings: SchedulerSettings, total: Resources) {
+    this.#settings = settings
+    this.#total = total
+  }
+
+  add(tenant: string, needs: Resources, times = 1): void {
+    this.#held.set(tenant, plus(this.#held.get(tenant) ?? noResources, needs, times))
+  }
+
+  /** Its dominant share, if it had `more` as well. */
+  of(tenant: string, more = noResources): number {
+    return dominantShare(plus(this.#held.get(tenant) ?? noResources, more), this.#total)
+  }
+
+  /** The tenant with the lowest rank goes first. */
+  rank(tenant: string): number {
+    const { policy } = this.#settings
+    if (policy === 'fifo') return 0
+    const filled = this.#filled(tenant, noResources)
+    return policy === 'capacity' ? Math.min(1, filled) : filled
+  }
+
+  allows(tenant: string, more: Resources): boolean {
+    const { most = 1 } = this.#rulesOf(tenant)
+    return most === 1 || this.of(tenant, more) <= most
+  }
+
+  /** Whether one tenant may take from another. The loser must not end up behind the winner, or they would take turns for ever. */
+  mayTake(winner: string, gained: Resources, loser: string, lost: Resources): boolean {
+    const { policy } = this.#settings
+    if (policy === 'fifo' || winner === loser) return false
+    const won = this.#filled(winner, gained)
+    const left = this.#filled(loser, plus(noResources, lost, -1))
+    return policy === 'fair' ? won <= left : won <= 1 && left >= 1
+  }
+
+  #filled(tenant: string, more: Resources): number {
+    const { weight = 1, guaranteed = 0 } = this.#rulesOf(tenant)
+    const due = this.#settings.policy === 'fair' ? weight : guaranteed
+    return due === 0 ? Infinity : this.of(tenant, more) / due
+  }
+
+  #rulesOf(tenant: string): TenantRules {
+    const { tenants } = this.#settings
+    return Object.hasOwn(tenants, tenant) ? (tenants[tenant] as TenantRules) : {}
+  }
+}

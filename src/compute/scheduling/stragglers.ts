@@ -1,0 +1,43 @@
+import { isActive, type Pool, type Run, type Task } from './pool.ts'
+
+const samples = { min: 3, max: 50 }
+const kindsMax = 1_000
+const slowFactor = 2
+const runMsMin = 1_000
+
+/** Finds attempts that take far longer than others of their kind (Dean and Ghemawat, OSDI 2004, section 3.6). */
+export class Stragglers {
+  readonly #tookMs = new Map<string, readonly number[]>()
+  #running = new Map<Run, Task>()
+
+  /** Learns from the tasks that have ended since the last look. */
+  look(pool: Pool, nowMs: number): readonly (readonly [Run, Task])[] {
+    for (const [run, task] of this.#running)
+      if (!pool.tasks.has(task.id)) this.#note(task, nowMs - run.sinceMs)
+    this.#running = new Map()
+    for (const [run, copy] of pool.runs.values()) {
+      if (run === undefined || copy !== undefined || !isActive(run)) continue
+      const task = pool.taskOf(run)
+      if (task?.isSpeculative === true) this.#running.set(run, task)
+    }
+    return [...this.#running].filter(([run, task]) => this.#isSlow(task, nowMs - run.sinceMs))
+  }
+
+  #note(task: Task, tookMs: number): void {
+    const kind = kindOf(task)
+    const known = this.#tookMs.get(kind) ?? []
+    this.#tookMs.delete(kind)
+    this.#tookMs.set(kind, [...known, tookMs].slice(-samples.max))
+    if (this.#tookMs.size > kindsMax) this.#tookMs.delete(this.#tookMs.keys().next().value as string)
+  }
+
+  #isSlow(task: Task, runMs: number): boolean {
+    const known = this.#tookMs.get(kindOf(task)) ?? []
+    if (runMs < runMsMin || known.length < samples.min) return false
+    return known.filter((tookMs) => runMs > slowFactor * tookMs).length > known.length / 2
+  }
+}
+
+function kindOf({ name, job }: Task): string {
+  return job === undefined ? name : `${job.id}/${job.stage}`
+}
