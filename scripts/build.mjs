@@ -1,6 +1,7 @@
 // `npm run build`: the sources to `dist/`, the console to `dist/console`, and the files that are not TypeScript beside them.
 import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { install } from './prepare.mjs'
 import { capture } from './run.mjs'
 import { buildStamp, filesBelow, inTree } from './tree.mjs'
 
@@ -52,6 +53,7 @@ async function buildConsole() {
   await run('Building the console', 'node_modules/vite/bin/vite.js', ['build', ...options])
 }
 
+if (!existsSync(inTree('node_modules'))) await install()
 const startedMs = new Date()
 await Promise.all([buildModules(), buildConsole()])
 const main = inTree('dist', 'src', 'cli', 'main.js')

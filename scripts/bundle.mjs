@@ -3,7 +3,7 @@
 // their licences beside them: opening their files took longer than all else.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { rolldown } from 'rolldown'
+import { build, rolldown } from 'rolldown'
 import { filesBelow, inTree } from './tree.mjs'
 
 /** Started as processes or threads, by their path. */
@@ -12,7 +12,7 @@ const started =
 
 /** Packages that are optional, and those that come without their licence. */
 const staysOutside =
-  /^(node:|@grpc\/|@nats-io\/|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
+  /^(node:|@grpc\/|@nats-io\/|@nestjs\/|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
 
 /** A module goes to the first chunk whose root needs it: what nearly all need comes first. Those that none of these need are put together by who uses them. */
 const chunkRoots = [
@@ -109,6 +109,15 @@ const { output } = await graph.write({
   codeSplitting: { groups },
 })
 await graph.close()
+
+// A worker starts this again and again: it gets a file with only what it needs.
+const executor = 'src/node/compute/executor-main'
+await build({
+  input: inTree(`${executor}.ts`),
+  platform: 'node',
+  output: { file: inTree(`dist/${executor}.js`), format: 'esm' },
+})
+
 const written = new Set(output.map(({ fileName }) => path.join('dist', fileName)))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))

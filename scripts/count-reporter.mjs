@@ -8,21 +8,27 @@ export default class CountReporter {
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0 }
     const notTested = []
     const engines = {}
+    const failures = []
     for (const module of modules) {
       for (const test of module.children.allTests()) {
         const { state, note } = test.result()
         const part = partOf(test)
         if (note !== undefined) notTested.push({ part, reason: note })
         counts[state === 'pending' ? 'skipped' : state] += 1
+        if (state === 'failed') failures.push(`${module.relativeModuleId}: ${test.fullName}`)
         const engine = engineOf(part)
         if (engine !== undefined) engines[engine] = (engines[engine] ?? 0) + (state === 'passed' ? 1 : 0)
       }
       // A module that fails to load, or whose suite hooks fail, has no failed test to show for it.
       if (module.state() === 'failed' && !hasFailedTest(module)) counts.failed += 1
     }
+    const times = modules.map((module) => ({
+      file: module.relativeModuleId,
+      ms: module.diagnostic().duration,
+    }))
     const file = process.env.ALTHING_TEST_COUNTS
     if (file === undefined) say(notTested, engines)
-    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines }))
+    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines, failures, times }))
   }
 }
 

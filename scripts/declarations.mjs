@@ -7,6 +7,8 @@ import { buildStamp, filesBelow, inTree } from './tree.mjs'
 
 const emitted = 'dist/declarations'
 const relativeImport = /(?:from |import\()['"](\.[^'"]+)\.[jt]s['"]/g
+/** Their examples may import the user's files. */
+const docComments = /^\s*\/\*\*[\s\S]*?\*\//gm
 /**
  * How the compiler marks a class with private members. Targets before ES2015 refuse this name. Any other private name keeps
  * look-alikes out as well, as long as a class and its base have different ones.
@@ -24,7 +26,8 @@ function reachable() {
     if (found.has(file)) return
     const text = readFileSync(inTree(emitted, file), 'utf8').replace(lateImports, 'unknown')
     found.set(file, head + text.replace(privateMembers, (_, indent) => `${indent}private _${++classes};`))
-    for (const [, to] of text.matchAll(relativeImport)) add(path.join(path.dirname(file), `${to}.d.ts`))
+    const code = text.replace(docComments, '')
+    for (const [, to] of code.matchAll(relativeImport)) add(path.join(path.dirname(file), `${to}.d.ts`))
   }
   for (const { types } of Object.values(exports)) {
     if (types !== undefined) add(path.relative('dist', types), '/// <reference types="node" />\n')

@@ -12,6 +12,7 @@ export const programs = [
     within: '/usr/lib/postgresql',
     for: 'PostgreSQL, as an engine',
   },
+  { command: 'mariadbd', debianPackage: 'mariadb-server-core', for: 'the outbox and inbox on MySQL' },
   { command: 'pgbouncer', debianPackage: 'pgbouncer', for: 'PostgreSQL behind a pooler' },
   { command: 'redis-server', debianPackage: 'redis-server', for: 'Redis, as an engine' },
   {
@@ -22,6 +23,13 @@ export const programs = [
   { command: 'nats-server', debianPackage: 'nats-server', for: 'NATS JetStream, as an engine and as a peer' },
   { command: 'rabbitmq-server', debianPackage: 'rabbitmq-server', for: 'RabbitMQ, behind a bridge' },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
+]
+
+/** Only benchmarks want these. */
+export const proxies = [
+  { command: 'wrk', debianPackage: 'wrk', for: 'the gateway under load, in benchmarks' },
+  { command: 'nginx', debianPackage: 'nginx-light', for: 'nginx, beside the gateway in benchmarks' },
+  { command: 'haproxy', debianPackage: 'haproxy', for: 'HAProxy, beside the gateway in benchmarks' },
 ]
 
 export function isOnPath(command) {

@@ -15,18 +15,23 @@ import { inTree } from './tree.mjs'
 const isQuick = process.env.CI !== 'true'
 const total = { passed: 0, failed: 0 }
 const notTested = []
+const failures = []
+const times = []
 const engines = {}
 const scratch = mkdtempSync(path.join(tmpdir(), 'althing-test-'))
 const startedMs = Date.now()
 
 function report(name, result, partStartedMs) {
+  times.push(...(result.times ?? []))
   total.passed += result.passed
   total.failed += result.failed
   const skipped = result.skipped ? `, ${result.skipped} skipped` : ''
   const verdict = result.failed === 0 ? 'ok' : 'FAILED'
   const counts = `${result.passed} passed, ${result.failed} failed${skipped}`
   line(`${name.padEnd(16)}${verdict.padEnd(8)}${seconds(Date.now() - partStartedMs).padStart(8)}  ${counts}`)
-  if (result.failed > 0) process.stdout.write(`${result.output}\n`)
+  if (result.failed === 0) return
+  process.stdout.write(`${result.output}\n`)
+  failures.push(...(result.failures?.length > 0 ? result.failures.map((each) => `${name}, ${each}`) : [name]))
 }
 
 async function part(name, run) {
@@ -78,7 +83,7 @@ async function suite({ name, args, node = process.execPath }) {
 function withoutPassed(output) {
   return output
     .split('\n')
-    .filter((each) => !/^\s*✓/.test(each))
+    .filter((each) => !/^\s*[✓↓]/.test(each))
     .join('\n')
 }
 
@@ -130,10 +135,13 @@ try {
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }
+for (const { file, ms } of times.sort((a, b) => b.ms - a.ms).slice(0, isQuick ? 5 : 15))
+  line(`Slowest: ${file}, ${seconds(ms)}`)
 for (const each of notTested) line(`Not tested: ${each}`)
 const ofEngines = enginesLine(engines)
 if (ofEngines !== undefined) line(ofEngines)
 if (isQuick) line(`This was the quick run. ${howToRunAll}`)
+for (const each of failures.slice(0, 20)) line(`Failed: ${each}`)
 line(`Total time ${seconds(Date.now() - startedMs)}`)
 line(`${total.passed} passed, ${total.failed} failed`)
 process.exit(total.failed === 0 ? 0 : 1)

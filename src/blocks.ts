@@ -1,4 +1,7 @@
 import { cacheRequirements, CacheService } from './cache/cache-service.ts'
+import { computeRequirements, ComputeService } from './compute/compute-service.ts'
+import type { OpenMachine } from './compute/workers/machine.ts'
+import type { HttpClient } from './contracts/http-client.ts'
 import type { Store } from './contracts/store.ts'
 import type { World } from './contracts/world.ts'
 import { configRequirements, ConfigService } from './coordination/config/config.ts'
@@ -18,8 +21,12 @@ import { semaphoreRequirements, SemaphoreService } from './coordination/semaphor
 import { Tree, treeRequirements } from './coordination/tree/tree.ts'
 import type { CreateWorkload } from './testing/recipe-simulation/workload.ts'
 import { idRequirements, IdService } from './ids/id-service.ts'
+import { callRequirements, CallService } from './resilience/calls/call-service.ts'
+import { resilienceRequirements, ResilienceService } from './resilience/resilience-service.ts'
 import { busRequirements, BusService } from './messaging/bus/bus.ts'
 import { queueRequirements, QueueService } from './messaging/queues/queue-service.ts'
+import { sessionRequirements, SessionService } from './traffic/sessions/session-service.ts'
+import { transactionRequirements, TransactionService } from './transactions/transaction-service.ts'
 
 /** What a block is made of. */
 export interface BlockParts {
@@ -31,6 +38,12 @@ export interface BlockParts {
   readonly program: string
   /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
   secrets(): SecretKeys
+  /** Requests to instances of services. */
+  readonly http: HttpClient
+  /** Where tasks run. Absent in the simulator. */
+  readonly openMachine?: OpenMachine
+  /** The policies of this program: other blocks add theirs. */
+  resilience(): ResilienceService
 }
 
 interface Block {
@@ -87,6 +100,19 @@ export const blocks = {
     create: (parts) => new IdService({ ...parts, label: parts.program }),
     simulated: { ids: () => import('./testing/recipe-simulation/workloads/ids.ts') },
   },
+  /** Policies for calls that can fail. They work on any engine. */
+  resilience: {
+    needs: resilienceRequirements,
+    create: (parts) => new ResilienceService({ ...parts, secrets: parts.secrets() }),
+    operations: () => import('./resilience/resilience-operations.ts'),
+    simulated: { resilience: () => import('./testing/recipe-simulation/workloads/resilience.ts') },
+  },
+  /** Calls to other services over HTTP. */
+  calls: {
+    needs: callRequirements,
+    create: (parts) =>
+      new CallService({ ...parts, secrets: parts.secrets(), resilience: parts.resilience() }),
+  },
   bus: {
     needs: busRequirements,
     create: (parts) => new BusService(parts),
@@ -104,6 +130,30 @@ export const blocks = {
     create: (parts) => new CacheService(parts),
     operations: () => import('./cache/cache-operations.ts'),
     simulated: { cache: () => import('./testing/recipe-simulation/workloads/cache.ts') },
+  },
+  /** Sagas, commit protocols, idempotency keys, outbox and inbox; needs `durable`. */
+  transactions: {
+    needs: transactionRequirements,
+    create: (parts) => new TransactionService(parts),
+    operations: () => import('./transactions/transaction-operations.ts'),
+    simulated: { transactions: () => import('./testing/recipe-simulation/workloads/transactions.ts') },
+  },
+  /** Tasks, services and map-reduce jobs on a pool of workers. */
+  compute: {
+    needs: computeRequirements,
+    create: (parts) => new ComputeService(parts),
+    operations: () => import('./compute/compute-operations.ts'),
+    simulated: {
+      compute: () => import('./testing/recipe-simulation/workloads/compute.ts'),
+      'map-reduce': () => import('./testing/recipe-simulation/workloads/map-reduce.ts'),
+    },
+  },
+  /** WebSocket sessions that go on when their worker ends. */
+  sessions: {
+    needs: sessionRequirements,
+    create: (parts) => new SessionService(parts),
+    operations: () => import('./traffic/sessions/session-operations.ts'),
+    simulated: { sessions: () => import('./testing/recipe-simulation/workloads/sessions.ts') },
   },
   semaphores: {
     needs: semaphoreRequirements,

@@ -1,3 +1,4 @@
+import { doubledMs } from '../base/backoff.ts'
 import { hostOf } from '../contracts/address.ts'
 import { refusal } from '../contracts/errors.ts'
 import type { Clock } from '../contracts/world.ts'
@@ -10,8 +11,7 @@ interface Failures {
 
 /** Failures that cost nothing: a wrong configuration is tried a few times before anybody looks. */
 const freeFailures = 5
-const delayMsMin = 500
-const delayMsMax = 60_000
+const delays = { minMs: 500, maxMs: 60_000 }
 /** Addresses remembered; past it the one that failed longest ago is forgotten. */
 const addressesMax = 10_000
 /** A quiet time after which an address begins anew. */
@@ -41,7 +41,7 @@ export class LoginGuard {
     const before = this.#failures.get(host)
     const count = before === undefined || nowMs - before.lastMs > forgetMs ? 1 : before.count + 1
     const over = count - freeFailures
-    const delayMs = over <= 0 ? 0 : Math.min(delayMsMax, delayMsMin * 2 ** Math.min(over - 1, 16))
+    const delayMs = over <= 0 ? 0 : doubledMs(delays, over - 1)
     this.#failures.delete(host)
     this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs })
     if (this.#failures.size <= addressesMax) return

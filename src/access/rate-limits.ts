@@ -1,3 +1,4 @@
+import { TokenBucket } from '../base/token-bucket.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { Clock } from '../contracts/world.ts'
 
@@ -7,21 +8,20 @@ export interface RateLimitOptions {
   readonly bytesPerSecond?: number
 }
 
-interface Bucket {
-  requests: number
-  bytes: number
-  filledMs: number
+interface Buckets {
+  readonly requests: TokenBucket
+  readonly bytes: TokenBucket
 }
 
 /** Callers remembered; past it the one that was heard longest ago is forgotten, and begins with a full bucket. */
 const callersMax = 10_000
 
-/** A token bucket for each caller (by its name, or its address where it has none). */
+/** Token buckets for each caller (by its name, or its address where it has none). */
 export class RateLimits {
   readonly #clock: Clock
   readonly #requestsPerSecond: number
   readonly #bytesPerSecond: number
-  readonly #buckets = new Map<string, Bucket>()
+  readonly #buckets = new Map<string, Buckets>()
   #refusedTotal = 0
 
   /** Throws `invalid-argument`. */
@@ -54,41 +54,35 @@ export class RateLimits {
    */
   take(caller: string, bytes: number): void {
     if (this.isUnlimited) return
-    const bucket = this.#filled(caller)
-    const missingRequests = Math.max(0, 1 - bucket.requests) / this.#requestsPerSecond
-    const missingBytes =
-      Math.max(0, Math.min(bytes, this.#bytesPerSecond) - bucket.bytes) / this.#bytesPerSecond
-    // Less than a nanosecond is the rounding of the sums above.
-    const waitMs = Math.ceil(1_000 * Math.max(missingRequests, missingBytes) - 1e-6)
+    const buckets = this.#bucketsOf(caller)
+    const nowMs = this.#clock.monotonicMs()
+    const forBytesMs = buckets.bytes.waitMs(nowMs, Math.min(bytes, this.#bytesPerSecond))
+    // Less than a nanosecond is rounding.
+    const waitMs = Math.ceil(Math.max(buckets.requests.waitMs(nowMs, 1), forBytesMs) - 1e-6)
     if (waitMs > 0) {
       this.#refusedTotal++
       throw refusal('overloaded', `the rate limit of ${caller} is reached`, { retryAfterMs: waitMs })
     }
-    bucket.requests -= 1
-    bucket.bytes -= bytes
+    buckets.requests.add(-1)
+    buckets.bytes.add(-bytes)
   }
 
-  #filled(caller: string): Bucket {
-    const nowMs = this.#clock.monotonicMs()
-    const before = this.#buckets.get(caller)
-    const seconds = before === undefined ? 0 : (nowMs - before.filledMs) / 1_000
-    const requestsMax = Math.max(1, this.#requestsPerSecond)
-    const bucket = before ?? { requests: requestsMax, bytes: this.#bytesPerSecond, filledMs: nowMs }
-    bucket.requests = Math.min(requestsMax, plus(bucket.requests, seconds, this.#requestsPerSecond))
-    bucket.bytes = Math.min(this.#bytesPerSecond, plus(bucket.bytes, seconds, this.#bytesPerSecond))
-    bucket.filledMs = nowMs
+  #bucketsOf(caller: string): Buckets {
+    const buckets = this.#buckets.get(caller) ?? {
+      requests: bucketOf(this.#requestsPerSecond, Math.max(1, this.#requestsPerSecond)),
+      bytes: bucketOf(this.#bytesPerSecond, this.#bytesPerSecond),
+    }
     // Last in the order of the map: the first is the one heard longest ago.
     this.#buckets.delete(caller)
-    this.#buckets.set(caller, bucket)
+    this.#buckets.set(caller, buckets)
     if (this.#buckets.size > callersMax) {
       const [oldest] = this.#buckets.keys()
       if (oldest !== undefined) this.#buckets.delete(oldest)
     }
-    return bucket
+    return buckets
   }
 }
 
-/** Without the NaN of infinity times zero. */
-function plus(amount: number, seconds: number, perSecond: number): number {
-  return seconds === 0 ? amount : amount + seconds * perSecond
+function bucketOf(perSecond: number, tokensMax: number): TokenBucket {
+  return new TokenBucket({ tokensMax, tokensPerMs: perSecond / 1_000 })
 }

@@ -1,4 +1,5 @@
 import type { Operation, Store } from '../contracts/store.ts'
+import { writtenAt } from '../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../coordination/names.ts'
 import { readWholeRange } from '../coordination/range-pages.ts'
 import { bodyOf, encodeRecord, headerOf, jsonIn } from '../messaging/queues/job-record.ts'
@@ -90,7 +91,7 @@ export class JobChildren {
         ? kv.value
         : encodeRecord({ ...header, bullmq: { ...header.bullmq, failure } }, bodyOf(kv.value))
     await this.#store.txn({
-      compare: [{ target: 'modRevision', key, op: '=', value: kv.modRevision }],
+      compare: [writtenAt(key, kv.modRevision)],
       then: [
         { op: 'delete', key },
         { op: 'put', key: this.#keys.of('jobs', id), value },

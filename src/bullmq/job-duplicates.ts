@@ -1,5 +1,6 @@
 import type { Compare, Store } from '../contracts/store.ts'
 import type { Clock } from '../contracts/world.ts'
+import { putJson, writtenAt } from '../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../coordination/names.ts'
 import { jsonIn } from '../messaging/queues/job-record.ts'
 import type { BullKeys } from './bull-keys.ts'
@@ -39,7 +40,7 @@ export class JobDuplicates {
       const { owner, compare } = await this.#read(id)
       if (owner !== undefined) return owner
       const record: Owner = { job, untilMs: ttl === undefined ? undefined : clock.wallMs() + ttl }
-      const then = [{ op: 'put', key, value: Buffer.from(JSON.stringify(record)) } as const]
+      const then = [putJson(key, record)]
       const refused = await writer.add([{ ...entry, also: { compare: [compare], then } }])
       if (refused.length === 0) return job
       // Another process was faster, or there is a job of this name already.
@@ -63,7 +64,7 @@ export class JobDuplicates {
     const { store, clock, finder } = this.#parts
     const key = this.#keyOf(id)
     const [kv] = (await store.range({ key })).kvs
-    const compare: Compare = { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
+    const compare: Compare = writtenAt(key, kv?.modRevision ?? 0)
     if (kv === undefined) return { owner: undefined, compare }
     const { job, untilMs } = jsonIn(kv.value) as Owner
     const isTaken = untilMs === undefined ? await finder.isOpen(job) : clock.wallMs() < untilMs

@@ -1,5 +1,6 @@
 import { refusal } from '../contracts/errors.ts'
 import { type Compare, limitsOf, type Operation, type Store } from '../contracts/store.ts'
+import { deleteKey, isAbsent, isPresent, putJson, writtenAt } from '../coordination/key-operations.ts'
 import { keySegment } from '../coordination/names.ts'
 import { dataText } from '../messaging/message.ts'
 import {
@@ -123,7 +124,7 @@ export class JobWriter {
       this.#own.of('ended', id),
       this.#own.of('parents', id),
     ]
-    return places.map((key) => ({ target: 'version', key, op: '=', value: 0 }))
+    return places.map(isAbsent)
   }
 
   insertion({ id, isNamed, record }: JobEntry): readonly Operation[] {
@@ -149,14 +150,13 @@ export class JobWriter {
   /** Deletes what is known of a job, wherever it is. One at work is not stopped. */
   async remove(job: Pick<StoredJob, 'id' | 'state' | 'finishedOn'>): Promise<void> {
     const id = keySegment('jobId', job.id)
-    const delete_ = (key: string): Operation => ({ op: 'delete', key })
     const ended =
       job.state === 'completed'
-        ? [delete_(this.#own.of('ended', id)), delete_(this.#own.order(job.finishedOn ?? 0, id))]
-        : [delete_(this.#own.of('parents', id))]
+        ? [deleteKey(this.#own.of('ended', id)), deleteKey(this.#own.order(job.finishedOn ?? 0, id))]
+        : [deleteKey(this.#own.of('parents', id))]
     await this.#store.txn({
       then: [
-        ...(['jobs', 'tries', 'dead'] as const).map((kind) => delete_(this.#keys.of(kind, id))),
+        ...(['jobs', 'tries', 'dead'] as const).map((kind) => deleteKey(this.#keys.of(kind, id))),
         ...ended,
         ...['pending', 'results', 'logs'].map((kind): Operation => {
           return { op: 'delete', ...this.#own.range(kind, id) }
@@ -172,7 +172,7 @@ export class JobWriter {
       const [kv] = (await this.#store.range({ key })).kvs
       if (kv === undefined) throw new Error(`Missing key for job ${jobId}. updateData`)
       const value = encodeRecord(headerOf(kv.value), dataText(data))
-      const compare = [{ target: 'modRevision', key, op: '=', value: kv.modRevision } as const]
+      const compare = [writtenAt(key, kv.modRevision)]
       if ((await this.#store.txn({ compare, then: [{ op: 'put', key, value }] })).succeeded) return
     }
   }
@@ -186,8 +186,8 @@ export class JobWriter {
     const record = { ...(jsonIn(active.value) as ActiveRecord), progress }
     const { key, modRevision: value } = active
     await this.#store.txn({
-      compare: [{ target: 'modRevision', key, op: '=', value }],
-      then: [{ op: 'put', key, value: Buffer.from(JSON.stringify(record)) }],
+      compare: [writtenAt(key, value)],
+      then: [putJson(key, record)],
     })
   }
 
@@ -210,7 +210,7 @@ export class JobWriter {
     const { notBeforeMs: _, delayMs: __, ...header } = job.header
     const record = encodeRecord(header, dataText(job.data))
     const { succeeded } = await this.#store.txn({
-      compare: [{ target: 'version', key: place, op: '>', value: 0 }],
+      compare: [isPresent(place)],
       then: [
         { op: 'put', key: this.#keys.of('jobs', id), value: record },
         ...(isAnew ? [] : this.tried(job)),
@@ -227,7 +227,7 @@ export class JobWriter {
     const key = this.#keys.of('jobs', id)
     const value = encodeRecord({ ...job.header, ...change }, dataText(job.data))
     await this.#store.txn({
-      compare: [{ target: 'version', key, op: '>', value: 0 }],
+      compare: [isPresent(key)],
       then: [{ op: 'put', key, value }, ...this.tried(job)],
     })
   }

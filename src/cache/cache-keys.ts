@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../base/bytes.ts'
+import { type ByteString, type KeySpan, prefixRange } from '../base/bytes.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { keySegment } from '../coordination/names.ts'
@@ -15,6 +15,7 @@ export const changesKey: ByteString = `${root}changes`
 
 const keyCharsMax = 8_192
 const segmentCharsMax = 256
+const control = /(?=\p{ASCII})\p{Cc}/u
 
 /** Where one cache has its things in the store. */
 export class CacheKeys {
@@ -48,12 +49,23 @@ export class CacheKeys {
   }
 }
 
-/** A long key, such as a URL, is there by its hash. Names have no colon once they are encoded. */
+/** A key that is long or has control characters, such as a URL or a query, is there by its hash. Names have no colon once they are encoded. */
 function segmentOf(key: string): string {
-  if (typeof key !== 'string' || key.length <= segmentCharsMax) return keySegment('key', key)
+  if (typeof key !== 'string' || (key.length <= segmentCharsMax && !control.test(key)))
+    return keySegment('key', key)
   if (key.length > keyCharsMax || /\p{Surrogate}/u.test(key))
     throw invalidArgument('key', key, `1..${keyCharsMax} characters of well-formed text`)
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
+}
+
+/** The key of a call of a wrapped function. Plain JSON would give every `Set`, `Map` or pattern the same one. */
+export function keyOfArguments(...given: readonly unknown[]): string {
+  return JSON.stringify(given, (_, value: unknown) => {
+    if (typeof value === 'bigint' || value instanceof RegExp)
+      return { [value.constructor.name]: String(value) }
+    const hasEntries = value instanceof Map || value instanceof Set || value instanceof URLSearchParams
+    return hasEntries ? { [value.constructor.name]: [...value] } : value
+  })
 }
 
 /** What changed of a cache, told to all that have it open. */
@@ -65,10 +77,6 @@ export interface CacheChange {
   readonly all?: true
   /** A load of this key ended without a value. */
   readonly freed?: string
-}
-
-export function encodeChange(change: CacheChange): Uint8Array {
-  return bytesFromText(JSON.stringify(change))
 }
 
 export function decodeChange(value: Uint8Array): CacheChange | undefined {

@@ -1,11 +1,11 @@
-import { prefixEnd, prefixRange } from '../base/bytes.ts'
+import { prefixRange } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
-import { nameOfSegment } from '../coordination/names.ts'
 import { readWholeRange } from '../coordination/range-pages.ts'
+import { storedNames } from '../messaging/stored-names.ts'
 import { CacheKeys, entriesPrefix, reportsPrefix } from './cache-keys.ts'
-import { reportIn } from './cache-reporter.ts'
+import { reportIn } from './cache-report.ts'
 import type { CacheStatistics, HotKey } from './cache-types.ts'
 import { StoredEntries } from './stored-entries.ts'
 
@@ -54,7 +54,8 @@ export class CacheOverview {
     for (const kv of kvs)
       for (const { name, ...each } of reportIn(kv)?.caches ?? [])
         caches.set(name, sumOf(caches.get(name) ?? none, each))
-    for (const name of await this.#storedNames(options)) if (!caches.has(name)) caches.set(name, none)
+    for (const name of await storedNames(this.#store, entriesPrefix, options))
+      if (!caches.has(name)) caches.set(name, none)
     const summaries = [...caches].map(async ([name, summary]) => {
       const { count } = await this.#store.range({ ...new CacheKeys(name).entries, countOnly: true }, options)
       return { name, ...summary, entries: count }
@@ -88,20 +89,6 @@ export class CacheOverview {
 
   #entries(name: string): StoredEntries<unknown> {
     return new StoredEntries({ store: this.#store, world: this.#world }, name)
-  }
-
-  /** Skips from one name to the next, however many entries each has. */
-  async #storedNames(options: CallOptions): Promise<readonly string[]> {
-    const names: string[] = []
-    const { end } = prefixRange(entriesPrefix)
-    for (let from: string | undefined = entriesPrefix; from !== undefined; ) {
-      const { kvs } = await this.#store.range({ key: from, end, limit: 1, keysOnly: true }, options)
-      const segment = kvs[0]?.key.slice(entriesPrefix.length).split('/')[0]
-      if (segment === undefined) break
-      names.push(nameOfSegment(segment))
-      from = prefixEnd(`${entriesPrefix}${segment}/`)
-    }
-    return names
   }
 }
 

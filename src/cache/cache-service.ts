@@ -3,13 +3,15 @@ import { withDefaults } from '../base/with-defaults.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
 import { leaseTtlMs } from '../coordination/names.ts'
+import { ProcessReporter } from '../coordination/process-reporter.ts'
 import { Service, type ServiceOptions } from '../coordination/service.ts'
 import { QueueService } from '../messaging/queues/queue-service.ts'
 import type { Cache, CacheOptions } from './cache-types.ts'
 import { CacheOverview } from './cache-overview.ts'
-import { CacheReporter } from './cache-reporter.ts'
+import { reportsPrefix } from './cache-keys.ts'
+import { shortened } from './cache-report.ts'
 import { ChangeFeed } from './change-feed.ts'
-import { EntryLeases } from './entry-leases.ts'
+import { EntryLeases } from '../coordination/leases/entry-leases.ts'
 import { SharedEntries } from './shared-entries.ts'
 import { TwoLevelCache } from './two-level-cache.ts'
 import { WriteBehind } from './write-behind.ts'
@@ -53,8 +55,12 @@ export class CacheService extends Service {
       this.#open.delete(closed as TwoLevelCache<unknown>)
       this.held.delete(closed)
     }
-    const behind = this.#writeBehind(name, options, shared)
-    const cache = new TwoLevelCache<Value>(name, { world, feed: this.#feed, shared, behind, leave }, options)
+    const openBehind = () => this.#writeBehind(name, options, shared)
+    const cache = new TwoLevelCache<Value>(
+      name,
+      { world, feed: this.#feed, shared, openBehind, leave },
+      options,
+    )
     this.#open.add(cache as unknown as TwoLevelCache<unknown>)
     this.held.set(cache, () => cache.close())
     return cache
@@ -83,11 +89,13 @@ export class CacheService extends Service {
   /** From the first cache on. */
   #follow(): ChangeFeed {
     const { store, world, keeper } = this
-    const report = () => ({
-      program: this.#program,
-      caches: [...this.#open].map(({ name, statistics }) => ({ name, ...statistics })),
-    })
-    const reporter = new CacheReporter({ store, world, keeper, report })
+    const report = () =>
+      shortened({
+        program: this.#program,
+        caches: [...this.#open].map(({ name, statistics }) => ({ name, ...statistics })),
+      })
+    const what = 'how caches do'
+    const reporter = new ProcessReporter({ store, world, keeper, prefix: reportsPrefix, what, report })
     this.held.set(reporter, () => reporter.close())
     return new ChangeFeed({
       store,

@@ -1,8 +1,11 @@
-import type { Duration } from '../base/duration.ts'
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { withDefaults } from '../base/with-defaults.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { durationMs, keySegment } from '../coordination/names.ts'
+import type { World } from '../contracts/world.ts'
+import { keySegment } from '../coordination/names.ts'
 import type { CacheOptions, KeepOptions, Load, Save } from './cache-types.ts'
+import type { NewEntry } from './shared-entries.ts'
 
 export const cacheDefaults = {
   ttl: '5m',
@@ -14,6 +17,7 @@ export const cacheDefaults = {
   maxStale: '5s',
 } as const
 
+const withoutDefault = ['load', 'save', 'behind', 'mayExist', 'refreshAfter', 'memory']
 const tagsMax = 16
 
 export interface CacheSettings<Value> {
@@ -33,6 +37,7 @@ export interface CacheSettings<Value> {
 
 /** Throws `invalid-argument`. */
 export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
+  warnOfUnknownOptions(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter } = options
   if (typeof given.jitter !== 'number' || !(given.jitter >= 0 && given.jitter <= 1))
@@ -43,20 +48,20 @@ export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSetting
     load,
     save,
     mayExist,
-    ttlMs: someTime('ttl', given.ttl),
+    ttlMs: durationArgument('ttl', given.ttl, 1),
     jitter: given.jitter,
-    missTtlMs: durationMs('missTtl', given.missTtl),
-    refreshAfterMs: refreshAfter === undefined ? Infinity : someTime('refreshAfter', refreshAfter),
-    staleForMs: durationMs('staleFor', given.staleFor),
-    graceForMs: durationMs('graceFor', given.graceFor),
-    waitTimeoutMs: someTime('waitTimeout', given.waitTimeout),
-    maxStaleMs: someTime('maxStale', given.maxStale),
+    missTtlMs: durationArgument('missTtl', given.missTtl),
+    refreshAfterMs: refreshAfter === undefined ? Infinity : durationArgument('refreshAfter', refreshAfter, 1),
+    staleForMs: durationArgument('staleFor', given.staleFor),
+    graceForMs: durationArgument('graceFor', given.graceFor),
+    waitTimeoutMs: durationArgument('waitTimeout', given.waitTimeout, 1),
+    maxStaleMs: durationArgument('maxStale', given.maxStale, 1),
   }
 }
 
 /** How a value is kept, over what was said before. Throws `invalid-argument`. */
 export function keptAs(before: KeepOptions, { ttl, tags }: KeepOptions): KeepOptions {
-  if (ttl !== undefined) durationMs('ttl', ttl)
+  if (ttl !== undefined) durationArgument('ttl', ttl)
   if (tags !== undefined) {
     if (!Array.isArray(tags) || tags.length > tagsMax)
       throw invalidArgument('tags', tags, `a list of at most ${tagsMax} tags`)
@@ -65,8 +70,14 @@ export function keptAs(before: KeepOptions, { ttl, tags }: KeepOptions): KeepOpt
   return { ttl: ttl ?? before.ttl, tags: tags ?? before.tags }
 }
 
-function someTime(field: string, duration: Duration): number {
-  const ms = durationMs(field, duration)
-  if (ms >= 1) return ms
-  throw invalidArgument(field, duration, 'at least 1ms')
+/** Chance takes a little off the ttl, so that values written together do not end together. */
+export function newEntry<Value>(
+  { random }: Pick<World, 'random'>,
+  settings: CacheSettings<Value>,
+  value: Value | undefined,
+  { ttl, tags = [] }: KeepOptions,
+): NewEntry {
+  const usualMs = value === undefined || value === null ? settings.missTtlMs : settings.ttlMs
+  const ttlMs = Math.floor(durationArgument('ttl', ttl ?? usualMs) * (1 - random.float() * settings.jitter))
+  return { value, ttlMs, extraMs: Math.max(settings.staleForMs, settings.graceForMs), tags }
 }

@@ -113,7 +113,7 @@ export interface CacheStatistics {
 }
 
 /** One cache, by its name the same in all processes. What is got from it may be shared with others: do not change it. */
-export interface Cache<Value> {
+export interface Cache<Value> extends AsyncDisposable {
   readonly name: string
   readonly statistics: CacheStatistics
   /** The value, loaded if there is none and the cache has a `load`. Rejects with what the load throws. */

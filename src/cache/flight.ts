@@ -1,11 +1,10 @@
 import { Backoff } from '../base/backoff.ts'
-import { createDeferred } from '../base/deferred.ts'
+import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
-import { durationMs } from '../coordination/names.ts'
-import { type CacheSettings, keptAs } from './cache-settings.ts'
+import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
 import type { KeepOptions, Load } from './cache-types.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import { type LocalEntries, type LocalEntry, notFollowed } from './local-entries.ts'
@@ -27,8 +26,7 @@ export interface FlightParts<Value> {
   readonly feed: ChangeFeed
   readonly shared: SharedEntries<Value>
   readonly local: LocalEntries<Value>
-  /** Counts. */
-  readonly on: (event: 'loads' | 'loadsAlone' | 'loadsFailed') => void
+  readonly counts: Record<'loads' | 'loadsAlone' | 'loadsFailed', number>
 }
 
 export interface FlightRequest<Value> {
@@ -50,7 +48,14 @@ const looks = { minMs: 100, maxMs: 1_000 }
 /** After a failed load the source is left alone so long, if there is a value that can be served. */
 const restMs = 1_000
 
-/** One value on its way to all who ask this process for it at the same time: from the shared level, from another's load, or by a load of its own. */
+/**
+ * One value on its way to all callers in this process that ask for it at the same time.
+ *
+ *     look --the store has it-------------------------------------> serve
+ *       |---another loads it--> wait for a change, and look again
+ *       |---claimed-----------> load --> keep in both levels -----> serve
+ *       '---waited too long---> load --> keep in this process ----> serve
+ */
 export class Flight<Value> {
   readonly isRefresh: boolean
   readonly result: Promise<Fetched<Value>>
@@ -59,9 +64,10 @@ export class Flight<Value> {
   readonly #ending = sharedAbortController()
   readonly #startedMs: number
   #waiting = 0
-  #isLoading = false
-  /** What it gets is not for those who come later, or not for the local level either. */
+  #loading: { readonly sinceMs: number; readonly closed: Deferred<never> } | undefined
+  /** Its value is not for callers that come later. */
   #isOutdated = false
+  /** Its value is not for the local level either. */
   #isDoubtful = false
   #changed = createDeferred<void>()
   #changedAt = 0
@@ -79,6 +85,8 @@ export class Flight<Value> {
   canBeJoined(canLoad: boolean): boolean {
     if (this.isRefresh || this.#isOutdated || this.#ending.signal.aborted) return false
     const { feed, settings } = this.#parts
+    // The load may never end.
+    if (this.#loading && this.#nowMs() - this.#loading.sinceMs > settings.waitTimeoutMs) return false
     const knownAtMs = Math.max(this.#startedMs, feed.completeAtMs)
     return (this.#canLoad || !canLoad) && this.#nowMs() - knownAtMs <= settings.maxStaleMs
   }
@@ -90,18 +98,20 @@ export class Flight<Value> {
       return await untilAborted(this.result, signal)
     } finally {
       this.#waiting--
-      if (this.#waiting === 0) this.end()
+      if (this.#waiting === 0 && signal?.aborted === true) this.#ending.abort()
     }
   }
 
-  end(reason?: unknown): void {
+  /** Fails its callers, and frees the key without waiting for the load. */
+  close(reason: Error): void {
+    this.#loading?.closed.reject(reason)
     this.#ending.abort(reason)
   }
 
   /** The entry was changed at this revision; or, where none is given, another's load has ended without a value. */
   changed(revision = 0): void {
     this.#changedAt = Math.max(this.#changedAt, revision)
-    if (this.#isLoading) this.#isOutdated = true
+    if (this.#loading !== undefined) this.#isOutdated = true
     this.#changed.resolve()
   }
 
@@ -154,7 +164,8 @@ export class Flight<Value> {
         if (isTaken) await this.#nextChange(Math.min(backoff.nextMs(), endMs - this.#nowMs()))
       }
     } catch (error) {
-      if (signal.aborted || !this.#canLoad || isAlthingError(error, 'invalid-argument')) throw error
+      signal.throwIfAborted()
+      if (!this.#canLoad || isAlthingError(error, 'invalid-argument')) throw error
       world.logger.log('debug', 'the shared level of a cache cannot be reached', {
         key,
         error: String(error),
@@ -179,25 +190,35 @@ export class Flight<Value> {
   }
 
   async #load({ claim, former }: Loading<Value>): Promise<Fetched<Value>> {
-    const { shared, on } = this.#parts
+    const { shared, counts } = this.#parts
     const { key, load, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
     let keep = this.#request.keep
     const startedMs = this.#nowMs()
-    this.#isLoading = true
-    on('loads')
-    if (claim === undefined) on('loadsAlone')
+    const { signal } = this.#ending
+    const closed = createDeferred<never>()
+    closed.promise.catch(() => {})
+    this.#loading = { sinceMs: startedMs, closed }
+    let heedsSignal = false
+    counts.loads++
+    if (claim === undefined) counts.loadsAlone++
     let value: Value | undefined
     try {
-      value = await load(key, {
-        signal: this.#ending.signal,
+      const loaded = load(key, {
+        get signal() {
+          heedsSignal = true
+          return signal
+        },
         token: claim?.token,
         keep: (options) => {
           keep = keptAs(keep, options)
         },
       })
+      value = await Promise.race([loaded, closed.promise])
+      // A load that was told to stop may have returned a part of the value, or nothing.
+      if (heedsSignal) signal.throwIfAborted()
     } catch (error) {
-      on('loadsFailed')
+      counts.loadsFailed++
       const spared = this.#spared(former, claim)
       if (claim !== undefined) await shared.giveUp(claim)
       if (spared !== undefined) return spared
@@ -229,18 +250,17 @@ export class Flight<Value> {
   ): Promise<void> {
     const { world, settings, feed, shared, local } = this.#parts
     const { key } = this.#request
-    const ttlMs = keptForMs(world, settings, value, keep)
+    const entry = newEntry(world, settings, value, keep)
     const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
-    const found = { value, ageMs: 0, ttlMs }
-    if (ttlMs < 1) {
+    const found = { value, ageMs: 0, ttlMs: entry.ttlMs }
+    if (entry.ttlMs < 1) {
       if (claim !== undefined) await shared.giveUp(claim)
     } else if (claim === undefined) {
       if (this.#changedAt === 0)
         local.put(key, local.entryOf({ ...found, revision: 0 }, startedMs, notFollowed))
     } else {
-      const extraMs = Math.max(settings.staleForMs, settings.graceForMs)
       try {
-        const revision = await shared.put(key, { value, ttlMs, extraMs, tags: keep.tags ?? [] }, claim)
+        const revision = await shared.put(key, entry, claim)
         if (revision !== undefined && revision >= this.#changedAt)
           this.#putLocally(local.entryOf({ ...found, revision }, asOfMs, epoch))
       } catch (error) {
@@ -257,16 +277,4 @@ export class Flight<Value> {
   #nowMs(): number {
     return this.#parts.world.clock.monotonicMs()
   }
-}
-
-/** A little less than was asked for, as chance has it: what was written together does not end together. */
-export function keptForMs<Value>(
-  { random }: Pick<World, 'random'>,
-  { ttlMs, missTtlMs, jitter }: CacheSettings<Value>,
-  value: Value | undefined,
-  { ttl }: KeepOptions,
-): number {
-  const isMiss = value === undefined || value === null
-  const fullMs = ttl === undefined ? (isMiss ? missTtlMs : ttlMs) : durationMs('ttl', ttl)
-  return Math.floor(fullMs * (1 - random.float() * jitter))
 }

@@ -1,3 +1,4 @@
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import type { World } from '../contracts/world.ts'
 import type { CacheSettings } from './cache-settings.ts'
 import type { MemoryOptions } from './cache-types.ts'
@@ -39,6 +40,7 @@ export class LocalEntries<Value> {
     this.#feed = feed
     this.#settings = settings
     if (memory === false) return
+    warnOfUnknownOptions(memory, ['policy', 'entriesMax', 'weightMax', 'weigh'])
     const { weigh, ...bounds } = memory
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,

@@ -1,12 +1,12 @@
-import { isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions, Compare, LeaseId, Operation, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
+import { writtenAt } from '../coordination/key-operations.ts'
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import type { JobWrites } from '../messaging/queues/queue.ts'
 import { jsonCodec } from '../store/codecs.ts'
 import { textFromBytes, bytesFromText } from '../base/bytes.ts'
-import type { EntryLeases } from './entry-leases.ts'
+import type { EntryLeases } from '../coordination/leases/entry-leases.ts'
 import { type Reading, storedEntry, type StoredEntry, StoredEntries } from './stored-entries.ts'
 
 /** To load or to write one value, alone in the cluster. */
@@ -52,7 +52,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     return await this.#onLease(call, async (lease) => {
       const { succeeded, revision, replies } = await this.#parts.store.txn(
         {
-          compare: [isAt(entry, seen), isAt(load, 0)],
+          compare: [writtenAt(entry, seen), writtenAt(load, 0)],
           then: [{ op: 'put', key: load, value: bytesFromText('load'), lease: lease.id }],
           else: [
             { op: 'range', key: entry },
@@ -74,7 +74,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       for (let seen = 0; ; ) {
         const { succeeded, revision, replies } = await this.#parts.store.txn(
           {
-            compare: [isAt(load, seen)],
+            compare: [writtenAt(load, seen)],
             then: [
               { op: 'put', key: load, value: bytesFromText('write'), lease: lease.id },
               { op: 'delete', key: this.keys.entry(key) },
@@ -97,7 +97,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     const load = this.keys.load(key)
     try {
       await this.#parts.store.txn({
-        compare: [isAt(load, token)],
+        compare: [writtenAt(load, token)],
         then: [{ op: 'delete', key: load }, this.changed({ freed: key })],
       })
       lease.giveBack()
@@ -112,7 +112,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
    */
   async put(key: string, entry: NewEntry, claim?: KeyClaim, call?: CallOptions): Promise<number | undefined> {
     try {
-      const compare = claim === undefined ? [] : [isAt(this.keys.load(key), claim.token)]
+      const compare = claim === undefined ? [] : [writtenAt(this.keys.load(key), claim.token)]
       const written = await this.#put(key, entry, compare, call)
       claim?.lease.giveBack()
       return written
@@ -138,7 +138,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       if (kv === undefined || pending === undefined) return void (await this.delete(key))
       // A later write is on its way.
       if (pending !== job) return
-      if ((await this.#put(key, entry, [isAt(kv.key, kv.modRevision)])) !== undefined) return
+      if ((await this.#put(key, entry, [writtenAt(kv.key, kv.modRevision)])) !== undefined) return
     }
   }
 
@@ -149,19 +149,11 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     call?: CallOptions,
   ): Promise<number | undefined> {
     const { ttlMs, extraMs, tags } = entry
-    const put = async (): Promise<number | undefined> => {
-      const lease = await this.#parts.leases.leaseFor(ttlMs + extraMs, 1 + tags.length)
+    return await this.#parts.leases.write(ttlMs + extraMs, 1 + tags.length, async (lease) => {
       const then = this.#writes(key, entry, lease)
       const { succeeded, revision } = await this.#parts.store.txn({ compare, then }, call)
       return succeeded ? revision : undefined
-    }
-    try {
-      return await put()
-    } catch (error) {
-      if (!isAlthingError(error, 'lease-not-found')) throw error
-      this.#parts.leases.forget()
-      return await put()
-    }
+    })
   }
 
   /** Throws `invalid-argument` for what JSON would change. */
@@ -194,8 +186,4 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       throw error
     }
   }
-}
-
-function isAt(key: string, revision: number): Compare {
-  return { target: 'modRevision', key, op: '=', value: revision }
 }

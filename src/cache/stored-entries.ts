@@ -1,8 +1,9 @@
 import { type KeySpan, textFromBytes } from '../base/bytes.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
+import { deleteKey, putJson } from '../coordination/key-operations.ts'
 import { jsonCodec } from '../store/codecs.ts'
-import { type CacheChange, CacheKeys, changesKey, encodeChange } from './cache-keys.ts'
+import { type CacheChange, CacheKeys, changesKey } from './cache-keys.ts'
 
 /** As it stands in the store, for other programs too. */
 export interface StoredEntry {
@@ -56,16 +57,12 @@ export class StoredEntries<Value> {
     key: string,
     call?: CallOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
-    const { revision, replies } = await this.#store.txn(
-      {
-        then: [
-          { op: 'delete', key: this.keys.entry(key) },
-          { op: 'delete', key: this.keys.load(key) },
-          this.changed({ keys: [key] }),
-        ],
-      },
-      call,
-    )
+    const then = [
+      deleteKey(this.keys.entry(key)),
+      deleteKey(this.keys.load(key)),
+      this.changed({ keys: [key] }),
+    ]
+    const { revision, replies } = await this.#store.txn({ then }, call)
     return { revision, deleted: deletedBy(replies[0]) }
   }
 
@@ -114,7 +111,7 @@ export class StoredEntries<Value> {
   }
 
   protected changed(change: Omit<CacheChange, 'cache'>): Operation {
-    return { op: 'put', key: changesKey, value: encodeChange({ cache: this.#name, ...change }) }
+    return putJson(changesKey, { cache: this.#name, ...change })
   }
 
   /** What is no entry counts as one that ended long ago: a load replaces it. */

@@ -1,17 +1,17 @@
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { Backoff } from '../base/backoff.ts'
 import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { abortedError, pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { wholeNumber } from '../coordination/names.ts'
-import { cacheSettings, type CacheSettings, keptAs } from './cache-settings.ts'
-import type { CacheChange } from './cache-keys.ts'
+import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
+import { type CacheChange, keyOfArguments } from './cache-keys.ts'
 import type {
   Cache,
   CacheOptions,
   CacheStatistics,
   GetOptions,
-  KeepOptions,
   Load,
   Save,
   SetOptions,
@@ -19,30 +19,32 @@ import type {
   WrapOptions,
 } from './cache-types.ts'
 import type { ChangeFeed } from './change-feed.ts'
-import { type Fetched, Flight, type FlightParts, type FlightRequest, keptForMs } from './flight.ts'
+import { Flights } from './flights.ts'
 import { HotKeys } from './hot-keys.ts'
 import { LocalEntries, type LocalEntry } from './local-entries.ts'
-import type { KeyClaim, SharedEntries } from './shared-entries.ts'
+import type { KeyClaim, NewEntry, SharedEntries } from './shared-entries.ts'
 import type { WriteBehind } from './write-behind.ts'
 
 export interface TwoLevelCacheParts<Value> {
   readonly world: World
   readonly feed: ChangeFeed
   readonly shared: SharedEntries<Value>
-  readonly behind?: WriteBehind<Value> | undefined
+  /** Called once the options are known to be right. */
+  openBehind(): WriteBehind<Value> | undefined
   leave(cache: object): void
 }
 
+const setOptionNames = ['ttl', 'tags', 'signal']
 const writerLooks = { minMs: 20, maxMs: 500 }
 
+/** Serves hits from the local level, leaves misses to its {@link Flights}, and tells both about each change. */
 export class TwoLevelCache<Value> implements Cache<Value> {
   readonly name: string
   readonly #parts: TwoLevelCacheParts<Value>
   readonly #settings: CacheSettings<Value>
   readonly #local: LocalEntries<Value>
-  readonly #flightParts: FlightParts<Value>
-  /** All hear of changes, also those that nobody can join any more. */
-  readonly #flights = new Map<string, Set<Flight<Value>>>()
+  readonly #flights: Flights<Value>
+  readonly #behind: WriteBehind<Value> | undefined
   readonly #hotKeys: HotKeys
   readonly #counts = {
     hits: 0,
@@ -59,19 +61,12 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const { world, feed, shared } = parts
     this.name = name
     this.#parts = parts
-    this.#settings = cacheSettings(options)
-    this.#local = new LocalEntries({ world, feed, settings: this.#settings }, options.memory)
+    const settings = cacheSettings(options)
+    this.#settings = settings
+    this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)
-    this.#flightParts = {
-      world,
-      feed,
-      shared,
-      local: this.#local,
-      settings: this.#settings,
-      on: (event) => {
-        this.#counts[event]++
-      },
-    }
+    this.#flights = new Flights({ world, feed, shared, local: this.#local, settings, counts: this.#counts })
+    this.#behind = parts.openBehind()
     feed.keepWithin(this.#settings.maxStaleMs)
   }
 
@@ -93,20 +88,23 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   ): Promise<Value | Loaded> {
     const entry = this.#hit(key, load, options)
     if (entry !== undefined) return entry.value as Value | Loaded
+    warnOfUnknownOptions(options, setOptionNames)
     if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
     return (await this.#fetched(key, load, options)) as Value | Loaded
   }
 
-  async set(key: string, value: Value, { signal, ...options }: SetOptions = {}): Promise<void> {
-    const { shared, behind } = this.#parts
-    const keep = keptAs({}, options)
+  async set(key: string, value: Value, options: SetOptions = {}): Promise<void> {
     this.#assertOpen()
+    warnOfUnknownOptions(options, setOptionNames)
+    const { signal } = options
+    const { world, shared } = this.#parts
+    const entry = newEntry(world, this.#settings, value, keptAs({}, options))
+    const behind = this.#behind
     const { save } = this.#settings
-    if (behind !== undefined)
-      return await this.#changing(key, () => behind.put(key, this.#newEntry(value, keep), { signal }))
-    if (save !== undefined) return await this.#saved(key, value, keep, save, signal)
-    if (keptForMs(this.#parts.world, this.#settings, value, keep) < 1) return void (await this.delete(key))
-    await this.#changing(key, () => shared.put(key, this.#newEntry(value, keep), undefined, { signal }))
+    if (behind !== undefined) await this.#changing(key, () => behind.put(key, entry, { signal }))
+    else if (save !== undefined) await this.#changing(key, () => this.#save(key, entry, save, signal))
+    else if (entry.ttlMs < 1) await this.delete(key, { signal })
+    else await this.#changing(key, () => shared.put(key, entry, undefined, { signal }))
   }
 
   async delete(key: string, { signal }: GetOptions = {}): Promise<boolean> {
@@ -148,7 +146,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   wrap<Arguments extends readonly unknown[], Result extends Value | undefined>(
     call: (...given: Arguments) => Result | Promise<Result>,
-    { key = (...given) => JSON.stringify(given), ...keep }: WrapOptions<Arguments> = {},
+    { key = keyOfArguments, ...keep }: WrapOptions<Arguments> = {},
   ): (...given: Arguments) => Promise<Result> {
     return async (...given) =>
       (await this.getOrLoad<Result>(key(...given), () => call(...given), keep)) as Result
@@ -158,18 +156,22 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     if (this.#isClosed) return
     this.#isClosed = true
     const reason = this.#closedError()
-    for (const flight of this.#allFlights()) flight.end(reason)
+    for (const flight of this.#flights.all()) flight.close(reason)
     this.#local.clear()
     this.#parts.leave(this)
-    await this.#parts.behind?.close()
+    await this.#behind?.close()
   }
 
-  /** A change anywhere, in the order of the revisions. */
-  hear({ keys, loads, all, freed }: CacheChange, revision: number): void {
-    if (freed !== undefined) for (const flight of this.#flightsOf(freed)) flight.changed()
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** A change anywhere, in the order of the revisions. No method, so that it is not traced as a user's call. */
+  readonly hear = ({ keys, loads, all, freed }: CacheChange, revision: number): void => {
+    if (freed !== undefined) for (const flight of this.#flights.of(freed)) flight.changed()
     for (const key of keys ?? []) this.#outdate(key, revision)
     if (all === true) this.#local.clear()
-    if (all === true || loads === true) for (const flight of this.#allFlights()) flight.changed(revision)
+    if (all === true || loads === true) for (const flight of this.#flights.all()) flight.changed(revision)
   }
 
   /** What this process has. Nothing is awaited or made on this way: it is the one that must be fast. */
@@ -186,7 +188,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#counts.hits++
     if (nowMs >= entry.refreshAtMs) {
       if (nowMs >= entry.freshUntilMs) this.#counts.staleHits++
-      this.#refresh(key, load, options)
+      this.#flights.refresh(key, load, options)
     }
     return entry
   }
@@ -200,57 +202,16 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       this.#counts.misses++
       return undefined
     }
-    const fetched = await this.#flightFor(key, load, keptAs({}, options)).join(signal)
-    this.#count(fetched)
-    if (fetched.isDue === true) this.#refresh(key, load, options)
+    const fetched = await this.#flights.for(key, load, keptAs({}, options)).join(signal)
+    this.#counts[fetched.from === 'shared' ? 'sharedHits' : 'misses']++
+    if (fetched.isStale === true) this.#counts.staleHits++
+    if (fetched.isDue === true && !this.#isClosed) this.#flights.refresh(key, load, options)
     return fetched.value
-  }
-
-  #count({ from, isStale }: Fetched<Value>): void {
-    if (from === 'shared') this.#counts.sharedHits++
-    else this.#counts.misses++
-    if (isStale === true) this.#counts.staleHits++
-  }
-
-  #flightFor(key: string, load: Load<Value | undefined> | undefined, keep: KeepOptions): Flight<Value> {
-    for (const flight of this.#flightsOf(key)) if (flight.canBeJoined(load !== undefined)) return flight
-    return this.#start({ key, load, keep, isRefresh: false })
-  }
-
-  #refresh(key: string, load: Load<Value | undefined> | undefined, options: KeepOptions): void {
-    if (load === undefined || this.#isClosed) return
-    for (const { isRefresh } of this.#flightsOf(key)) if (isRefresh) return
-    const { logger } = this.#parts.world
-    const keep = keptAs({}, options)
-    this.#start({ key, load, keep, isRefresh: true }).result.catch((error: unknown) =>
-      logger.log('warn', 'a cached value could not be loaded anew', { key, error: String(error) }),
-    )
-  }
-
-  #start(request: FlightRequest<Value>): Flight<Value> {
-    const { key } = request
-    const flight = new Flight(this.#flightParts, request)
-    const flights = this.#flights.get(key) ?? new Set()
-    this.#flights.set(key, flights.add(flight))
-    const leave = (): void => {
-      flights.delete(flight)
-      if (flights.size === 0 && this.#flights.get(key) === flights) this.#flights.delete(key)
-    }
-    flight.result.then(leave, leave)
-    return flight
-  }
-
-  #flightsOf(key: string): Iterable<Flight<Value>> {
-    return this.#flights.get(key) ?? []
-  }
-
-  #allFlights(): readonly Flight<Value>[] {
-    return [...this.#flights.values()].flatMap((flights) => [...flights])
   }
 
   #outdate(key: string, revision: number): void {
     this.#local.outdate(key, revision)
-    for (const flight of this.#flightsOf(key)) flight.changed(revision)
+    for (const flight of this.#flights.of(key)) flight.changed(revision)
   }
 
   async #changing(key: string, change: () => Promise<number | undefined>): Promise<void> {
@@ -259,7 +220,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     } catch (error) {
       // It may still be changed.
       this.#local.outdate(key, Number.POSITIVE_INFINITY)
-      for (const flight of this.#flightsOf(key)) flight.doubt()
+      for (const flight of this.#flights.of(key)) flight.doubt()
       throw error
     }
   }
@@ -269,40 +230,24 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       return await change()
     } finally {
       this.#local.clear()
-      for (const flight of this.#allFlights()) flight.doubt()
-    }
-  }
-
-  #newEntry(value: Value, keep: KeepOptions) {
-    const { staleForMs, graceForMs } = this.#settings
-    return {
-      value,
-      ttlMs: keptForMs(this.#parts.world, this.#settings, value, keep),
-      extraMs: Math.max(staleForMs, graceForMs),
-      tags: keep.tags ?? [],
+      for (const flight of this.#flights.all()) flight.doubt()
     }
   }
 
   /** Nobody else loads or saves this key meanwhile: so the cache has what was saved last. */
-  async #saved(
-    key: string,
-    value: Value,
-    keep: KeepOptions,
-    save: Save<Value>,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
+  async #save(key: string, entry: NewEntry, save: Save<Value>, signal?: AbortSignal): Promise<number> {
     const { shared } = this.#parts
-    await this.#changing(key, async () => {
-      const claim = await this.#claimWrite(key, { signal })
-      try {
-        await save(key, value, { signal: signal ?? new AbortController().signal, token: claim.token })
-      } catch (error) {
-        await shared.giveUp(claim)
-        throw error
-      }
-      const written = await shared.put(key, this.#newEntry(value, keep), claim)
-      return written ?? (await shared.delete(key)).revision
-    })
+    const claim = await this.#claimWrite(key, { signal })
+    try {
+      await save(key, entry.value as Value, {
+        signal: signal ?? new AbortController().signal,
+        token: claim.token,
+      })
+    } catch (error) {
+      await shared.giveUp(claim)
+      throw error
+    }
+    return (await shared.put(key, entry, claim)) ?? (await shared.delete(key)).revision
   }
 
   async #claimWrite(key: string, call: CallOptions): Promise<KeyClaim> {

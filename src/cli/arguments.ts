@@ -54,20 +54,3 @@ export function durationMs(field: string, text: string | undefined, least: 0 | 1
     process.stderr.write(`althing: ${field} is read as '${formatDurationMs(ms)}'\n`)
   return ms
 }
-
-const byteUnits: Readonly<Record<string, number>> = {
-  '': 1,
-  K: 1024,
-  M: 1024 ** 2,
-  G: 1024 ** 3,
-  T: 1024 ** 4,
-}
-
-/** `512MiB`, `2GiB`, or a plain number of bytes. */
-export function byteCount(field: string, text: string): number {
-  const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?) ?(?:([KMGT])iB)?$/i.exec(text.trim()) ?? []
-  const bytes = Math.round(Number(digits) * (byteUnits[unit.toUpperCase()] ?? 0))
-  if (digits === '' || !Number.isSafeInteger(bytes) || bytes <= 0)
-    throw invalidArgument(field, text, "a size such as '512MiB' or '2GiB'")
-  return bytes
-}

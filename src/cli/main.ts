@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { endQuietlyWithReader } from './output.ts'
-import { createProgram } from './program.ts'
+import { createProgram, withOverview } from './program.ts'
 import { reportFailure } from './report.ts'
 
 const asJson = process.argv.includes('--json')
@@ -8,7 +8,7 @@ const asJson = process.argv.includes('--json')
 endQuietlyWithReader()
 try {
   const program = await createProgram({ asJson, called: process.argv[2] })
-  await program.parseAsync()
+  await program.parseAsync(withOverview(program, process.argv.slice(2)), { from: 'user' })
 } catch (error) {
   process.exitCode = reportFailure(error, asJson)
 }

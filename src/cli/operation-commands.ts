@@ -1,24 +1,37 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
+import type { World } from '../contracts/world.ts'
+import type { Plain } from '../engines/cluster/operator-calls.ts'
 import { visibleJson } from '../base/visible-text.ts'
 import type { Desk, Operation } from '../coordination/operation.ts'
 import { declaredOperations } from '../declared-operations.ts'
-import { checkedDocument } from '../node/checked-document.ts'
+import { checkedDocument } from '../coordination/checked-document.ts'
 import { masterKeysOf } from '../node/config-keys.ts'
 import { kindOf, typedText } from '../node/typed-text.ts'
-import { NodeAesGcm } from '../world/aes-gcm.ts'
+import { NodeAesGcm } from '../base/aes-gcm.ts'
 import { print } from './output.ts'
-import { type TargetOptions, withStore, withTargetOptions } from './target.ts'
+import { openNode } from './open-node.ts'
+import { addressesOf, type TargetOptions, withStore, withTargetOptions } from './target.ts'
 import { userName } from './user-name.ts'
+
+/** The node asks the others in its turn. */
+const askTimeoutMs = 10_000
 
 interface Extension {
   /** Another name for the command. */
-  readonly alias: string
+  readonly alias?: string
   /** Adds what is more than an operation on a store. */
-  load(): Promise<readonly ((parent: Command) => void)[]>
+  load?(): Promise<readonly ((parent: Command) => void)[]>
 }
 
 const extensions: Readonly<Record<string, Extension>> = {
+  compute: {
+    load: async () => [
+      (await import('./compute/work-command.ts')).registerWorkCommand,
+      (await import('./compute/map-reduce-command.ts')).registerMapReduceCommand,
+    ],
+  },
+  transactions: { alias: 'tx' },
   queues: {
     alias: 'queue',
     load: async () => [
@@ -35,13 +48,13 @@ export async function operationCommands(called: string): Promise<readonly ((prog
   return await Promise.all(
     declared.map(async ([block, { about, operations }]) => {
       const extension = extensions[block]
-      const more = (await extension?.load()) ?? []
+      const more = (await extension?.load?.()) ?? []
       return (program: Command): void => {
         const name = dashed(block)
         if (program.commands.some((command) => command.name() === name)) return
         const parent = program.command(name).description(about)
         for (const [each, operation] of Object.entries(operations)) registerOperation(parent, each, operation)
-        if (extension !== undefined) parent.alias(extension.alias)
+        if (extension?.alias !== undefined) parent.alias(extension.alias)
         for (const register of more) register(parent)
       }
     }),
@@ -51,7 +64,7 @@ export async function operationCommands(called: string): Promise<readonly ((prog
 type Values = Readonly<Record<string, unknown>>
 
 /** What is needed and has no default is an argument, in the order of declaration; all else an option. */
-function registerOperation(parent: Command, name: string, operation: Operation): void {
+export function registerOperation(parent: Command, name: string, operation: Operation): void {
   const { input = {}, commandDefaults = {}, summary, kind } = operation
   const command = parent.command(dashed(name)).description(summary.charAt(0).toLowerCase() + summary.slice(1))
   const needed: string[] = []
@@ -80,17 +93,38 @@ function registerOperation(parent: Command, name: string, operation: Operation):
 }
 
 async function run(operation: Operation, input: Values, options: TargetOptions): Promise<void> {
-  await withStore(options, async ({ raw: store, world }) => {
+  await withStore(options, async ({ raw: store, world }, url) => {
     const desk: Desk = {
       store,
       world,
       secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }),
       signer: (given) => given ?? userName(),
+      ...(url.startsWith('althing:')
+        ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
+        : {}),
     }
     const answer = await operation.run(desk, input, {})
     const text = operation.show?.(answer, input, world.clock.wallMs())
     await print(options.json, answer, text ?? `${visibleJson(JSON.stringify(answer, undefined, 2))}\n`)
   })
+}
+
+/** The first that answers. Rejects with what the last one says. */
+async function askAnyNode(world: World, url: string, call: string, argument: unknown): Promise<unknown> {
+  let problem: unknown
+  for (const address of addressesOf(url)) {
+    try {
+      const client = await openNode(world, address)
+      try {
+        return await client.operate(call, argument as Plain, askTimeoutMs)
+      } finally {
+        client.close()
+      }
+    } catch (error) {
+      problem = error
+    }
+  }
+  throw problem
 }
 
 /** Checks what was typed: `typed` has each field with the name that its user knows it by. */

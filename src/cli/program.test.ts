@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
-import { commandLoaders, createProgram } from './program.ts'
+import { commandLoaders, createProgram, withOverview } from './program.ts'
 
 const page = readFileSync(
   fileURLToPath(new URL('../../docs/blocks/command-line.md', import.meta.url)),
@@ -59,6 +59,18 @@ describe('the page of the command', () => {
   })
 })
 
+test.each([
+  ['queues', 'queues list'],
+  ['tx --json', 'tx list --json'],
+  ['compute --url memory:', 'compute status --url memory:'],
+  ['config', 'config list'],
+  ['queues --help', 'queues --help'],
+  ['queues lst', 'queues lst'],
+  ['locks', 'locks'],
+])('althing %s runs %s', async (typed, run) => {
+  expect(withOverview(await createProgram(), typed.split(' ')).join(' ')).toBe(run)
+})
+
 /** What several commands share: a section that their rows link to, by its heading. */
 function sectionOf(heading: string): string {
   const found = page.split(/^## /m).find((section) => section.toLowerCase().startsWith(`${heading}\n`))
@@ -68,5 +80,8 @@ function sectionOf(heading: string): string {
 
 /** Not one that only holds others. */
 function isAction(command: Command): boolean {
-  return command.commands.length === 0 || command.registeredArguments.length > 0
+  return (
+    [command.registeredArguments, command.options].some(({ length }) => length > 0) ||
+    command.commands.length === 0
+  )
 }

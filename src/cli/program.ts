@@ -16,6 +16,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   group: async () => (await import('./cluster/group-command.ts')).registerGroupCommand,
   access: async () => (await import('./access/access-command.ts')).registerAccessCommand,
   gateway: async () => (await import('./traffic/gateway-command.ts')).registerGatewayCommand,
+  sidecar: async () => (await import('./traffic/sidecar-command.ts')).registerSidecarCommand,
   status: async () => (await import('./cluster/status-command.ts')).registerStatusCommand,
   get: async () => (await import('./store/get-command.ts')).registerGetCommand,
   put: async () => (await import('./store/put-command.ts')).registerPutCommand,
@@ -27,6 +28,12 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   semaphores: async () => (await import('./coordination/locks-command.ts')).registerSemaphoresCommand,
   config: async () => (await import('./coordination/config-command.ts')).registerConfigCommand,
   doctor: async () => (await import('./cluster/doctor-command.ts')).registerDoctorCommand,
+  traces: async () => (await import('./cluster/traces-command.ts')).registerTracesCommand,
+  trace: async () => (await import('./cluster/traces-command.ts')).registerTraceCommand,
+  latency: async () => (await import('./cluster/traces-command.ts')).registerLatencyCommand,
+  'service-map': async () => (await import('./cluster/traces-command.ts')).registerServiceMapCommand,
+  logs: async () => (await import('./cluster/traces-command.ts')).registerLogsCommand,
+  figures: async () => (await import('./cluster/traces-command.ts')).registerFiguresCommand,
   quota: async () => (await import('./store/quota-command.ts')).registerQuotaCommand,
   backup: async () => (await import('./store/backup-command.ts')).registerBackupCommand,
   restore: async () => (await import('./store/restore-command.ts')).registerRestoreCommand,
@@ -39,6 +46,36 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   services: async () => (await import('./coordination/services-command.ts')).registerServicesCommand,
   service: async () => (await import('./coordination/service-command.ts')).registerServiceCommand,
   id: async () => (await import('./coordination/id-command.ts')).registerIdCommand,
+}
+
+/** Of the groups in `althing --help`. */
+const blocksHeading = 'Use the blocks:'
+const headings: Readonly<Record<string, readonly string[]>> = {
+  'Start:': ['dev', 'up', 'demo', 'node', 'join', 'gateway', 'sidecar'],
+  'Manage a cluster:': [
+    'member',
+    'group',
+    'access',
+    'quota',
+    'backup',
+    'restore',
+    'migrate',
+    'transfer-leader',
+    'drain',
+  ],
+  'See what happens:': [
+    'status',
+    'doctor',
+    'alerts',
+    'traces',
+    'trace',
+    'latency',
+    'service-map',
+    'logs',
+    'figures',
+  ],
+  'Read and write keys:': ['get', 'put', 'del', 'watch', 'txn'],
+  'Test:': ['check', 'sim'],
 }
 
 export interface ProgramOptions {
@@ -60,7 +97,23 @@ export async function createProgram({ asJson = false, called = '' }: ProgramOpti
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
     .hook('preAction', checkTypedValues)
   for (const register of await registersFor(called)) register(program)
-  return program
+  for (const command of program.commands) command.helpGroup(headingOf(command.name()))
+  return program.commandsGroup('More:').helpCommand(true)
+}
+
+/** A group of commands shows its overview when none is named: `althing queues` is `althing queues list`, like `althing locks`. */
+export function withOverview(program: Command, args: readonly string[]): readonly string[] {
+  const [called = '', next] = args
+  const group = program.commands.find((each) => [each.name(), ...each.aliases()].includes(called))
+  const overview = group?.commands.find((each) => ['list', 'status'].includes(each.name()))
+  const isBare = next === undefined || /^--(url|json)\b/.test(next)
+  return isBare && overview !== undefined && group?.options.length === 0
+    ? args.toSpliced(1, 0, overview.name())
+    : args
+}
+
+function headingOf(command: string): string {
+  return Object.keys(headings).find((heading) => headings[heading]?.includes(command)) ?? blocksHeading
 }
 
 async function registersFor(called: string): Promise<readonly Register[]> {

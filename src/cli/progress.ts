@@ -45,11 +45,11 @@ export async function withSlowProgress<T>(
 }
 
 /** Shows a number that grows, on a terminal only. `end` may be called more than once. */
-export function countingProgress(
+export function countingProgress<Value = number>(
   text: string,
   isShown: boolean,
-  format: (value: number) => string,
-): { show(value: number): void; end(): void } {
+  format: (value: Value) => string,
+): { show(value: Value): void; end(): void } {
   if (!isShown || !process.stderr.isTTY) return { show: () => {}, end: () => {} }
   const spinner = startSpinner(text)
   return {

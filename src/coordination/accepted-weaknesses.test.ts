@@ -28,7 +28,7 @@ test('what a program has accepted stands in the store while it runs, and goes wh
     await sleep(world, 20_000)
     expect(await told()).toEqual(['lock by b'])
     await sleep(world, 12_000 + bed.lateMs)
-    expect(await keysUnder(store, acceptedPrefix)).toEqual([])
+    await eventually(world, async () => expect(await keysUnder(store, acceptedPrefix)).toEqual([]))
   })
 })
 

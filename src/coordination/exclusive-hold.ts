@@ -15,6 +15,7 @@ import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn, staleToken 
 import type { KeptLease } from './leases/kept-lease.ts'
 import type { LeaseKeeper } from './leases/lease-keeper.ts'
 import { lostError } from './leases/loss-cause.ts'
+import { noteRefusedToken } from './refused-tokens.ts'
 
 /** A right that ends sooner than this is not worth a watch of its own. */
 const watchAfterMs = 1_000
@@ -78,7 +79,10 @@ export class ExclusiveHold {
     try {
       return await fencedTxn(this.#options.store, this.fence, request, options)
     } catch (error) {
-      if (isAlthingError(error, 'stale-token')) this.#onRemoved(undefined)
+      if (isAlthingError(error, 'stale-token')) {
+        noteRefusedToken(this.#options.store, this.#options.world, this.fence)
+        this.#onRemoved(undefined)
+      }
       throw error
     }
   }

@@ -2,6 +2,7 @@ import { isAlthingError } from '../contracts/errors.ts'
 import type { SeededRandom } from '../testing/world/seeded-random.ts'
 import type { SimulatedProcess } from '../testing/world/simulated-process.ts'
 import { type App, keysUnder, sleep, TestBed } from './test-bed.test-support.ts'
+import { refusedKey } from './refused-tokens.ts'
 
 export const faultyWorkers = ['w1', 'w2', 'w3', 'w4', 'w5']
 
@@ -31,7 +32,9 @@ export async function playFaults(
   let left: readonly string[] | undefined
   bed.spawn('checker', async ({ store }) => {
     const leases = (await store.leases()).map(({ lease }) => `lease ${lease}`)
-    left = [...(await keysUnder(store, '/althing/')), ...leases]
+    const keys = await keysUnder(store, '/althing/')
+    // The last refusal is kept for operators.
+    left = [...keys.filter((key) => key !== refusedKey), ...leases]
   })
   await bed.simulation.runUntil(() => left !== undefined)
   return (left as readonly string[] | undefined) ?? ['nobody looked']

@@ -1,5 +1,4 @@
 import { type Duration, durationForm, parseDurationMs } from '../base/duration.ts'
-import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { storeLimits } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
@@ -35,11 +34,6 @@ export function leaseTtlMs(field: string, ttl: Duration): number {
   return Math.round(ttlMs)
 }
 
-/** Milliseconds of a time to wait. */
-export function durationMs(field: string, duration: Duration): number {
-  return durationArgument(field, duration)
-}
-
 export function wholeNumber(field: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value
   throw invalidArgument(field, value, `a whole number from ${min} to ${max}`)
@@ -54,11 +48,17 @@ export function shortText(field: string, text: string | undefined, charsMax: num
   return text
 }
 
-/** 16 hexadecimal digits. */
-export function randomId(world: Pick<World, 'random'>): string {
-  return Buffer.from(world.random.bytes(8)).toString('hex')
+/** Two hexadecimal digits for each byte. */
+export function randomId(world: Pick<World, 'random'>, bytes = 8): string {
+  return Buffer.from(world.random.bytes(bytes)).toString('hex')
 }
 
 function isWellFormed(text: string): boolean {
   return !/[\ud800-\udfff]/u.test(text)
+}
+
+/** A name that is no part of a key, by the rules of {@link keySegment}. */
+export function checkedName(field: string, name: string): string {
+  keySegment(field, name)
+  return name
 }

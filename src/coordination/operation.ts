@@ -15,6 +15,8 @@ export interface Desk {
   secrets(): SecretKeys
   /** The name to record for a change: that of who has signed in, else the given one. `undefined`: nobody is named. */
   signer(given: string | undefined): string | undefined
+  /** Asks a node for what is in no store. Absent where the store is no cluster's. */
+  ask?(call: string, argument: unknown): Promise<unknown>
 }
 
 /**
@@ -35,6 +37,8 @@ export interface Operation<Input extends Fields = Fields, Answer extends z.ZodTy
   readonly id?: string
   /** Of the body of a request. Default 8 KiB. */
   readonly bytesMax?: number
+  /** Who may ask for it. Default: whoever has signed in, as the keys allow. `'overview'`: who may read every key, and operators. */
+  readonly access?: 'overview'
   /** The audit log has a line for each call. Default: for each change. Not where the input may hold secrets. */
   readonly isAudited?: boolean
   /** What the command takes where its user gives nothing. Other fields that are needed are its arguments, in their order. */

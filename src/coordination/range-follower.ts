@@ -1,3 +1,4 @@
+import { anySignal } from '../base/any-signal.ts'
 import { Backoff } from '../base/backoff.ts'
 import { type ByteString, type KeySpan } from '../base/bytes.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -9,7 +10,7 @@ import { probeReachability } from './discovery/reachability-probe.ts'
 
 export interface RangeFollowerOptions {
   readonly store: Store
-  readonly world: World
+  readonly world: Pick<World, 'timers' | 'random' | 'logger'>
   readonly range: KeySpan
   readonly signal: AbortSignal
   /** The range changed, or was read for the first time. Not called for what lies between two states that arrive together. */
@@ -67,7 +68,7 @@ async function followOnce(options: RangeFollowerOptions, onSuccess: () => void):
     progressMs: options.progressMs,
   })
   const over = new AbortController()
-  void probeWhereWatchesAreSilent(options, AbortSignal.any([signal, over.signal]))
+  void probeWhereWatchesAreSilent(options, anySignal([signal, over.signal]))
   try {
     for await (const batch of watch) {
       if (signal.aborted) return

@@ -8,6 +8,8 @@ export async function readWholeRange(
     readonly key: ByteString
     readonly end: ByteString
     readonly keysOnly?: boolean
+    /** Keys in one read. */
+    readonly limit?: number
     /** As of this revision; default the newest. */
     readonly revision?: number
   },

@@ -1,3 +1,4 @@
+import { eachWithAnySignal, withAnySignal } from '../base/any-signal.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { refusal } from '../contracts/errors.ts'
 import { traceMethods } from '../contracts/tracing.ts'
@@ -86,11 +87,6 @@ export abstract class Service {
     if (this.closing.aborted) throw this.closing.reason
   }
 
-  /** Fires with the service or with `signal`. */
-  protected untilClosed(signal?: AbortSignal): AbortSignal {
-    return signal === undefined ? this.closing : AbortSignal.any([signal, this.closing])
-  }
-
   /** Work that ends with the service (`closed`) or with `signal` (`aborted`). */
   protected async whileOpen<T>(
     signal: AbortSignal | undefined,
@@ -99,7 +95,7 @@ export abstract class Service {
     this.assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
     try {
-      return await work(this.untilClosed(signal))
+      return await (signal === undefined ? work(this.closing) : withAnySignal([signal, this.closing], work))
     } catch (error) {
       throw closedOr(error, this.closing, signal)
     }
@@ -113,34 +109,26 @@ export abstract class Service {
     isSame: (before: T, now: T) => boolean = () => false,
   ): AsyncIterable<T> {
     const { store, world } = this
-    const ended = this.untilClosed(signal)
-    return {
-      async *[Symbol.asyncIterator]() {
-        const reading = new AbortController()
-        const states = new Conflated<T>()
-        let modRevision: number | undefined
-        const following = followRange({
-          store,
-          world,
-          range: { key, end: `${key}\u0000` },
-          signal: AbortSignal.any([ended, reading.signal]),
-          onState: ({ revision, kvs }) => {
-            const kv = kvs.get(key)
-            if (modRevision === (kv?.modRevision ?? 0)) return
-            modRevision = kv?.modRevision ?? 0
-            const before = states.latest
-            const now = read(kv, revision)
-            if (before === undefined || !isSame(before, now)) states.set(now)
-          },
-        })
-        states.endWith(following)
-        try {
-          yield* states
-        } finally {
-          reading.abort()
-        }
-      },
-    }
+    return eachWithAnySignal([signal, this.closing], (ended) => {
+      const states = new Conflated<T>()
+      let modRevision: number | undefined
+      const following = followRange({
+        store,
+        world,
+        range: { key, end: `${key}\u0000` },
+        signal: ended,
+        onState: ({ revision, kvs }) => {
+          const kv = kvs.get(key)
+          if (modRevision === (kv?.modRevision ?? 0)) return
+          modRevision = kv?.modRevision ?? 0
+          const before = states.latest
+          const now = read(kv, revision)
+          if (before === undefined || !isSame(before, now)) states.set(now)
+        },
+      })
+      states.endWith(following)
+      return states
+    })
   }
 
   async #close(): Promise<void> {

@@ -115,8 +115,12 @@ export function settle(world: World): Promise<void> {
 }
 
 /** Until `check` does not throw any more: half a minute at most, then with what it throws. */
-export async function eventually(world: World, check: () => void | Promise<void>): Promise<void> {
-  const endMs = world.clock.monotonicMs() + 30_000
+export async function eventually(
+  world: World,
+  check: () => void | Promise<void>,
+  withinMs = 30_000,
+): Promise<void> {
+  const endMs = world.clock.monotonicMs() + withinMs
   for (;;) {
     try {
       await check()

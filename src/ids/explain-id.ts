@@ -1,5 +1,6 @@
 import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
+import { readKeys } from '../coordination/key-operations.ts'
 import {
   defaultLayout,
   parseSnowflake,
@@ -83,16 +84,8 @@ async function holderOf(
   { datacentre, worker, timeMs, layout }: SnowflakeExplanation,
   options?: CallOptions,
 ): Promise<IdHolder | undefined> {
-  const reply = await store.txn(
-    {
-      then: [
-        { op: 'range', key: keys.history(datacentre, worker) },
-        { op: 'range', key: keys.mark(datacentre, worker) },
-      ],
-    },
-    options,
-  )
-  const [history, mark] = reply.replies.map((each) => (each.op === 'range' ? each.kvs[0] : undefined))
+  const wanted = [keys.history(datacentre, worker), keys.mark(datacentre, worker)]
+  const [history, mark] = await readKeys(store, wanted, options)
   if (mark === undefined) return undefined
   const until = decodeMark(mark).until
   const time = timeMs - layout.epochMs

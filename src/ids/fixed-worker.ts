@@ -23,10 +23,10 @@ export class FixedWorker implements TenureSource {
   }
 
   /** Rejects with `conflict` while another process has the folder, `unavailable` when its mark lies too far ahead of the clock. */
-  async claim({ now, after, reserveMs, lateMs }: TenureRequest): Promise<Tenure> {
+  async claim({ now, after, beforeRenewal, reserveMs, lateMs }: TenureRequest): Promise<Tenure> {
     const directory = this.#directory
     if (directory === undefined) {
-      const from = Math.max(now, after + 1)
+      const from = Math.max(now, after + 1, beforeRenewal - now <= lateMs ? beforeRenewal + 1 : 0)
       return new FixedTenure(this.#worker, { from, until: Number.MAX_SAFE_INTEGER })
     }
     const { disk } = this.#world

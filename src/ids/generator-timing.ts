@@ -1,5 +1,5 @@
+import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { durationMs } from '../coordination/names.ts'
 import type { OnClockBack } from '../protocols/snowflake/sequence.ts'
 import { snowflakeDefaults, type SnowflakeTimeOptions } from './snowflake-types.ts'
 
@@ -30,7 +30,7 @@ type TimeField = 'clockBackMax' | 'maxAhead' | 'reserve' | 'spinMax'
 
 function bounded(field: TimeField, options: SnowflakeTimeOptions, min: number, max: number): number {
   const given = options[field] ?? snowflakeDefaults[field]
-  const ms = Math.round(durationMs(field, given))
+  const ms = Math.round(durationArgument(field, given))
   if (ms < min || ms > max) throw invalidArgument(field, given, `a duration between ${min} ms and ${max} ms`)
   return ms
 }

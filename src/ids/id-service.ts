@@ -1,3 +1,4 @@
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
@@ -56,6 +57,13 @@ export class IdService extends Service {
    * held, `conflict` when the namespace has another layout, `unavailable` when the clock is behind what all free worker ids were used for, `missing-guarantee`.
    */
   async snowflake(namespace = 'default', options: SnowflakeOptions = {}): Promise<SnowflakeGenerator> {
+    warnOfUnknownOptions(options, [
+      'datacentre',
+      'layout',
+      'label',
+      'signal',
+      ...Object.keys(snowflakeDefaults),
+    ])
     const layout = layoutOf(options.layout)
     const timing = timingOf(options)
     const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
@@ -97,6 +105,7 @@ export class IdService extends Service {
     id: bigint | string,
     options: CallOptions & { readonly namespace?: string } = {},
   ): Promise<IdExplanation> {
+    this.assertOpen()
     const { namespace = 'default', ...call } = options
     return await explainIdIn(this.store, namespace, id, call)
   }
@@ -166,6 +175,14 @@ export interface FixedSnowflakeOptions extends SnowflakeTimeOptions {
 
 /** A generator without a store. Rejects with `conflict` (the folder), `unavailable` (the clock is behind the mark), `corrupt` (the mark). */
 export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promise<SnowflakeGenerator> {
+  warnOfUnknownOptions(options, [
+    'world',
+    'worker',
+    'datacentre',
+    'layout',
+    'directory',
+    ...Object.keys(snowflakeDefaults),
+  ])
   const { world, directory } = options
   const layout = layoutOf(options.layout)
   const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)

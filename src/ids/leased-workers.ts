@@ -1,20 +1,14 @@
-import { prefixEnd } from '../base/bytes.ts'
+import { prefixRange } from '../base/bytes.ts'
 import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
+import { putJson, writtenAt } from '../coordination/key-operations.ts'
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import { readWholeRange } from '../coordination/range-pages.ts'
 import { LeasedWorker, nonceOf, revisionOfMark } from './leased-worker.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
-import {
-  decodeHistory,
-  decodeMark,
-  encodeRecord,
-  holdersMax,
-  type WorkerKeys,
-  workerOfKey,
-} from './worker-records.ts'
+import { decodeHistory, decodeMark, holdersMax, type WorkerKeys, workerOfKey } from './worker-records.ts'
 
 export interface LeasedWorkersOptions {
   readonly store: Store
@@ -84,11 +78,7 @@ export class LeasedWorkers implements TenureSource {
   async #free(options?: CallOptions): Promise<readonly Candidate[]> {
     const { store, keys, datacentre, workers } = this.#options
     const read = async (prefix: string, keysOnly: boolean): Promise<ReadonlyMap<number, KeyValue>> => {
-      const { kvs } = await readWholeRange(
-        store,
-        { key: prefix, end: prefixEnd(prefix) as string, keysOnly },
-        options,
-      )
+      const { kvs } = await readWholeRange(store, { ...prefixRange(prefix), keysOnly }, options)
       return new Map(kvs.map((kv) => [workerOfKey(kv.key), kv]))
     }
     const held = await read(keys.heldPrefix(datacentre), true)
@@ -151,17 +141,13 @@ export class LeasedWorkers implements TenureSource {
       {
         compare: [
           { target: 'createRevision', key: heldKey, op: '=', value: 0 },
-          { target: 'modRevision', key: markKey, op: '=', value: mark?.modRevision ?? 0 },
-          { target: 'modRevision', key: historyKey, op: '=', value: former?.modRevision ?? 0 },
+          writtenAt(markKey, mark?.modRevision ?? 0),
+          writtenAt(historyKey, former?.modRevision ?? 0),
         ],
         then: [
-          { op: 'put', key: heldKey, value: encodeRecord([{ label, from }]), lease: lease.id },
-          { op: 'put', key: markKey, value: encodeRecord({ until: window.until, token: 0, nonce }) },
-          {
-            op: 'put',
-            key: historyKey,
-            value: encodeRecord([...history, { label, from }].slice(-holdersMax)),
-          },
+          putJson(heldKey, [{ label, from }], lease.id),
+          putJson(markKey, { until: window.until, token: 0, nonce }),
+          putJson(historyKey, [...history, { label, from }].slice(-holdersMax)),
         ],
       },
       options,

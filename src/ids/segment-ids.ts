@@ -1,3 +1,5 @@
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
 import type { Duration } from '../base/duration.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
@@ -5,7 +7,7 @@ import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contr
 import type { CallOptions, KeyValue, Store } from '../contracts/store.ts'
 import { pause, untilAborted, WaitLimit } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
-import { durationMs, keySegment, wholeNumber } from '../coordination/names.ts'
+import { keySegment, wholeNumber } from '../coordination/names.ts'
 import { snowflakeMax } from '../protocols/snowflake/layout.ts'
 import { type Segment, SegmentBuffer } from '../protocols/snowflake/segment-buffer.ts'
 
@@ -55,6 +57,7 @@ export class SegmentIds {
   #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
 
   constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
+    warnOfUnknownOptions(options, Object.keys(segmentDefaults))
     this.#parts = parts
     this.tag = tag
     this.#key = `/althing/ids/segments/${keySegment('tag', tag)}`
@@ -98,21 +101,23 @@ export class SegmentIds {
 
   /** As {@link next}, but waits for a block. Rejects with `timeout`, `aborted`, `closed`, and `no-space` when the tag has come to 2^63. */
   async nextAsync(options: NextSegmentIdOptions = {}): Promise<bigint> {
-    const timeoutMs = durationMs('timeout', options.timeout ?? segmentDefaults.timeout)
+    const timeoutMs = durationArgument('timeout', options.timeout ?? segmentDefaults.timeout)
     const limit = new WaitLimit()
       .endWith(options.signal)
       .endWith(this.#closing.signal, ({ reason }) => reason)
       .endAfter(this.#parts.world, timeoutMs, () => timedOut(timeoutMs, this.#failure))
     try {
-      for (let retryMs = retryMsMin; ; retryMs = Math.min(2 * retryMs, retryMsMax)) {
+      for (let retryMs = retryMsMin; ; ) {
         limit.throwIfEnded()
         const id = this.#buffer.next()
         if (this.#buffer.wantsMore) void this.#fetch()
         if (id !== undefined) return id
         await untilAborted(this.#fetch(), limit.signal, (signal) => signal.reason)
-        if (this.#buffer.left > 0) continue
+        // Other callers may have used the block up. That is no reason to pause.
+        if (this.#buffer.left > 0 || this.#failure === undefined) continue
         if (isAlthingError(this.#failure) && !this.#failure.retryable) throw this.#failure
         await pause(this.#parts.world, retryMs, limit.signal)
+        retryMs = Math.min(2 * retryMs, retryMsMax)
       }
     } finally {
       limit.dispose()

@@ -1,3 +1,4 @@
+import { durationArgument } from '../contracts/duration-argument.ts'
 import { Backoff } from '../base/backoff.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { errorText } from '../base/error-text.ts'
@@ -6,7 +7,6 @@ import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contr
 import type { CallOptions } from '../contracts/store.ts'
 import { pause, untilAborted, WaitLimit } from '../contracts/waiting.ts'
 import type { Timer, World } from '../contracts/world.ts'
-import { durationMs } from '../coordination/names.ts'
 import { layoutBits, type SnowflakeLayout, snowflakeText } from '../protocols/snowflake/layout.ts'
 import { SnowflakeSequence } from '../protocols/snowflake/sequence.ts'
 import type { GeneratorTiming } from './generator-timing.ts'
@@ -44,6 +44,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   /** Ids that may be given in this turn without reading the clocks. */
   #idsOnCredit = 0
   #isCreditEnding = false
+  #timeBeforeRenewal = -1
   #claiming: Promise<void> | undefined
   #extending: Promise<void> | undefined
   #timer: Timer | undefined
@@ -123,7 +124,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const limit = new WaitLimit()
       .endWith(options.signal)
       .endWith(this.#closing.signal, ({ reason }) => reason)
-    const timeoutMs = durationMs('timeout', options.timeout ?? '5s')
+    const timeoutMs = durationArgument('timeout', options.timeout ?? '5s')
     let last: AlthingError | undefined
     limit.endAfter(world, timeoutMs, () => idTimedOut(timeoutMs, last))
     try {
@@ -145,8 +146,20 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async renew(options?: CallOptions): Promise<void> {
+    // One claim at a time: a second worker id would be held, and never used or freed.
+    while (this.#claiming !== undefined) await this.#claiming
     this.#assertOpen()
-    await this.#claiming?.catch(() => {})
+    const renewing = this.#startOver(options).finally(() => {
+      this.#claiming = undefined
+      this.#tellProgress()
+    })
+    this.#claiming = renewing.catch(() => {})
+    await renewing
+  }
+
+  async #startOver(options?: CallOptions): Promise<void> {
+    this.#idsOnCredit = 0
+    this.#timeBeforeRenewal = this.#sequence.time
     const tenure = this.#tenure
     // The mark stays above all that was reserved: a copy of this process may be giving it.
     const usedUntil = Math.max(this.#usedUntil(), this.#sequence.until)
@@ -248,6 +261,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const request = {
       now,
       after: this.#sequence.time,
+      beforeRenewal: this.#timeBeforeRenewal,
       reserveMs: timing.reserveMs,
       lateMs: timing.clockBackMaxMs,
     }

@@ -28,6 +28,8 @@ export interface TenureRequest {
   readonly now: number
   /** The last id time this generator has used: the window begins after it. */
   readonly after: number
+  /** The last id time used before `renew()`, for a source that keeps no mark. */
+  readonly beforeRenewal: number
   /** How much id time to reserve. */
   readonly reserveMs: number
   /** How far in the future the window may begin. */

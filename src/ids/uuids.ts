@@ -61,6 +61,8 @@ export class Uuids {
     this.#ulidTime = new MonotonicTime(world.clock, options.onClockBack)
     this.#hex = tables().hex
     this.#base32 = tables().base32
+    // Programs pass these as callbacks, as they do with the functions of other packages.
+    for (const kind of ['v4', 'v7', 'ulid'] as const) this[kind] = this[kind].bind(this)
   }
 
   /** 122 random bits; from the operating system in the Node world, so fit for secrets as far as 122 bits are. */

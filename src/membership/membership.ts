@@ -1,4 +1,5 @@
 import type { Duration } from '../base/duration.ts'
+import { hostOf } from '../contracts/address.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
 import { abortedError } from '../contracts/waiting.ts'
@@ -101,6 +102,9 @@ export class Membership {
       happened: (effect) => this.#happened(effect),
     })
     transport.handle((bytes, from) => this.#receive(bytes, from))
+    const { address } = transport
+    if (['0.0.0.0', '[::]'].includes(hostOf(address)))
+      world.logger.log('warn', 'other machines cannot reach this member: set `advertise`', { address })
   }
 
   /** This member as others hear of it. */

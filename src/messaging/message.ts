@@ -1,7 +1,11 @@
+import { durationArgument } from '../contracts/duration-argument.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { AlthingError, invalidArgument } from '../contracts/errors.ts'
-import { durationMs, shortText, wholeNumber } from '../coordination/names.ts'
+import { formatTraceparent } from '../contracts/trace-context.ts'
+import { currentTrace } from '../contracts/tracing.ts'
+import { shortText, wholeNumber } from '../coordination/names.ts'
+import { currentScope } from '../resilience/call-scope.ts'
 
 /** Whatever else its sender says of a message, by name: kept as it is. */
 export type Headers = Readonly<Record<string, string | number | boolean>>
@@ -47,7 +51,7 @@ export interface MessageOptions {
   readonly priority?: number
   /** Worth nothing after so long. */
   readonly ttl?: Duration
-  /** Of the trace that it belongs to (W3C). */
+  /** Of the trace that it belongs to (W3C). Default: that of the request, job or message in whose handler it is sent. */
   readonly traceparent?: string
   /** Default JSON. */
   readonly contentType?: string
@@ -55,13 +59,26 @@ export interface MessageOptions {
   readonly headers?: Headers
 }
 
+/** The names of {@link MessageOptions}, and of the options of any call. */
+export const sendOptionNames = [
+  ...['subject', 'type', 'version', 'source', 'correlationId', 'priority', 'ttl', 'traceparent'],
+  ...['contentType', 'headers', 'signal', 'timeoutMs'],
+]
+
 const textCharsMax = 256
 const priorityMax = 1_000_000_000
 const headersMax = 64
 
+/** Of the operation that sends the message; where nobody traces, of the request on whose behalf it is sent. */
+export function currentTraceparent(): string | undefined {
+  const trace = currentTrace() ?? currentScope()?.trace
+  return trace === undefined ? undefined : formatTraceparent(trace)
+}
+
 /** Throws `invalid-argument`. */
 export function messageHeader(options: MessageOptions, atMs: number): MessageHeader {
-  const { subject, type, version, source, correlationId, priority, ttl, traceparent } = options
+  const { subject, type, version, source, correlationId, priority, ttl } = options
+  const { traceparent = currentTraceparent() } = options
   const { contentType, headers } = options
   return {
     atMs,
@@ -72,7 +89,7 @@ export function messageHeader(options: MessageOptions, atMs: number): MessageHea
     correlationId: shortText('correlationId', correlationId, textCharsMax),
     priority:
       priority === undefined ? undefined : wholeNumber('priority', priority, -priorityMax, priorityMax),
-    ttlMs: ttl === undefined ? undefined : durationMs('ttl', ttl),
+    ttlMs: ttl === undefined ? undefined : durationArgument('ttl', ttl),
     traceparent: shortText('traceparent', traceparent, textCharsMax),
     contentType: shortText('contentType', contentType, textCharsMax),
     headers: headers === undefined ? undefined : checkedHeaders('headers', headers),
@@ -90,11 +107,11 @@ export function checkedHeaders(field: string, headers: Headers): Headers {
 }
 
 /** What is sent, as JSON; empty for `undefined`. Throws `invalid-argument`. */
-export function dataText(data: unknown): string {
+export function dataText(data: unknown, field = 'data'): string {
   try {
     return JSON.stringify(data) ?? ''
   } catch (cause) {
-    throw new AlthingError('invalid-argument', `data cannot be written as JSON: ${errorText(cause)}`, {
+    throw new AlthingError('invalid-argument', `${field} cannot be written as JSON: ${errorText(cause)}`, {
       cause,
       outcome: 'none',
     })

@@ -1,4 +1,5 @@
-import { type MasterKey, parseMasterKeys } from '../coordination/config/secret-box.ts'
+import { type MasterKey, parseMasterKeys, type SecretKeys } from '../coordination/config/secret-box.ts'
+import { NodeAesGcm } from '../base/aes-gcm.ts'
 import { readPlainFile } from '../world/input-file.ts'
 
 /** The master keys given, those of the environment, or none. Throws `invalid-argument` (their form) or `not-found` (the file). */
@@ -9,4 +10,9 @@ export function masterKeysOf(given: string | readonly MasterKey[] | undefined): 
   if (text !== undefined && text !== '') return parseMasterKeys(text)
   const file = process.env['ALTHING_CONFIG_KEYS_FILE']
   return file === undefined || file === '' ? [] : parseMasterKeys(readPlainFile(file))
+}
+
+/** What opens secrets on a node. Throws as {@link masterKeysOf}. */
+export function nodeSecrets(): SecretKeys {
+  return { cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }
 }

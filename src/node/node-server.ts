@@ -5,8 +5,13 @@ import { type ClusterNode, openClusterNode } from '../engines/cluster/cluster-no
 import type { Plain } from '../engines/cluster/operator-calls.ts'
 import type { RaftOptions } from '../protocols/raft/types.ts'
 import type { Member } from '../replication/peer-transport.ts'
+import { DiskStalls } from '../observe/disk-stalls.ts'
 import { measureDisk } from '../observe/measured-disk.ts'
+import { CollectedLogger } from '../observe/logs/collected-logger.ts'
+import { FigureTotals } from '../observe/figures/figure-totals.ts'
 import { NodeMetrics } from '../observe/node-metrics.ts'
+import type { Origin } from '../observe/otlp/otlp-resource.ts'
+import { sampledShare, Tracer } from '../observe/tracing/tracer.ts'
 import { NodeLoopDelayMeter } from '../world/loop-delay.ts'
 import { NodeKeyDerivation } from '../world/key-derivation.ts'
 import { createNodeWorld } from '../world/node-world.ts'
@@ -18,9 +23,14 @@ import { assertMayListen } from './exposure.ts'
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
 import { metricsObserver } from './metrics-observer.ts'
+import { LogStore } from './observe/log-store.ts'
+import { NodeTelemetry } from './observe/node-telemetry.ts'
 import { type NodeChecks, NodeServices } from './node-services.ts'
 import { Vitals } from './vitals.ts'
 import { version } from './version.ts'
+
+/** Figures of programs that are told apart, by their labels. */
+const figuresMax = 2_000
 
 export interface NodeServerOptions {
   readonly id: number
@@ -62,6 +72,8 @@ export interface NodeServerOptions {
   readonly checks?: NodeChecks
   /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
   readonly replicaCheckMs?: number
+  /** How often the leader judges by the rules of alerts (default 10 s). */
+  readonly alertsEveryMs?: number
   /** For each caller (default: none). */
   readonly rateLimits?: RateLimitOptions
   /** With `tls` it must secure its connections by the same. */
@@ -84,32 +96,30 @@ export interface NodeServer {
 
 /** Rejects before it has taken any part when an option, the folder or an address is not usable. */
 export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
-  assertMayListen({
-    listen: options.listen ?? options.members.find(({ id }) => id === options.id)?.address,
-    http: options.http,
-    isSecured: options.tls !== undefined,
-    hasHttpTls: httpTlsOf(options) !== undefined,
-    isHttpInsecure: options.isHttpInsecure ?? false,
-    dns: options.dns,
-    isDnsInsecure: options.isDnsInsecure ?? false,
-  })
-  const { tls } = options
+  assertReach(options)
+  const { tls, clusterId } = options
   const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
   const vitals = new Vitals(given.timers, new NodeLoopDelayMeter(), certificatesOf(options, given))
   let http: HttpServer | undefined
   const found = (): readonly Finding[] => http?.findings ?? []
+  const figures = new FigureTotals(given.clock, figuresMax)
   const metrics: NodeMetrics = new NodeMetrics({
-    labels: { cluster: options.clusterId, node: String(options.id) },
+    figures,
+    labels: { cluster: clusterId, node: String(options.id) },
     version,
     gauges: () => node.status(),
     findings: found,
     loopDelay: () => vitals.loopDelay(),
   })
+  const stalls = new DiskStalls(given.clock, `node ${options.id}`)
   const onSync = (seconds: number): void => {
+    stalls.add(seconds * 1_000)
     vitals.synced(seconds)
     metrics.synced(seconds)
   }
-  const world: World = { ...given, disk: measureDisk(given.disk, given.clock, onSync) }
+  const logs = new LogStore({ clock: given.clock })
+  const logger = new CollectedLogger(given, originOf(options), (line) => logs.add([line]))
+  const world: World = { ...given, disk: measureDisk(given.disk, given.clock, onSync), logger }
   // It loads while the disks work.
   if (options.http !== undefined) void import('./http/http-server.ts')
   let node: ClusterNode
@@ -120,17 +130,55 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
     throw error
   }
   let services: NodeServices | undefined
+  let telemetry: NodeTelemetry | undefined
+  let tracer: Tracer | undefined
   try {
+    const onChosen = (traceId: string): void => tracer?.choose(traceId)
+    telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
+    tracer = tracerOf(options, world, telemetry)
     services = await serveServices(options, node, world)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
+    tracer?.stop()
+    await telemetry?.close()
     await services?.close()
     await node.close()
     throw error
   }
   node.operators.register({ 'node.health': async () => found() as unknown as Plain })
-  return new RunningNodeServer({ node, world, vitals, http, services })
+  metrics.operations.start(world.clock)
+  return new RunningNodeServer({ node, world, vitals, http, services, telemetry, tracer, metrics })
+}
+
+function assertReach(options: NodeServerOptions): void {
+  assertMayListen({
+    listen: options.listen ?? options.members.find(({ id }) => id === options.id)?.address,
+    http: options.http,
+    isSecured: options.tls !== undefined,
+    hasHttpTls: httpTlsOf(options) !== undefined,
+    isHttpInsecure: options.isHttpInsecure ?? false,
+    dns: options.dns,
+    isDnsInsecure: options.isDnsInsecure ?? false,
+  })
+}
+
+/** As traces and logs name the node. */
+function originOf({ id }: NodeServerOptions): Origin {
+  return { service: 'althing', instance: `node-${id}` }
+}
+
+/** Of the HTTP API: a node's part in the store costs too little time for spans. */
+function tracerOf(options: NodeServerOptions, world: World, telemetry: NodeTelemetry): Tracer {
+  const tracer = new Tracer({
+    world,
+    ...originOf(options),
+    share: sampledShare,
+    keep: (spans) => void telemetry.add(spans),
+    chosen: (traceId) => telemetry.choose(traceId),
+  })
+  tracer.start()
+  return tracer
 }
 
 function serveServices(options: NodeServerOptions, node: ClusterNode, world: World): Promise<NodeServices> {
@@ -190,7 +238,9 @@ async function serveHttp(
     listen: http,
     version,
     services,
-    metrics: (blocks) => metrics.text(blocks),
+    metrics: (blocks, accept) => metrics.text(blocks, accept),
+    samples: (names, blocks) => metrics.samples(names, blocks),
+    alertsEveryMs: options.alertsEveryMs,
     onRequest: (route, method, status, seconds) => metrics.requestAnswered(route, method, status, seconds),
     tls: httpTls,
     isHttpInsecure,
@@ -205,6 +255,9 @@ interface RunningParts {
   readonly vitals: Vitals
   readonly http: HttpServer | undefined
   readonly services: NodeServices
+  readonly telemetry: NodeTelemetry
+  readonly tracer: Tracer
+  readonly metrics: NodeMetrics
 }
 
 class RunningNodeServer implements NodeServer {
@@ -233,8 +286,11 @@ class RunningNodeServer implements NodeServer {
   }
 
   async #close(): Promise<void> {
-    const { http, services, vitals } = this.#parts
+    const { http, services, vitals, telemetry, tracer, metrics } = this.#parts
+    metrics.operations.stop()
     await http?.close()
+    tracer.stop()
+    await telemetry.close()
     await services.close()
     await this.node.close()
     vitals.close()

@@ -1,3 +1,4 @@
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { type ByteString, byteStringFromText, prefixEnd, textFromByteString } from '../base/bytes.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
@@ -144,7 +145,16 @@ export class TypedStore<Value = unknown> {
   }
 
   /** Returns the new mod revision. */
-  async put(key: string, value: Value, options: PutOptions = {}): Promise<number> {
+  put(key: string, value: Value, options: PutOptions = {}): Promise<number> {
+    warnOfUnknownOptions(options, ['lease', 'ifRevision', 'signal', 'timeoutMs'])
+    return this.#put(key, value, options)
+  }
+
+  async #put(
+    key: string,
+    value: Value,
+    options: Omit<PutOptions, 'lease'> & { readonly lease?: LeaseId | 'keep' },
+  ): Promise<number> {
     const { lease, ifRevision, ...call } = options
     const put: Operation = {
       op: 'put',
@@ -176,7 +186,7 @@ export class TypedStore<Value = unknown> {
 
   /**
    * Reads the item, lets `change` make a new value of it (`undefined` deletes it), and writes that if nobody was faster; otherwise again. `change` may
-   * be called several times. Throws `conflict` after 100 attempts, and `timeout` when `timeoutMs` (default 5000) have passed over all of them; the outcome of
+   * be called several times. A key on a lease stays on it. Throws `conflict` after 100 attempts, and `timeout` when `timeoutMs` (default 5000) have passed over all of them; the outcome of
    * both is `none`.
    */
   async update(
@@ -189,9 +199,11 @@ export class TypedStore<Value = unknown> {
       const item = await this.get(key, remaining())
       const next = change(item?.value)
       const ifRevision = item?.modRevision ?? 0
+      // Not the id: other clients of etcd have ids that a number cannot hold.
+      const lease = item === undefined || item.lease === 0 ? undefined : 'keep'
       try {
         if (next === undefined) await this.delete(key, { ...remaining(), ifRevision })
-        else await this.put(key, next, { ...remaining(), ifRevision })
+        else await this.#put(key, next, { ...remaining(), ifRevision, lease })
         return next
       } catch (error) {
         if (!isAlthingError(error, 'conflict')) throw error

@@ -1,4 +1,4 @@
-import { type Context, Hono } from 'hono'
+import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import type { Agora } from './agora.ts'
@@ -18,6 +18,7 @@ export interface HttpApiOptions {
   readonly counters: WorkerCounters
   readonly isDraining: () => boolean
   readonly logError: (error: unknown) => void
+  readonly middleware?: MiddlewareHandler | undefined
 }
 
 const statuses: Readonly<Partial<Record<ErrorCode, ContentfulStatusCode>>> = {
@@ -52,6 +53,7 @@ export function createHttpApi(options: HttpApiOptions): Hono {
   api.get('/healthz', (context) => context.json({ ok: true, draining: options.isDraining() }))
   api.get('/metrics', (context) => context.text(counters.render(audience.size, readers.size)))
 
+  if (options.middleware !== undefined) api.use(options.middleware)
   addPage(api)
   addAgents(api, options)
   addFollows(api, options)

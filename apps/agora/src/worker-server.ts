@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as wait } from 'node:timers/promises'
+import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
 import type { Store } from './althing.ts'
@@ -24,6 +25,8 @@ export interface WorkerServerOptions {
   /** Who is connected to any worker, for the page. */
   readonly online: () => Online
   readonly logError: (error: unknown) => void
+  /** Before all that agents ask for. */
+  readonly middleware?: MiddlewareHandler
 }
 
 /** The HTTP and WebSocket server of one worker. Holds no state of its own but the sockets. */
@@ -54,6 +57,7 @@ export class WorkerServer {
       counters,
       isDraining: () => this.#isDraining,
       logError: options.logError,
+      middleware: options.middleware,
     })
     this.#sockets = new Sockets({ agora, audience, readers, counters, workerId: options.id })
     const listener = getRequestListener(api.fetch)

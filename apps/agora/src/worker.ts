@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import { setTimeout as wait } from 'node:timers/promises'
-import { open } from './althing.ts'
+import type { MiddlewareHandler } from 'hono'
+import { createMiddleware, open } from './althing.ts'
 import { onlineOnAll, tellOnline } from './online.ts'
 import { WorkerServer } from './worker-server.ts'
 
@@ -38,13 +39,14 @@ const say = (event: string, fields: object = {}): void => {
 }
 const host = listen[1] as string
 const id = values.id ?? `agora-${process.pid}`
-const althing = await open(values.store)
+const althing = await open(values.store, { traces: { service: values.service, instance: id } })
 const workers = althing.discovery.watch(values.service)
 const worker = await WorkerServer.start({
   store: althing.raw,
   id,
   host,
   port: Number(listen[2]),
+  middleware: createMiddleware({ althing }) as MiddlewareHandler,
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })

@@ -1,7 +1,8 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import type { World } from '../../contracts/world.ts'
-import { durationMs, wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../coordination/names.ts'
 import type { Cache } from '../cache-types.ts'
 import { type FetchHandler, fetchHandler } from './fetch-handler.ts'
 import { type NodeMiddleware, nodeMiddleware } from './node-middleware.ts'
@@ -49,7 +50,7 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
     cache === undefined ? memoryStorage(world, bytesMax) : sharedStorage(cache),
     {
       bodyBytesMax: wholeNumber('bodyBytesMax', options.bodyBytesMax, 0, 2 ** 30),
-      loadWaitMs: durationMs('loadWait', options.loadWait),
+      loadWaitMs: durationArgument('loadWait', options.loadWait),
     },
   )
   return {

@@ -70,7 +70,7 @@ export function replaceResponse(response: ServerResponse, { status, headers, bod
 }
 
 /** What `writeHead` was given besides the status: perhaps a message, then perhaps headers, as an object or a list. */
-function setHead(response: ServerResponse, status: number, rest: readonly unknown[]): void {
+export function setHead(response: ServerResponse, status: number, rest: readonly unknown[]): void {
   response.statusCode = status
   const [first, second] = rest
   if (typeof first === 'string') response.statusMessage = first
@@ -88,14 +88,14 @@ function setHeaders(response: ServerResponse, headers: object): void {
 }
 
 /** As Node.js does it where the whole body is known before the head. */
-function setLength(response: ServerResponse, length: number): void {
+export function setLength(response: ServerResponse, length: number): void {
   const isOpen = !response.hasHeader('content-length') && !response.hasHeader('transfer-encoding')
   const hasBody = response.statusCode >= 200 && response.statusCode !== 204 && response.statusCode !== 304
   if (isOpen && hasBody && response.req.method !== 'HEAD') response.setHeader('content-length', length)
 }
 
 /** The headers that the handler has set. Those set before it are set at each request. */
-function ownHeaders(headers: OutgoingHttpHeaders, before: OutgoingHttpHeaders): HttpHeaders {
+export function ownHeaders(headers: OutgoingHttpHeaders, before: OutgoingHttpHeaders): HttpHeaders {
   const own = Object.entries(headers).filter(
     ([name, value]) => value !== undefined && (ofCaching.includes(name) || before[name] !== value),
   )
@@ -104,7 +104,7 @@ function ownHeaders(headers: OutgoingHttpHeaders, before: OutgoingHttpHeaders): 
   )
 }
 
-function bytesOf(chunk: Uint8Array | string, encoding: unknown): Uint8Array {
+export function bytesOf(chunk: Uint8Array | string, encoding: unknown): Uint8Array {
   if (typeof chunk !== 'string') return chunk
   return Buffer.from(chunk, typeof encoding === 'string' ? (encoding as BufferEncoding) : 'utf8')
 }

@@ -1,3 +1,4 @@
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { type Defaulted, withDefaults } from '../../base/with-defaults.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
@@ -62,7 +63,7 @@ export interface MemoryCacheOptions<V> {
   readonly ttlMs?: number | undefined
   /** After how long without `get` or `set` an entry ends. Default: never. */
   readonly idleMs?: number | undefined
-  /** A whole number from 1, such as the bytes of the value. Default 1. */
+  /** A whole number, such as the bytes of the value; 0 counts as 1. Default 1. */
   readonly weigh?: ((value: V, key: string) => number) | undefined
   /** Called for each entry that leaves, once it has left. It may use the cache, and must not throw. */
   readonly onEvict?: ((key: string, value: V, reason: LeaveReason) => void) | undefined
@@ -100,6 +101,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   readonly #stats = { hits: 0, misses: 0, sets: 0, evicted: 0, expired: 0, idle: 0, replaced: 0, deleted: 0 }
 
   constructor(options: MemoryCacheOptions<V>) {
+    warnOfUnknownOptions(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
     this.#options = withDefaults(memoryCacheDefaults, options)
     checkOptions(this.#options)
     this.#times = new EntryTimes(options.world)
@@ -142,7 +144,8 @@ class SlottedCache<V> implements MemoryCache<V> {
 
   set(key: string, value: V, options: EntryOptions = {}): void {
     const { ttlMs = this.#options.ttlMs, idleMs = this.#options.idleMs } = options
-    const weight = options.weight ?? this.#options.weigh?.(value, key) ?? 1
+    const weighed = options.weight ?? this.#options.weigh?.(value, key) ?? 1
+    const weight = weighed === 0 ? 1 : weighed
     checkEntry(key, value, weight, ttlMs, idleMs)
     this.#stats.sets++
     this.#sweep()
@@ -261,6 +264,8 @@ function checkEntry(key: string, value: unknown, weight: number, ttlMs: number, 
 }
 
 function checkTimes(ttlMs: number, idleMs: number): void {
-  if (!(ttlMs > 0)) throw invalidArgument('ttlMs', ttlMs, 'milliseconds, more than 0')
-  if (!(idleMs > 0)) throw invalidArgument('idleMs', idleMs, 'milliseconds, more than 0')
+  if (typeof ttlMs !== 'number' || !(ttlMs > 0))
+    throw invalidArgument('ttlMs', ttlMs, 'milliseconds, more than 0')
+  if (typeof idleMs !== 'number' || !(idleMs > 0))
+    throw invalidArgument('idleMs', idleMs, 'milliseconds, more than 0')
 }

@@ -117,7 +117,7 @@ async function startAgora(cluster: LocalCluster, { workers }: Demo): Promise<str
       name: 'gateway',
       kind: 'gateway',
       script: commandScript,
-      args: ['gateway', '--url', url, '--service', 'agora', '--listen', listen],
+      args: ['gateway', '--url', url, '--service', 'agora', '--listen', listen, '--traces'],
       onLine,
     }),
   )

@@ -53,6 +53,7 @@ export function registerConfigCommand(program: Command): void {
     .description('manage the settings of services: versions, releases, secrets')
   registerReads(config)
   registerWrites(config)
+  registerRollbackAndSchema(config)
   registerReleases(config)
   registerKeys(config)
 }
@@ -132,11 +133,28 @@ function registerWrites(config: Command): void {
     run: ({ scope, rest: unset, instance, ...options }) =>
       change(options, (service, write) => service.change(scope, { unset, instance }, write)),
   })
+}
+
+function registerRollbackAndSchema(config: Command): void {
   addCommand(config, 'rollback', {
     about: 'restore the values of an older version, in a new one',
-    takes: { ...scope, '<version>': 'the version to restore', ...written },
-    run: ({ scope, version, ...options }) =>
-      change(options, (service, write) => service.rollback(scope, wholeNumber('version', version), write)),
+    takes: {
+      ...scope,
+      '<version>': 'the version to restore',
+      ...written,
+      '--instance <id>': 'refused: a version holds the values of all instances',
+    },
+    run: ({ scope, version, instance, ...options }) => {
+      if (instance !== undefined)
+        throw invalidArgument(
+          '--instance',
+          instance,
+          'absent: a rollback restores the values of all instances',
+        )
+      return change(options, (service, write) =>
+        service.rollback(scope, wholeNumber('version', version), write),
+      )
+    },
   })
   addCommand(config, 'schema', {
     about: 'set the schema that values must fit',

@@ -1,8 +1,10 @@
 import type { Command } from 'commander'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { type ChordHash, createChordHash } from '../../protocols/chord/identifiers.ts'
+import { createKeyHash, type KeyHash } from '../../protocols/ring/key-hash.ts'
 import { chordFaults, simulateChord } from '../../testing/machines/simulate-chord.ts'
 import { electionFaults, simulateElection } from '../../testing/machines/simulate-election.ts'
+import { gatewayFaults, simulateGateways } from '../../testing/machines/simulate-gateways.ts'
 import { cacheFaults, simulateReplicatedCache } from '../../testing/machines/simulate-replicated-cache.ts'
 import { NodeClock } from '../../world/clock.ts'
 import { wholeNumber } from '../arguments.ts'
@@ -10,7 +12,7 @@ import { addCommand, type Typed } from '../command-form.ts'
 import { parseSeeds } from './seed-range.ts'
 import type { SimTerminal } from './sim-command.ts'
 
-export const machineNames = ['bully', 'ring', 'chord', 'replicated-cache'] as const
+export const machineNames = ['bully', 'ring', 'chord', 'replicated-cache', 'gateways'] as const
 export type MachineName = (typeof machineNames)[number]
 
 const takes = {
@@ -37,9 +39,15 @@ interface MachineRun {
 }
 
 const clock = new NodeClock()
-const nodesAllowed = { bully: [2, 100], ring: [2, 100], chord: [6, 24], 'replicated-cache': [2, 16] } as const
+const nodesAllowed = {
+  bully: [2, 100],
+  ring: [2, 100],
+  chord: [6, 24],
+  'replicated-cache': [2, 16],
+  gateways: [20, 500],
+} as const
 
-/** Adds `sim bully`, `sim ring`, `sim chord` and `sim replicated-cache`: the machines that run without processes or disks, on a simulated network of their own. */
+/** Adds `sim bully`, `sim ring`, `sim chord`, `sim replicated-cache` and `sim gateways`: the machines that run without processes or disks, on a simulated network of their own. */
 export function registerMachineSims(sim: Command, terminal: SimTerminal): void {
   for (const machine of machineNames)
     addCommand(sim, machine, {
@@ -65,7 +73,10 @@ export async function runMachineSim(
 ): Promise<number> {
   const { first, last } = parseSeeds(options.seeds)
   const shared = { ...nodesOf(machine, options.nodes), ...secondsOf(options.seconds) }
-  const run = runnerOf(machine, options.faults, await createChordHash())
+  const run = runnerOf(machine, options.faults, {
+    chord: await createChordHash(),
+    key: await createKeyHash(),
+  })
   const startedMs = clock.monotonicMs()
   const failed: MachineReport[] = []
   let [seeds, virtualMs, messages] = [0, 0, 0]
@@ -89,17 +100,26 @@ export async function runMachineSim(
 
 function faultsOf(machine: MachineName): readonly string[] {
   if (machine === 'replicated-cache') return cacheFaults
+  if (machine === 'gateways') return gatewayFaults
   return machine === 'chord' ? chordFaults : electionFaults
 }
 
-function runnerOf(machine: MachineName, faults: string, hash: ChordHash): (run: MachineRun) => MachineReport {
+function runnerOf(
+  machine: MachineName,
+  faults: string,
+  hashes: { readonly chord: ChordHash; readonly key: KeyHash },
+): (run: MachineRun) => MachineReport {
   if (machine === 'chord') {
     const chosen = parseFaults(faults, chordFaults)
-    return (run) => simulateChord({ ...run, hash, faults: chosen })
+    return (run) => simulateChord({ ...run, hash: hashes.chord, faults: chosen })
   }
   if (machine === 'replicated-cache') {
     const chosen = parseFaults(faults, cacheFaults)
     return (run) => simulateReplicatedCache({ ...run, faults: chosen })
+  }
+  if (machine === 'gateways') {
+    const chosen = parseFaults(faults, gatewayFaults)
+    return (run) => simulateGateways({ ...run, hash: hashes.key, faults: chosen })
   }
   const chosen = parseFaults(faults, electionFaults)
   return (run) => simulateElection({ ...run, algorithm: machine, faults: chosen })

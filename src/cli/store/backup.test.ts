@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import { formatBytes } from '../../contracts/byte-size.ts'
 import { planBackup, type BackupSource } from './backup-plan.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
-import { formatBytes, formatRestored, formatTaken, formatVerified } from './format-backup.ts'
+import { formatRestored, formatTaken, formatVerified } from './format-backup.ts'
 
 const source = (group: number, node: number, role: 'leader' | 'follower', isReady = true): BackupSource => ({
   group,

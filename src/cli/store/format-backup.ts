@@ -1,3 +1,4 @@
+import { formatBytes } from '../../contracts/byte-size.ts'
 import type { BackupGroup, BackupManifest } from '../../engines/cluster/backup/backup-format.ts'
 import type { TakenBackup } from '../../engines/cluster/backup/take-backup.ts'
 import type { VerifiedGroup } from '../../engines/cluster/backup/verify-backup.ts'
@@ -41,18 +42,6 @@ export function formatRestored({ clusterId, members, nodes, tls }: RestoredClust
     '',
     ...starts,
   ])
-}
-
-/** In the units that a person thinks in: `1.4 MiB`. */
-export function formatBytes(bytes: number): string {
-  const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']
-  let value = bytes
-  let unit = 0
-  while (value >= 1_024 && unit < units.length - 1) {
-    value /= 1_024
-    unit++
-  }
-  return `${unit === 0 || value >= 100 ? Math.round(value) : Math.round(value * 10) / 10} ${units[unit]}`
 }
 
 function groupLine({ group, name, revision, keys, leases }: BackupGroup): string {

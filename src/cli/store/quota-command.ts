@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
+import { formatBytes } from '../../contracts/byte-size.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
-import { formatBytes } from './format-backup.ts'
 import { quotaSize } from './store-arguments.ts'
 
 interface Space {

@@ -1,7 +1,8 @@
+import { byteCount } from '../../contracts/byte-size.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { NodeServerOptions } from '../../node/node-server.ts'
 import { quotaBytesMin } from '../../engines/core/store-admission.ts'
-import { byteCount, durationMs, numberIn, wholeNumber } from '../arguments.ts'
+import { durationMs, numberIn, wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 
 /** The bounds of the stores of which a node has copies, as a command takes them. */

@@ -4,6 +4,7 @@ import type { KeyValue, Store } from '../../contracts/store.ts'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { Conflated } from '../conflated.ts'
+import { isolatedListener } from '../discovery/isolated-listener.ts'
 import { followRange } from '../range-follower.ts'
 import { type ConfigRecord, currentKey, decodeRecord, globalScope } from './config-record.ts'
 import type { ConfigProblem, ConfigReader, ConfigState } from './config-types.ts'
@@ -37,9 +38,6 @@ interface Heard {
   readonly revision: number
 }
 
-/** A local copy that has not changed is confirmed in its file no more often than this. */
-const confirmMs = 600_000
-
 /**
  * Follows the two records that an instance's view is made of.
  *
@@ -63,7 +61,6 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   #evaluating: Promise<void> | undefined
   #isDirty = false
   #confirmedAtMs: number | undefined
-  #savedMs = Number.NEGATIVE_INFINITY
   #sinceMs = 0
 
   constructor(options: FollowerOptions<Values>) {
@@ -118,10 +115,11 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   subscribe(listener: (state: ConfigState<Values>) => void): () => void {
-    return this.#states.subscribe(listener)
+    return this.#states.subscribe(isolatedListener(this.#options.world.logger, this.service, listener))
   }
 
   async pull(): Promise<void> {
+    this.#closing.signal.throwIfAborted()
     const { store } = this.#options
     const before = new Map([...this.#heard].map(([scope, { revision }]) => [scope, revision]))
     const scopes = ['global', 'service'] as const
@@ -140,7 +138,6 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     this.#silence.heard('global')
     this.#silence.heard('service')
     await this.#evaluating
-    this.#confirmCopy()
   }
 
   async close(): Promise<void> {
@@ -329,10 +326,10 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       this.#states.set({ ...latest, stale })
   }
 
+  /** Also after a pull that found no change: the age of the copy says when the store last confirmed it. */
   #save(): void {
     const { localCopy, world, service } = this.#options
     if (localCopy === undefined || this.#run === undefined) return
-    this.#savedMs = world.clock.monotonicMs()
     localCopy.write({ service, records: this.#run.records, confirmedAtMs: world.clock.wallMs() }, (error) => {
       const message = `the local copy cannot be written: ${asAlthingError(error).message}`
       this.#copyProblem = { kind: 'local-copy', message }
@@ -342,12 +339,6 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       })
       this.#tell()
     })
-  }
-
-  /** So that its age tells of the store, and not of the last change. */
-  #confirmCopy(): void {
-    const isDue = this.#options.world.clock.monotonicMs() - this.#savedMs >= confirmMs
-    if (isDue && this.#run?.isLocal === false && this.#problem === undefined) this.#save()
   }
 
   #tell(): void {

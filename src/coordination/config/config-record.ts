@@ -1,5 +1,5 @@
-import { textFromBytes, type ByteString, prefixRange, type KeySpan } from '../../base/bytes.ts'
-import { jsonBytes } from '../../base/json-bytes.ts'
+import { type ByteString, prefixRange, type KeySpan } from '../../base/bytes.ts'
+import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import type { JsonSchema } from './json-schema.ts'
@@ -150,13 +150,8 @@ export function decodeHistoryEntry(key: ByteString, value: Uint8Array): HistoryE
 }
 
 function decodeObject(key: ByteString, value: Uint8Array): object {
-  let decoded: unknown
-  try {
-    decoded = JSON.parse(textFromBytes(value))
-  } catch (cause) {
-    throw corrupt(key, cause)
-  }
-  if (typeof decoded !== 'object' || decoded === null) throw corrupt(key)
+  const decoded = objectFromBytes(value)
+  if (decoded === undefined) throw corrupt(key)
   return decoded
 }
 
@@ -195,9 +190,8 @@ function isRule(rule: unknown): rule is ReleaseRule {
   return typeof rule === 'object' && rule !== null && typeof (rule as Partial<ReleaseRule>).share === 'number'
 }
 
-function corrupt(key: ByteString, cause?: unknown): AlthingError {
+function corrupt(key: ByteString): AlthingError {
   return new AlthingError('corrupt', `${key} does not hold a configuration in the form this package writes`, {
-    cause,
     details: { key },
   })
 }

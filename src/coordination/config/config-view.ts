@@ -64,8 +64,11 @@ export async function evaluateView<Values>(
     problem: { kind: 'schema', message: refusedBySchema(name, issues, opened.secrets).message, version },
   })
   if (storedIssues.length > 0) return refused(storedIssues)
+  // A copy: the records also make later views and the local copy, whatever the program does to its values.
   const result =
-    schema === undefined ? { value: opened.values as Values } : await standardResult(schema, opened)
+    schema === undefined
+      ? { value: structuredClone(opened.values) as Values }
+      : await standardResult(schema, opened)
   if ('issues' in result) return refused(result.issues)
   const layers = Object.fromEntries([...chosen.merged].map(([key, { layer }]) => [key, layer]))
   return {

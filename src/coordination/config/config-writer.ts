@@ -8,6 +8,7 @@ import {
 } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { type Fence, fencedTxn } from '../fencing.ts'
+import { putJson, readKeys, writtenAt } from '../key-operations.ts'
 import { randomId, shortText } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 import { assertGlobalFits, assertServiceFits } from './config-check.ts'
@@ -17,7 +18,6 @@ import {
   currentRange,
   decodeRecord,
   emptyVersion,
-  encodeRecord,
   globalScope,
   type HistoryEntry,
   historyKey,
@@ -118,18 +118,11 @@ export async function readRecord(
 }
 
 async function readForWrite(store: Store, scope: string, options: CallOptions): Promise<Read> {
-  const keys = [currentKey(scope), currentKey(globalScope)]
-  const { replies } = await store.txn({ then: keys.map((key) => ({ op: 'range', key })) }, options)
-  const [own, global] = replies.map((reply, i) => {
-    const kv = reply.op === 'range' ? reply.kvs[0] : undefined
-    return kv === undefined
-      ? { record: undefined, modRevision: 0 }
-      : { record: decodeRecord(keys[i] as string, kv.value), modRevision: kv.modRevision }
-  })
+  const [own, global] = await readKeys(store, [currentKey(scope), currentKey(globalScope)], options)
   return {
-    record: own?.record,
+    record: own && decodeRecord(own.key, own.value),
     modRevision: own?.modRevision ?? 0,
-    global: global?.record,
+    global: global && decodeRecord(global.key, global.value),
     globalModRevision: global?.modRevision ?? 0,
   }
 }
@@ -213,14 +206,8 @@ async function apply(
   const key = currentKey(scope)
   const oldest = historyKey(scope, Math.max(0, next.record.latest - historyMax + 1))
   const then: Operation[] = [
-    { op: 'put', key, value: encodeRecord(next.record) },
-    ...next.entries.map(
-      (entry): Operation => ({
-        op: 'put',
-        key: historyKey(scope, entry.version),
-        value: encodeRecord(entry),
-      }),
-    ),
+    putJson(key, next.record),
+    ...next.entries.map((entry) => putJson(historyKey(scope, entry.version), entry)),
     { op: 'delete', key: historyRange(scope).key, end: oldest },
   ]
   const { valueBytesMax } = limitsOf(store.capabilities)
@@ -231,17 +218,8 @@ async function apply(
         `the configuration of ${scope} is too large for this store (${valueBytesMax} bytes)`,
       )
   const compare = [
-    { target: 'modRevision', key, op: '=', value: read.modRevision } as const,
-    ...(scope === globalScope
-      ? []
-      : [
-          {
-            target: 'modRevision',
-            key: currentKey(globalScope),
-            op: '=',
-            value: read.globalModRevision,
-          } as const,
-        ]),
+    writtenAt(key, read.modRevision),
+    ...(scope === globalScope ? [] : [writtenAt(currentKey(globalScope), read.globalModRevision)]),
   ]
   const request = { compare, then }
   if (options.fence === undefined) return await store.txn(request, callOf(options))

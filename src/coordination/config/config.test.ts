@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { isAlthingError } from '../../contracts/errors.ts'
-import { NodeAesGcm } from '../../world/aes-gcm.ts'
+import { NodeAesGcm } from '../../base/aes-gcm.ts'
 import { LockService } from '../locks/lock.ts'
 import { type App, eventually, keysUnder, settle, sleep, withBed } from '../test-bed.test-support.ts'
 import { ConfigService } from './config.ts'
@@ -443,9 +443,10 @@ describe('config: instances', () => {
       mortal.crash()
       await reader.close()
       expect((await config.instances('*')).map(({ instance }) => instance)).toEqual(['m'])
-      await sleep(app.world, 15_500 + bed.lateMs)
-      expect(await config.instances('*')).toEqual([])
-      expect(await app.store.leases()).toEqual([])
+      await sleep(app.world, 15_000)
+      await eventually(app.world, async () =>
+        expect([await config.instances('*'), await app.store.leases()]).toEqual([[], []]),
+      )
       expect(await config.remove('api')).toBe(true)
       expect(await keysUnder(app.store, '/althing/config/')).toEqual([])
       await config.close()

@@ -1,9 +1,11 @@
-import type { Duration } from '../../base/duration.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { CallOptions } from '../../contracts/store.ts'
+import type { CallOptions, Store } from '../../contracts/store.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import type { Requirements } from '../guarantees.ts'
-import { durationMs, randomId, wholeNumber } from '../names.ts'
+import { deleteKey } from '../key-operations.ts'
+import { randomId, wholeNumber } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 import { Service, type ServiceOptions } from '../service.ts'
 import { changedContent, layerOf } from './config-document.ts'
@@ -117,13 +119,23 @@ export class ConfigService extends Service {
     options: OpenConfigOptions<Values> = {},
   ): ConfigReader<Values> {
     this.assertOpen()
+    warnOfUnknownOptions(options, [
+      'schema',
+      'instance',
+      'labels',
+      'localCopy',
+      'pullEvery',
+      'staleAfter',
+      'report',
+      'signal',
+    ])
     const { store, world, box } = this.#parts
     const instance = registryName('instance', options.instance ?? randomId(world))
     const identity = { instance, labels: checkedLabels('labels', options.labels ?? {}) }
     const own = { store, world, service: registryName('service', service), instance }
     const { localCopy, signal } = options
-    const staleAfterMs = durationFrom('staleAfter', options.staleAfter ?? configDefaults.staleAfter, 100)
-    const pullEveryMs = durationFrom('pullEvery', options.pullEvery ?? configDefaults.pullEvery, 1_000)
+    const staleAfterMs = durationArgument('staleAfter', options.staleAfter ?? configDefaults.staleAfter, 100)
+    const pullEveryMs = durationArgument('pullEvery', options.pullEvery ?? configDefaults.pullEvery, 1_000)
     const onAbort = (): void => void reader.close()
     const reader = new ConfigFollower<Values>({
       ...own,
@@ -229,7 +241,7 @@ export class ConfigService extends Service {
   }
 
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
-    const record = await readRecord(this.#parts.store, scope, options)
+    const record = await readRecord(this.#openStore, scope, options)
     return shownDocument(
       scope,
       record ?? { lineage: '', latest: 0, stable: emptyVersion },
@@ -248,7 +260,7 @@ export class ConfigService extends Service {
     registryName('service', service)
     const { instance = '', labels = {} } = options
     const [global, own] = await Promise.all(
-      [globalScope, service].map((scope) => readRecord(this.#parts.store, scope, options)),
+      [globalScope, service].map((scope) => readRecord(this.#openStore, scope, options)),
     )
     const records = { global, service: own }
     // Nobody in particular: what is staged is for named instances.
@@ -269,7 +281,7 @@ export class ConfigService extends Service {
 
   /** Every scope that has a configuration, the global layer first. */
   async list(options: CallOptions = {}): Promise<readonly ScopeSummary[]> {
-    const { kvs } = await readWholeRange(this.#parts.store, currentRange, options)
+    const { kvs } = await readWholeRange(this.#openStore, currentRange, options)
     return kvs.map((kv) => summaryOf(scopeOfCurrentKey(kv.key), decodeRecord(kv.key, kv.value)))
   }
 
@@ -290,7 +302,7 @@ export class ConfigService extends Service {
       limit: wholeNumber('limit', limit, 1, 1_000),
       order: 'descending',
     } as const
-    const { kvs } = await this.#parts.store.range(request, call)
+    const { kvs } = await this.#openStore.range(request, call)
     return kvs.map((kv) => historyItem(decodeHistoryEntry(kv.key, kv.value)))
   }
 
@@ -314,7 +326,7 @@ export class ConfigService extends Service {
 
   /** Which instance runs what: those that live, ordered by service and id. Of the global scope: of all services. */
   async instances(scope: string, options: CallOptions = {}): Promise<readonly InstanceReport[]> {
-    const { kvs } = await readWholeRange(this.#parts.store, instancesRange(scope), options)
+    const { kvs } = await readWholeRange(this.#openStore, instancesRange(scope), options)
     return kvs.flatMap((kv) => decodeReport(kv, checkedScope(scope)) ?? [])
   }
 
@@ -327,7 +339,7 @@ export class ConfigService extends Service {
       scope === undefined ? (await this.list(call)).map((each) => each.scope) : [checkedScope(scope)]
     let total: Rotation = { resealed: 0, unchanged: 0 }
     for (const each of scopes) {
-      const { resealed, unchanged } = await rotateScope(this.#parts.store, this.#parts.box, each, call)
+      const { resealed, unchanged } = await rotateScope(this.#openStore, this.#parts.box, each, call)
       total = { resealed: total.resealed + resealed, unchanged: total.unchanged + unchanged }
     }
     return total
@@ -335,18 +347,15 @@ export class ConfigService extends Service {
 
   /** Forgets a scope with its history. Readers keep what fits their schema. Returns whether there was one. */
   async remove(scope: string, options: CallOptions = {}): Promise<boolean> {
-    const key = currentKey(scope)
-    const reply = await this.#parts.store.txn(
-      {
-        then: [
-          { op: 'delete', key },
-          { op: 'delete', ...historyRange(scope) },
-        ],
-      },
-      options,
-    )
+    const then = [deleteKey(currentKey(scope)), { op: 'delete', ...historyRange(scope) } as const]
+    const reply = await this.#openStore.txn({ then }, options)
     const [current] = reply.replies
     return current?.op === 'delete' && current.deleted > 0
+  }
+
+  get #openStore(): Store {
+    this.assertOpen()
+    return this.store
   }
 
   async #write(
@@ -355,6 +364,18 @@ export class ConfigService extends Service {
     step: Parameters<typeof writeConfig>[3],
   ): Promise<ConfigDocument> {
     this.assertOpen()
+    warnOfUnknownOptions(options, [
+      'author',
+      'message',
+      'expectedVersion',
+      'fence',
+      'schema',
+      'release',
+      'instance',
+      'secret',
+      'signal',
+      'timeoutMs',
+    ])
     return shownDocument(scope, await writeConfig(this.#parts, checkedScope(scope), options, step))
   }
 
@@ -366,7 +387,7 @@ export class ConfigService extends Service {
     if (version === 0) return emptyVersion
     const key = historyKey(scope, wholeNumber('version', version, 0, Number.MAX_SAFE_INTEGER))
     const { signal, timeoutMs } = options
-    const { kvs } = await this.store.range({ key }, { signal, timeoutMs })
+    const { kvs } = await this.#openStore.range({ key }, { signal, timeoutMs })
     if (kvs[0] !== undefined) return decodeHistoryEntry(key, kvs[0].value)
     throw refusal('not-found', `version ${version} of the configuration of ${scope} is not kept`, { version })
   }
@@ -403,10 +424,4 @@ function stableOnly(record: ConfigRecord | undefined): ConfigRecord | undefined 
   if (record === undefined) return undefined
   const { staged: _, ...rest } = record
   return rest
-}
-
-function durationFrom(field: string, duration: Duration, msMin: number): number {
-  const ms = durationMs(field, duration)
-  if (ms < msMin) throw invalidArgument(field, duration, `${msMin} ms or more`)
-  return ms
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { JsonValue } from '../../base/json-value.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 
@@ -36,13 +37,5 @@ function jsonContainer(field: string, value: object, depth: number): JsonValue {
 
 /** Whether two JSON values are the same, whatever the order of their names. */
 export function equalJson(a: JsonValue, b: JsonValue): boolean {
-  return canonicalJson(a) === canonicalJson(b)
-}
-
-function canonicalJson(value: JsonValue): string {
-  return JSON.stringify(value, (_, each: unknown) =>
-    typeof each === 'object' && each !== null && !Array.isArray(each)
-      ? Object.fromEntries(Object.entries(each).toSorted(([x], [y]) => (x < y ? -1 : 1)))
-      : each,
-  )
+  return isDeepStrictEqual(a, b)
 }

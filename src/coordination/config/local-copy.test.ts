@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../contracts/store.ts'
 import type { Disk, World } from '../../contracts/world.ts'
-import { NodeAesGcm } from '../../world/aes-gcm.ts'
+import { NodeAesGcm } from '../../base/aes-gcm.ts'
 import { eventually, simulate, sleep, TestBed } from '../test-bed.test-support.ts'
 import { ConfigService } from './config.ts'
 import type { ConfigReader, ConfigState } from './config-types.ts'

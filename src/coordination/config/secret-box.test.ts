@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { NodeAesGcm } from '../../world/aes-gcm.ts'
+import { NodeAesGcm } from '../../base/aes-gcm.ts'
 import { NodeRandom } from '../../world/random.ts'
 import { newMasterKey, parseMasterKeys, SecretBox } from './secret-box.ts'
 

@@ -1,6 +1,8 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { Duration } from '../../base/duration.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { durationMs, keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
+import { keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
 import type { CronDefinition, ScheduleOptions } from './cron-types.ts'
 
@@ -22,6 +24,15 @@ const everyMsMax = 365 * 86_400_000
 
 /** Throws `invalid-argument`, naming the option. */
 export function cronDefinition(options: ScheduleOptions): CronDefinition {
+  warnOfUnknownOptions(options, [
+    'name',
+    'schedule',
+    'every',
+    'timeout',
+    'signal',
+    'run',
+    ...Object.keys(cronDefaults),
+  ])
   keySegment('name', options.name)
   if (typeof options.run !== 'function') throw invalidArgument('run', options.run, 'a function')
   const { timeout } = options
@@ -30,12 +41,12 @@ export function cronDefinition(options: ScheduleOptions): CronDefinition {
     timeZone: options.timeZone ?? cronDefaults.timeZone,
     missed: oneOf('missed', options.missed ?? cronDefaults.missed, ['skip', 'run-once', 'run-all']),
     missedMax: wholeNumber('missedMax', options.missedMax ?? cronDefaults.missedMax, 1, 500),
-    startWithinMs: durationMs('startWithin', options.startWithin ?? cronDefaults.startWithin),
+    startWithinMs: durationArgument('startWithin', options.startWithin ?? cronDefaults.startWithin),
     overlap: oneOf('overlap', options.overlap ?? cronDefaults.overlap, ['skip', 'queue', 'allow']),
     runsMax: wholeNumber('runsMax', options.runsMax ?? cronDefaults.runsMax, 1, 100),
     delivery: oneOf('delivery', options.delivery ?? cronDefaults.delivery, ['at-most-once', 'at-least-once']),
     attemptsMax: wholeNumber('attemptsMax', options.attemptsMax ?? cronDefaults.attemptsMax, 1, 100),
-    ...(timeout === undefined ? {} : { timeoutMs: durationMs('timeout', timeout) }),
+    ...(timeout === undefined ? {} : { timeoutMs: durationArgument('timeout', timeout) }),
     ttlMs: leaseTtlMs('ttl', options.ttl ?? cronDefaults.ttl),
     historyMax: wholeNumber('historyMax', options.historyMax ?? cronDefaults.historyMax, 1, 1_000),
   }
@@ -59,7 +70,7 @@ function timesOf({ schedule, every, timeZone }: ScheduleOptions): { schedule: st
 }
 
 function intervalMs(every: Duration): number {
-  const everyMs = durationMs('every', every)
+  const everyMs = durationArgument('every', every)
   if (Number.isInteger(everyMs) && everyMs >= everyMsMin && everyMs <= everyMsMax) return everyMs
   throw invalidArgument('every', every, "whole milliseconds from '1s' to '365d'")
 }

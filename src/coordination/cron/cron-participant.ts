@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { Backoff } from '../../base/backoff.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
@@ -6,7 +7,7 @@ import { pause } from '../../contracts/waiting.ts'
 import { timesOfDefinition } from './cron-definition.ts'
 import { decodeState, runKey, scheduleKey } from './cron-keys.ts'
 import { CronRunner, type RunnerOptions, type WriteWith } from './cron-runner.ts'
-import { CronChange, type CronState, isSameDefinition, newCronState } from './cron-state.ts'
+import { CronChange, type CronState, newCronState } from './cron-state.ts'
 import type { CronTimes } from './cron-times.ts'
 import type { CronActive, CronDefinition } from './cron-types.ts'
 import type { AgreedClock } from './instance-clocks.ts'
@@ -82,8 +83,14 @@ export class CronParticipant {
     return this.#timesOf(state.definition).next(Math.max(state.decidedUntilMs, this.#options.clock.nowMs()))
   }
 
-  start(): void {
-    this.#taking = this.#takePart()
+  takesPartIn(name: string): boolean {
+    return name === this.#options.name && !this.#stopping.signal.aborted
+  }
+
+  /** Resolves when it has stopped and its runs have ended. */
+  start(): Promise<void> {
+    this.#taking = this.#takePart().then(() => this.#runner.untilAllEnded())
+    return this.#taking
   }
 
   /** The view changed: perhaps in what concerns this schedule. */
@@ -98,7 +105,6 @@ export class CronParticipant {
     const error = refusal('closed', reason)
     this.fail(error)
     await this.#taking
-    await this.#runner.untilAllEnded()
   }
 
   /** Tells runs under way to stop, too. */
@@ -142,11 +148,7 @@ export class CronParticipant {
     const modRevision = seen?.modRevision ?? 0
     if (modRevision !== 0 && modRevision === this.#actedOn) return sleepMsMax
     const nowMs = clock.nowMs()
-    const installation = this.#installation(seen?.state, nowMs)
-    if (installation !== undefined) {
-      await this.#install(installation, modRevision)
-      return sleepMsMax
-    }
+    if (!this.#isInstalled) return (await this.#install(seen, nowMs)) ? 0 : sleepMsMax
     const plan = this.#plan(seen?.state, nowMs)
     if (plan === undefined) return this.#untilNextMs(seen?.state, nowMs)
     const turnMs = this.#untilTurnMs(modRevision, plan.change)
@@ -163,26 +165,24 @@ export class CronParticipant {
     return this.#seen
   }
 
-  /** Undefined once the schedule is what this instance has said. */
-  #installation(state: CronState | undefined, nowMs: number): CronChange | undefined {
-    if (this.#isInstalled) return undefined
-    const { definition } = this.#options
-    if (state === undefined) return new CronChange(newCronState(definition, nowMs))
-    if (isSameDefinition(state.definition, definition)) {
-      this.#setInstalled()
-      return undefined
+  /** Makes the stored schedule what this instance has said. False when the view was behind. */
+  async #install(seen: Seen | undefined, nowMs: number): Promise<boolean> {
+    const { store, view, name, definition } = this.#options
+    if (isDeepStrictEqual(seen?.state.definition, definition)) {
+      // The view may still show a schedule that has just been removed.
+      const key = scheduleKey(name)
+      const { kvs } = await store.range({ key, keysOnly: true }, { signal: this.#stopping.signal })
+      if (kvs[0] === undefined || kvs[0].createRevision !== view.kvs?.get(key)?.createRevision) return false
+    } else {
+      const change = new CronChange(seen?.state ?? newCronState(definition, nowMs))
+      if (seen !== undefined) change.redefine(definition, this.#timesOf(seen.state.definition), nowMs)
+      if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false
+      // What has been seen until now may be a former schedule of that name, which is gone.
+      this.#seen = undefined
     }
-    const change = new CronChange(state)
-    change.redefine(definition, this.#timesOf(state.definition), nowMs)
-    return change
-  }
-
-  async #install(change: CronChange, modRevision: number): Promise<void> {
-    const reply = await this.#write(change, modRevision)
-    if (!reply.succeeded) return
-    // What has been seen until now may be a former schedule of that name, which is gone.
-    this.#seen = undefined
-    this.#setInstalled()
+    this.#isInstalled = true
+    this.#installed.resolve()
+    return true
   }
 
   /** Undefined when there is nothing to be done. */
@@ -235,11 +235,6 @@ export class CronParticipant {
     // Either way the state is another one now, and the watch will show it.
     this.#actedOn = modRevision
     return reply
-  }
-
-  #setInstalled(): void {
-    this.#isInstalled = true
-    this.#installed.resolve()
   }
 
   #timesOf(definition: CronDefinition): CronTimes {

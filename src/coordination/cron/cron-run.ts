@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/any-signal.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { pause } from '../../contracts/waiting.ts'
@@ -103,7 +104,7 @@ async function givenUp(
     if (stop.aborted) resolve()
     else stop.addEventListener('abort', () => resolve(), { once: true, signal: ended })
   })
-  if (!lost.aborted) await pause(world, stopGraceMs, AbortSignal.any([lost, ended]))
+  if (!lost.aborted) await pause(world, stopGraceMs, anySignal([lost, ended]))
   return { outcome: 'interrupted', error: `it went on after ${shortText(stop.reason)}` }
 }
 

@@ -68,14 +68,14 @@ export class CronChange {
     this.#recordUnrun('skipped', skipped)
   }
 
-  /** Takes the first that waits, if it may run now. */
+  /** Takes the first that waits, if it may run now. In a pause only manual runs start. */
   start(by: string, nowMs: number): CronActive | undefined {
-    const { definition, waiting, running } = this.#state
-    const [first, ...rest] = waiting
+    const { definition, waiting, running, paused } = this.#state
+    const first = waiting.find(({ kind }) => paused === undefined || kind === 'manual')
     const runningMax = definition.overlap === 'allow' ? definition.runsMax : 1
     if (first === undefined || running.length >= runningMax) return undefined
     const active: CronActive = { ...first, by, startedMs: nowMs }
-    this.#set({ waiting: rest, running: [...running, active] })
+    this.#set({ waiting: waiting.filter((each) => each !== first), running: [...running, active] })
     return active
   }
 
@@ -181,11 +181,6 @@ export class CronChange {
 /** Nothing before `nowMs` has ever been an occurrence of it. */
 export function newCronState(definition: CronDefinition, nowMs: number): CronState {
   return { definition, decidedUntilMs: nowMs, waiting: [], running: [], records: 0 }
-}
-
-export function isSameDefinition(a: CronDefinition, b: CronDefinition): boolean {
-  const sorted = (definition: CronDefinition): string => JSON.stringify(Object.entries(definition).toSorted())
-  return sorted(a) === sorted(b)
 }
 
 function isSameTimes(a: CronDefinition, b: CronDefinition): boolean {

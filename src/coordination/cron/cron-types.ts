@@ -94,8 +94,10 @@ export interface CronSchedule extends AsyncDisposable {
   readonly name: string
   /** The next occurrence by the definition in the store; undefined while it is paused, or once it was removed. */
   nextMs(): number | undefined
-  /** This instance starts no more runs of it; resolves when its own have ended. The others go on. Idempotent. */
+  /** This instance starts no more runs of it; resolves when its own have ended. So a run must not await it. The others go on. Idempotent. */
   stop(): Promise<void>
+  /** The same as `stop()`. */
+  close(): Promise<void>
 }
 
 /** A schedule as the store has it: what the instance that registered last has said. */

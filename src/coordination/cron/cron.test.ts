@@ -254,7 +254,10 @@ describe('an operator', () => {
       expect(await cron.remove('report')).toBe(true)
       expect(await cron.remove('report')).toBe(false)
       worker.crash()
-      await eventually(app.world, async () => expect(await keysUnder(app.store, '/althing/cron')).toEqual([]))
+      // The clock of a dead instance is there for up to half a minute.
+      const isEmpty = async (): Promise<void> =>
+        expect(await keysUnder(app.store, '/althing/cron')).toEqual([])
+      await eventually(app.world, isEmpty, 60_000)
       await expect(cron.history('report')).rejects.toMatchObject({ code: 'not-found' })
       await expect(cron.runNow('report')).rejects.toMatchObject({ code: 'not-found' })
       await cron.close()

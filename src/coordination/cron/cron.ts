@@ -34,19 +34,17 @@ export class CronService extends Service {
   readonly #instance: string
   readonly #clockKey: string
   readonly #clock: AgreedClock
-  readonly #office: CronOffice
-  readonly #participants = new Map<string, CronParticipant>()
+  readonly #participants = new Set<CronParticipant>()
   readonly #view: { kvs: ReadonlyMap<string, KeyValue> | undefined } = { kvs: undefined }
   #following: Promise<unknown> | undefined
 
   constructor(options: CronServiceOptions) {
     super('cron', cronRequirements, options)
-    const { store, world } = this
+    const { world } = this
     const id = randomId(world)
     this.#instance = shortText('instance', options.instance, 256) ?? id
     this.#clockKey = clocksPrefix + id
     this.#clock = new AgreedClock(world.clock, this.#clockKey)
-    this.#office = new CronOffice(store, world)
   }
 
   /**
@@ -59,7 +57,7 @@ export class CronService extends Service {
     const { name, run, signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
     this.assertOpen()
-    if (this.#participants.has(name)) throw takesPartAlready(name)
+    if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
     this.#start()
     const participant = new CronParticipant({
       store: this.store,
@@ -72,21 +70,20 @@ export class CronService extends Service {
       definition,
       run,
     })
-    this.#participants.set(name, participant)
+    this.#participants.add(participant)
     this.held.set(participant, () => participant.close())
-    participant.start()
-    const end = async (): Promise<void> => {
-      await participant.stop()
+    void participant.start().then(() => {
       this.held.delete(participant)
-      if (this.#participants.get(name) === participant) this.#participants.delete(name)
-    }
+      this.#participants.delete(participant)
+    })
+    const end = (): Promise<void> => participant.stop()
     try {
       await untilAborted(participant.installed, signal)
     } catch (error) {
       await end()
       throw error
     }
-    return { name, nextMs: () => participant.nextMs(), stop: end, [Symbol.asyncDispose]: end }
+    return { name, nextMs: () => participant.nextMs(), stop: end, close: end, [Symbol.asyncDispose]: end }
   }
 
   /** Every schedule of the store, by name, with what runs, what waits and when it is due next. */
@@ -122,12 +119,24 @@ export class CronService extends Service {
 
   /** Takes it out of the store, with its history; instances that take part stop. False when there was none. */
   async remove(name: string): Promise<boolean> {
-    return await this.#office.remove(name)
+    const participant = this.#participantIn(name)
+    const isRemoved = await this.#office.remove(name)
+    void participant?.stop(`schedule "${name}" was removed`)
+    return isRemoved
   }
 
   /** Starts no more runs, and waits for those under way on this instance. */
   async drain(): Promise<void> {
-    await Promise.all([...this.#participants.values()].map((each) => each.stop()))
+    await Promise.all([...this.#participants].map((each) => each.stop()))
+  }
+
+  get #office(): CronOffice {
+    this.assertOpen()
+    return new CronOffice(this.store, this.world)
+  }
+
+  #participantIn(name: string): CronParticipant | undefined {
+    return [...this.#participants].find((each) => each.takesPartIn(name))
   }
 
   /** One watch and one clock for all schedules. */
@@ -142,10 +151,10 @@ export class CronService extends Service {
       onState: ({ kvs }) => {
         this.#view.kvs = kvs
         this.#clock.observe(kvs)
-        for (const participant of this.#participants.values()) participant.onView()
+        for (const participant of this.#participants) participant.onView()
       },
     }).catch((error: unknown) => {
-      for (const participant of this.#participants.values()) participant.fail(error)
+      for (const participant of this.#participants) participant.fail(error)
     })
     const beacon = beaconClock({ ...parts, key: this.#clockKey, instance: this.#instance }, signal)
     this.#following = Promise.all([following, beacon])

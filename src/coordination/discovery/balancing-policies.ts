@@ -8,6 +8,8 @@ export const balancerNames = [
   'random',
   'two-choices',
   'least-connections',
+  'least-latency',
+  'ip-hash',
 ] as const
 
 export type BalancerName = (typeof balancerNames)[number]
@@ -18,18 +20,20 @@ export interface Candidate {
   readonly weight: number
   /** Requests and tunnels under way. */
   readonly load: number
+  /** For `least-latency`: how long a reply is expected to take. Default 0: only load counts. */
+  readonly latencyMs?: number
 }
 
 export interface Balancer {
-  /** One of `candidates`; `undefined` only when there is none. `key` is the client's. */
+  /** One of `candidates`; `undefined` only when there is none. `key` is the client's: with `ip-hash` its address. */
   pick(candidates: readonly Candidate[], key: string): Candidate | undefined
 }
 
 export interface BalancerDependencies {
   readonly random: Pick<Random, 'float'>
-  /** For `consistent-hash`: holds every instance that has a weight, candidate or not ({@link placeOnRing}). */
+  /** For `consistent-hash` and `ip-hash`: holds every instance that has a weight, candidate or not ({@link placeOnRing}). */
   readonly ring: HashRing
-  /** For `consistent-hash`: bound each instance's sessions to this multiple of its fair share. Default: not bounded. */
+  /** For the same: bound each instance's sessions to this multiple of its fair share. Default: not bounded. */
   readonly loadFactor?: number
   readonly sessionsOn: (instanceId: string) => number
 }
@@ -37,13 +41,16 @@ export interface BalancerDependencies {
 export function createBalancer(name: BalancerName, dependencies: BalancerDependencies): Balancer {
   switch (name) {
     case 'consistent-hash':
+    case 'ip-hash':
       return new ConsistentHashBalancer(dependencies)
     case 'round-robin':
       return new RoundRobinBalancer()
     case 'random':
       return { pick: (candidates) => pickWeighted(candidates, dependencies.random) }
     case 'two-choices':
-      return { pick: (candidates) => pickOfTwo(candidates, dependencies.random) }
+      return { pick: (candidates) => pickOfTwo(candidates, dependencies.random, relativeLoad) }
+    case 'least-latency':
+      return { pick: (candidates) => pickOfTwo(candidates, dependencies.random, expectedWait) }
     case 'least-connections':
       return { pick: (candidates) => pickLeastLoaded(candidates, dependencies.random) }
   }
@@ -138,15 +145,19 @@ function pickWeighted(
   return candidates.at(-1)
 }
 
-/** The less loaded of two drawn at random (Mitzenmacher, 2001): close to the best choice, without everybody making it at once. */
-function pickOfTwo(candidates: readonly Candidate[], random: Pick<Random, 'float'>): Candidate | undefined {
+/** The cheaper of two drawn at random (Mitzenmacher, 2001): close to the best choice, without everybody making it at once. */
+function pickOfTwo(
+  candidates: readonly Candidate[],
+  random: Pick<Random, 'float'>,
+  costOf: (candidate: Candidate) => number,
+): Candidate | undefined {
   const first = pickWeighted(candidates, random)
   if (first === undefined || candidates.length === 1) return first
   const second = pickWeighted(
     candidates.filter((candidate) => candidate !== first),
     random,
   ) as Candidate
-  return relativeLoad(second) < relativeLoad(first) ? second : first
+  return costOf(second) < costOf(first) ? second : first
 }
 
 /** Ties are broken at random: else all gateways would load the same instance first. */
@@ -161,6 +172,12 @@ function pickLeastLoaded(
   )
 }
 
+/** As it would be with one more: so an idle instance of little weight is not taken for the best. */
 function relativeLoad(candidate: Candidate): number {
-  return candidate.load / candidate.weight
+  return (candidate.load + 1) / candidate.weight
+}
+
+/** Requests under way count as if they were served one after the other. */
+function expectedWait(candidate: Candidate): number {
+  return relativeLoad(candidate) * (1 + (candidate.latencyMs ?? 0))
 }

@@ -1,3 +1,4 @@
+import { LinkedSignal } from '../../base/any-signal.ts'
 import { type ByteString, prefixRange } from '../../base/bytes.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { KeyValue, Store } from '../../contracts/store.ts'
@@ -96,24 +97,33 @@ export class CheckDuty {
   /** Until the duty is lost, or this is closed. */
   async #serve(leadership: Leadership): Promise<void> {
     const { store, world } = this.#options
-    const over = AbortSignal.any([this.#closing.signal, leadership.lost])
+    const over = new LinkedSignal([this.#closing.signal, leadership.lost])
     try {
       await followRange({
         store,
         world,
         range: prefixRange(servicesPrefix),
-        signal: over,
+        signal: over.signal,
         onState: (state) => {
+          for (const key of state.changed ?? []) this.#logChange(key, state.kvs.get(key))
           for (const key of state.changed ?? this.#allKeys(state)) {
-            this.#follow(key, state.kvs.get(key), leadership, over)
+            this.#follow(key, state.kvs.get(key), leadership, over.signal)
           }
         },
       })
     } finally {
+      over.release()
       for (const checked of this.#checked.values()) checked.stop()
       this.#checked.clear()
       await leadership.resign().catch(() => {})
     }
+  }
+
+  /** An instance that is killed cannot say so itself. */
+  #logChange(key: ByteString, kv: KeyValue | undefined): void {
+    if (kv !== undefined && kv.version > 1) return
+    const message = kv === undefined ? 'an instance is gone' : 'an instance has registered'
+    this.#options.world.logger.log('info', message, { instance: key.slice(servicesPrefix.length) })
   }
 
   #allKeys({ kvs }: RangeState): Iterable<ByteString> {

@@ -1,6 +1,8 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
+import { httpUrlArgument, parseHostPort } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { durationMs, wholeNumber } from '../names.ts'
+import { wholeNumber } from '../names.ts'
 import type { ActiveCheck, CheckSchedule, CheckSpec, CheckTiming, HealthCheck } from './check-types.ts'
 
 export const checkDefaults: CheckTiming = {
@@ -21,12 +23,12 @@ const intervalMsMin = 10
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
   const { interval, timeout, flap } = schedule
   const timing = {
-    intervalMs: durationMs('check.interval', interval ?? checkDefaults.intervalMs),
-    timeoutMs: durationMs('check.timeout', timeout ?? checkDefaults.timeoutMs),
+    intervalMs: durationArgument('check.interval', interval ?? checkDefaults.intervalMs),
+    timeoutMs: durationArgument('check.timeout', timeout ?? checkDefaults.timeoutMs),
     unhealthyAfter: count('unhealthyAfter', schedule.unhealthyAfter ?? checkDefaults.unhealthyAfter),
     healthyAfter: count('healthyAfter', schedule.healthyAfter ?? checkDefaults.healthyAfter),
     flapChangesMax: count('flap.changesMax', flap?.changesMax ?? checkDefaults.flapChangesMax),
-    flapWindowMs: durationMs('check.flap.window', flap?.window ?? checkDefaults.flapWindowMs),
+    flapWindowMs: durationArgument('check.flap.window', flap?.window ?? checkDefaults.flapWindowMs),
   }
   if (timing.intervalMs < intervalMsMin) {
     throw invalidArgument('check.interval', interval, `${intervalMsMin} ms or more`)
@@ -55,17 +57,21 @@ export function checkSpec(given: HealthCheck): CheckSpec | undefined {
     ...checkTiming(check),
     ...targetOf(check),
     by,
-    removeAfterMs: removeAfter === undefined ? undefined : durationMs('check.removeAfter', removeAfter),
+    removeAfterMs: removeAfter === undefined ? undefined : durationArgument('check.removeAfter', removeAfter),
   }
 }
 
 function targetOf(check: ActiveCheck): Pick<CheckSpec, 'kind' | 'target' | 'args' | 'expectStatus'> {
   if ('http' in check) {
-    return { kind: 'http', target: httpTarget(check.http), expectStatus: statusRange(check.expectStatus) }
+    return {
+      kind: 'http',
+      target: httpUrlArgument('check.http', check.http),
+      expectStatus: statusRange(check.expectStatus),
+    }
   }
   if ('tcp' in check) {
-    const isAddress = typeof check.tcp === 'string' && /^(\[[^\]\s]+\]|[^:\s[\]]+):\d{1,5}$/.test(check.tcp)
-    if (!isAddress || check.tcp.length > targetCharsMax) {
+    const port = typeof check.tcp === 'string' ? parseHostPort(check.tcp)?.port : undefined
+    if (port === undefined || port === 0 || check.tcp.length > targetCharsMax) {
       throw invalidArgument('check.tcp', check.tcp, "of the form 'host:port'")
     }
     return { kind: 'tcp', target: check.tcp }
@@ -79,20 +85,6 @@ function targetOf(check: ActiveCheck): Pick<CheckSpec, 'kind' | 'target' | 'args
     throw invalidArgument('check.script', script, allowed)
   }
   return { kind: 'script', target: program, args }
-}
-
-function httpTarget(text: string): string {
-  const url = typeof text === 'string' && URL.canParse(text) ? new URL(text) : undefined
-  const isHttp = url !== undefined && ['http:', 'https:'].includes(url.protocol)
-  // Whoever may read the registry would read them.
-  const hasCredentials = url !== undefined && (url.username !== '' || url.password !== '')
-  if (isHttp && !hasCredentials && text.length <= targetCharsMax) return text
-  const given = hasCredentials ? 'a URL with user or password' : text
-  throw invalidArgument(
-    'check.http',
-    given,
-    `an http: or https: URL without user and password, at most ${targetCharsMax} characters`,
-  )
 }
 
 function statusRange(given: number | readonly [number, number] = [200, 299]): readonly [number, number] {

@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/any-signal.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store } from '../../contracts/store.ts'
@@ -48,12 +49,13 @@ export class CheckedInstance {
     const { entry, spec } = instance
     this.#specText = JSON.stringify(spec)
     this.#tracker = new HealthTracker(entry.health, spec, world.clock.monotonicMs())
-    const signal = AbortSignal.any([over, this.#stopping.signal])
+    const signal = anySignal([over, this.#stopping.signal])
     void runHealthChecks({
       world,
       timing: spec,
       run: (ended) => this.#runOnce(ended),
       signal,
+      takeTurn: () => options.take(),
       hasVerdict: () => this.#tracker.health.state !== 'unknown',
       onResult: (ok, note) => this.#onResult(ok, note?.slice(0, 256)),
     })
@@ -70,14 +72,9 @@ export class CheckedInstance {
   }
 
   async #runOnce(signal: AbortSignal): Promise<string> {
-    const { world, refusal, instance, take } = this.#options
+    const { world, refusal, instance } = this.#options
     if (refusal !== undefined) throw new AlthingError('permission-denied', refusal)
-    const free = await take()
-    try {
-      return await runActiveCheck(world, instance.spec, signal)
-    } finally {
-      free()
-    }
+    return await runActiveCheck(world, instance.spec, signal)
   }
 
   #onResult(ok: boolean, note: string | undefined): void {

@@ -1,5 +1,6 @@
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { prefixRange } from '../../base/bytes.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import { abortedError, untilAborted } from '../../contracts/waiting.ts'
 import { createKeyHash } from '../../protocols/ring/key-hash.ts'
 import { Service, type ServiceOptions } from '../service.ts'
@@ -25,7 +26,7 @@ import {
   servicesPrefix,
 } from './instance-entry.ts'
 import { WatchedLiveSet } from './live-set.ts'
-import { durationMs, leaseTtlMs, randomId } from '../names.ts'
+import { leaseTtlMs, randomId } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
@@ -50,8 +51,19 @@ export class Discovery extends Service implements ServiceDirectory {
     this.#leases = new SharedLeases({ store, world, keeper })
   }
 
-  async register(options: RegisterOptions): Promise<Registration> {
+  async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
     this.assertOpen()
+    warnOfUnknownOptions(options, [
+      'service',
+      'id',
+      'address',
+      'metadata',
+      'check',
+      'takeOver',
+      'reregister',
+      'signal',
+      ...Object.keys(instanceDefaults),
+    ])
     const { check, signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
     const spec = check === undefined ? undefined : checkSpec(check)
@@ -93,20 +105,25 @@ export class Discovery extends Service implements ServiceDirectory {
     service: string,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<readonly ServiceInstance[]> {
+    this.assertOpen()
     const { kvs } = await readWholeRange(this.store, serviceRange(service), options)
     return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
   }
 
   async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[]> {
     const range = { ...prefixRange(servicesPrefix), keysOnly: true }
+    this.assertOpen()
     const { kvs } = await readWholeRange(this.store, range, options)
-    return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))]
+    return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
   }
 
-  watch(service: string, options: WatchServiceOptions = {}): LiveSet {
+  watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {
     this.assertOpen()
-    const staleAfterMs = durationMs('staleAfter', options.staleAfter ?? discoveryDefaults.staleAfter)
-    if (staleAfterMs < 100) throw invalidArgument('staleAfter', options.staleAfter, '100 ms or more')
+    const staleAfterMs = durationArgument(
+      'staleAfter',
+      options.staleAfter ?? discoveryDefaults.staleAfter,
+      100,
+    )
     const { signal } = options
     const onAbort = (): void => liveSet.close()
     const liveSet = new WatchedLiveSet({

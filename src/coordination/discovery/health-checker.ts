@@ -13,6 +13,8 @@ export interface HealthCheckerOptions {
   /** One run. Its text is the note of a good result. */
   readonly run: (signal: AbortSignal) => unknown
   readonly signal: AbortSignal
+  /** Waits for a turn, and resolves with its end. The wait does not count towards the timeout. */
+  readonly takeTurn?: () => Promise<() => void>
   readonly hasVerdict: () => boolean
   readonly onResult: (ok: boolean, note: string | undefined) => void
 }
@@ -21,7 +23,10 @@ export interface HealthCheckerOptions {
 export async function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
   const { world, timing, signal } = options
   while (!signal.aborted) {
+    const endTurn = await options.takeTurn?.()
+    if (signal.aborted) return endTurn?.()
     const { ok, note } = await runOnce(options)
+    endTurn?.()
     if (signal.aborted) return
     options.onResult(ok, note)
     const { intervalMs } = timing

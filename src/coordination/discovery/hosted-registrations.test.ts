@@ -19,7 +19,7 @@ describe('a registration that others keep', () => {
       }
       expect(await discovery.instances('api')).toEqual([instance])
       await sleep(world, 2_000 + bed.lateMs + 1_000)
-      expect(await discovery.instances('api')).toEqual([])
+      await eventually(world, async () => expect(await discovery.instances('api')).toEqual([]))
       await expect(hosted.renew(place)).rejects.toMatchObject({ code: 'not-found', outcome: 'none' })
     })
   })

@@ -164,15 +164,13 @@ function isInstanceEntry(entry: Partial<InstanceEntry> | null): boolean {
 }
 
 function isCheckSpec(spec: Partial<CheckSpec>): boolean {
-  const { kind, target, args = [], expectStatus = [200, 299], removeAfterMs = 1 } = spec
+  const { kind, target, args = [], expectStatus = [200, 299], removeAfterMs = 0 } = spec
   const numbers = [
     spec.intervalMs,
     spec.timeoutMs,
     spec.unhealthyAfter,
     spec.healthyAfter,
     spec.flapChangesMax,
-    spec.flapWindowMs,
-    removeAfterMs,
     ...expectStatus,
   ]
   return (
@@ -180,6 +178,7 @@ function isCheckSpec(spec: Partial<CheckSpec>): boolean {
     typeof target === 'string' &&
     args.every((argument) => typeof argument === 'string') &&
     (spec.by === 'self' || spec.by === 'cluster') &&
-    numbers.every((number) => typeof number === 'number' && number > 0)
+    numbers.every((number) => typeof number === 'number' && number > 0) &&
+    [spec.flapWindowMs, removeAfterMs].every((ms) => typeof ms === 'number' && ms >= 0)
   )
 }

@@ -7,6 +7,7 @@ import type { LiveSet, LiveSetState } from './discovery-types.ts'
 import { serviceRange } from './instance-entry.ts'
 import { InstanceList } from './instance-list.ts'
 import { followRange } from '../range-follower.ts'
+import { isolatedListener } from './isolated-listener.ts'
 
 export interface LiveSetOptions {
   readonly store: Store
@@ -72,12 +73,16 @@ export class WatchedLiveSet implements LiveSet {
     return state.revision >= this.#revision ? state : { ...state, revision: this.#revision }
   }
 
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted
+  }
+
   get changes(): AsyncIterable<LiveSetState> {
     return this.#states
   }
 
   subscribe(listener: (state: LiveSetState) => void): () => void {
-    return this.#states.subscribe(listener)
+    return this.#states.subscribe(isolatedListener(this.#options.world.logger, this.service, listener))
   }
 
   close(): void {
@@ -86,6 +91,10 @@ export class WatchedLiveSet implements LiveSet {
     this.#closing.abort()
     this.#states.end()
     this.#options.onClose()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   #onHeard(revision: number): void {

@@ -1,7 +1,12 @@
+import type { Random } from '../../contracts/world.ts'
+
 export interface OutlierEjectionOptions {
   /** Failures in a row after which an instance is ejected. A refused connection ejects at once. Default 5. */
   readonly failuresMax: number
-  /** Length of the first ejection; each one soon after another is twice as long. Default 5 s. */
+  /**
+   * Length of the first ejection; each one soon after another is twice as long. Default 5 s. Each is shortened by a random part, up to a fifth, so that several gateways do not send
+   * their traffic back at one moment.
+   */
   readonly ejectMs: number
   /** Default 60 s. */
   readonly ejectMsMax: number
@@ -18,17 +23,26 @@ interface Health {
   cause: string
 }
 
+const shortenedMax = 0.2
+
 export type OutcomeOfAttempt = 'success' | 'failure' | 'refused'
 
 /**
  * Passive health: what real requests show of each instance. An instance that fails is left out for a while, then tried again with real
- * traffic. The last instance is never ejected: a poor one is better than none. Pure: time is given.
+ * traffic: one that fails its first request is ejected again. The last instance is never ejected: a poor one is better than none. Pure: time and randomness are given.
  */
 export class OutlierEjection {
-  readonly #options: OutlierEjectionOptions
+  #options: OutlierEjectionOptions
+  readonly #random: Pick<Random, 'float'>
   readonly #health = new Map<string, Health>()
 
-  constructor(options: OutlierEjectionOptions) {
+  constructor(options: OutlierEjectionOptions, random: Pick<Random, 'float'>) {
+    this.#options = options
+    this.#random = random
+  }
+
+  /** Holds for ejections from now on. */
+  reconfigure(options: OutlierEjectionOptions): void {
     this.#options = options
   }
 
@@ -48,6 +62,12 @@ export class OutlierEjection {
 
   isEjected(instanceId: string, nowMs: number): boolean {
     return (this.#health.get(instanceId)?.ejectedUntilMs ?? 0) > nowMs
+  }
+
+  /** When the instance came, or comes, back from its last ejection. */
+  endOfEjectionMs(instanceId: string): number | undefined {
+    const untilMs = this.#health.get(instanceId)?.ejectedUntilMs ?? 0
+    return untilMs === 0 ? undefined : untilMs
   }
 
   /** While ejected: until when and why. */
@@ -73,8 +93,9 @@ export class OutlierEjection {
     if (outcome === 'failure' && health.failures < this.#options.failuresMax) return false
     if (health.ejectedUntilMs > nowMs || !this.#mayEject(nowMs)) return false
     health.ejections += 1
-    health.ejectedUntilMs = nowMs + this.#lengthOf(health.ejections)
-    health.failures = 0
+    health.ejectedUntilMs =
+      nowMs + this.#lengthOf(health.ejections) * (1 - shortenedMax * this.#random.float())
+    health.failures = this.#options.failuresMax - 1
     health.cause = cause
     return true
   }

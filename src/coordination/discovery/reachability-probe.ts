@@ -8,7 +8,15 @@ import type { World } from '../../contracts/world.ts'
  * reached; that a watch has broken off is for the engine to notice. Never rejects.
  */
 export async function probeReachability(
-  { store, world, key }: { readonly store: Store; readonly world: World; readonly key: ByteString },
+  {
+    store,
+    world,
+    key,
+  }: {
+    readonly store: Store
+    readonly world: Pick<World, 'timers'>
+    readonly key: ByteString
+  },
   everyMs: number,
   signal: AbortSignal,
   onAnswer: () => void,

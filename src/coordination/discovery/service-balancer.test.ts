@@ -52,6 +52,32 @@ const three: readonly Given[] = [
 ]
 
 describe('a balancer', () => {
+  test('the instance that answers sooner', async () => {
+    await withBalancer(
+      three.slice(0, 2),
+      { policy: 'least-latency' },
+      async (balancer, _discovery, settled) => {
+        let slow = balancer.pick()
+        while (slow.instance.id !== 'a') {
+          slow.done()
+          slow = balancer.pick()
+        }
+        await settled()
+        slow.done()
+        expect(shares(pickMany(balancer, 50))['b']).toBeGreaterThanOrEqual(45)
+      },
+    )
+  })
+
+  test('one instance for each address', async () => {
+    await withBalancer(three, { policy: 'ip-hash' }, (balancer) => {
+      const addresses = Array.from({ length: 60 }, (_, i) => `198.51.100.${i}`)
+      const first = pickMany(balancer, 60, (i) => addresses[i] as string)
+      expect(pickMany(balancer, 60, (i) => addresses[i] as string)).toEqual(first)
+      expect(new Set(first).size).toBe(3)
+    })
+  })
+
   test('in turn, with or without weights', async () => {
     await withBalancer(three, { policy: 'round-robin' }, (balancer) => {
       expect(shares(pickMany(balancer, 60))).toEqual({ a: 20, b: 20, c: 20 })

@@ -10,6 +10,7 @@ import {
   placeOnRing,
 } from './balancing-policies.ts'
 import { isEligible, type LiveSet, type ServiceInstance } from './discovery-types.ts'
+import { LatencyAverages } from './latency-averages.ts'
 import { OutlierEjection } from './outlier-ejection.ts'
 
 /** How the balancer of a service chooses, and what each is called among the policies that it shares with the gateway. */
@@ -20,11 +21,14 @@ const policies = {
   'least-connections': 'least-connections',
   'power-of-two': 'two-choices',
   'consistent-hash': 'consistent-hash',
+  'least-latency': 'least-latency',
+  'ip-hash': 'ip-hash',
 } as const satisfies Readonly<Record<string, BalancerName>>
 
 /**
  * `round-robin`: each in turn, whatever its weight. `weighted`: smooth weighted round robin, as in nginx. `random`: by weight. `least-connections`: the fewest picks under way
- * for its weight. `power-of-two`: the less loaded of two drawn at random. `consistent-hash`: by key, with bounded loads.
+ * for its weight. `power-of-two`: the less loaded of two drawn at random. `consistent-hash`: by key, with bounded loads. `ip-hash`: the same, with the client's address as the key. `least-latency`: of two drawn at
+ * random the one that should be done first, by how long its picks took of late and how many are under way.
  */
 export type BalancingPolicy = keyof typeof policies
 
@@ -58,6 +62,7 @@ interface Candidate extends WeightedCandidate {
   instance: ServiceInstance
   weight: number
   load: number
+  latencyMs: number
 }
 
 const ejectionDefaults = { failuresMax: 5, ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5 } as const
@@ -69,12 +74,14 @@ const ejectionDefaults = { failuresMax: 5, ejectMs: 5_000, ejectMsMax: 60_000, s
 export class ServiceBalancer {
   readonly service: string
   readonly #world: World
-  readonly #liveSet: LiveSet
+  readonly #liveSet: LiveSet & { readonly isClosed?: boolean }
   readonly #options: BalancerOptions
   readonly #policy: BalancingPolicy
+  readonly #isHashed: boolean
   readonly #balancer: Balancer
   readonly #ring: HashRing
   readonly #ejection: OutlierEjection
+  readonly #latencies = new LatencyAverages()
   readonly #candidates = new Map<string, Candidate>()
   /** Of those that may be used: in the preferred zone, and in all. */
   #near: readonly Candidate[] = []
@@ -89,10 +96,9 @@ export class ServiceBalancer {
     this.#options = options
     this.#policy = options.policy ?? 'power-of-two'
     this.#ring = new HashRing(hash)
-    this.#ejection = new OutlierEjection({
-      ...ejectionDefaults,
-      failuresMax: options.failuresMax ?? ejectionDefaults.failuresMax,
-    })
+    const failuresMax = options.failuresMax ?? ejectionDefaults.failuresMax
+    this.#ejection = new OutlierEjection({ ...ejectionDefaults, failuresMax }, world.random)
+    this.#isHashed = this.#policy === 'consistent-hash' || this.#policy === 'ip-hash'
     this.#balancer = createBalancer(policies[this.#policy], {
       random: world.random,
       ring: this.#ring,
@@ -113,13 +119,19 @@ export class ServiceBalancer {
   }
 
   /**
-   * An instance for new work; with `consistent-hash` the one of `key` (default: a random one). Throws `unavailable` (nothing was done) when none is there, or all are full: `details.instances` is
-   * how many the service has.
+   * An instance for new work; with `consistent-hash` and `ip-hash` the one of `key` (default: a random one). Throws `unavailable` (nothing was done) when none is there, or all are full: `details.instances` is
+   * how many the service has. `tried`: ids of instances that are picked only when there is no other, since they have just failed at this work.
    */
-  pick(key?: string): Picked {
+  pick(key?: string, tried?: ReadonlySet<string>): Picked {
+    if (this.#liveSet.isClosed === true)
+      throw refusal('closed', `the balancer of "${this.service}" is closed`)
     const nowMs = this.#world.clock.monotonicMs()
-    const candidates = this.#usable(nowMs)
-    const hashed = key ?? (this.#policy === 'consistent-hash' ? String(this.#world.random.float()) : '')
+    const usable = this.#usable(nowMs)
+    const untried = tried === undefined ? usable : usable.filter(({ id }) => !tried.has(id))
+    const candidates = untried.length > 0 ? untried : usable
+    const hashed = key ?? (this.#isHashed ? String(this.#world.random.float()) : '')
+    if (this.#policy === 'least-latency')
+      for (const each of candidates) each.latencyMs = this.#latencies.of(each.id, nowMs)
     const chosen = this.#balancer.pick(candidates, hashed) as Candidate | undefined
     if (chosen === undefined) throw this.#nobody()
     return this.#pickOf(chosen)
@@ -128,6 +140,10 @@ export class ServiceBalancer {
   /** Idempotent. Picks under way may still be ended. */
   close(): void {
     this.#liveSet.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   [Symbol.dispose](): void {
@@ -149,8 +165,8 @@ export class ServiceBalancer {
     this.#all = usable
     this.#near = zone === undefined ? [] : usable.filter(({ instance }) => instance.zone === zone)
     this.#ejection.retain(new Set(usable.map(({ id }) => id)))
-    if (this.#policy === 'consistent-hash')
-      placeOnRing(this.#ring, new Map(usable.map(({ id, weight }) => [id, weight])))
+    this.#latencies.retain(present)
+    if (this.#isHashed) placeOnRing(this.#ring, new Map(usable.map(({ id, weight }) => [id, weight])))
   }
 
   #candidateOf(instance: ServiceInstance): Candidate {
@@ -164,7 +180,8 @@ export class ServiceBalancer {
     }
     // Another process: what the one before did is not held against it.
     this.#ejection.forget(id)
-    const candidate = { id, weight, load: 0, instance }
+    this.#latencies.forget(id)
+    const candidate = { id, weight, load: 0, latencyMs: 0, instance }
     this.#candidates.set(id, candidate)
     return candidate
   }
@@ -196,6 +213,7 @@ export class ServiceBalancer {
 
   #pickOf(candidate: Candidate): Picked {
     candidate.load++
+    const begunMs = this.#world.clock.monotonicMs()
     let isOver = false
     const end = (outcome: 'success' | 'failure' | 'refused', cause: string): void => {
       if (isOver) return
@@ -203,7 +221,9 @@ export class ServiceBalancer {
       candidate.load--
       // Of a process that is gone nothing is to be learnt about the one that has its name now.
       if (this.#candidates.get(candidate.id) !== candidate) return
-      this.#ejection.record(candidate.id, outcome, cause, this.#world.clock.monotonicMs())
+      const nowMs = this.#world.clock.monotonicMs()
+      this.#ejection.record(candidate.id, outcome, cause, nowMs)
+      this.#latencies.record(candidate.id, nowMs - begunMs, outcome !== 'success', nowMs)
     }
     return {
       instance: candidate.instance,

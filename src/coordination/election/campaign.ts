@@ -113,7 +113,12 @@ export class Campaign {
     if (!lease.isValid) onLost()
     const follower = this.#views.follow(keys, following.signal, (view, revision) => {
       // The view may be older than the own entry.
-      if (revision < own.createRevision || !isTurnOf(view, own)) return
+      if (revision < own.createRevision) return
+      const isStanding =
+        view.leader?.lease === own.lease || view.candidates.some(({ lease }) => lease === own.lease)
+      // An operator has deleted the key: without a new one, the turn would never come.
+      if (!isStanding) return onLost()
+      if (!isTurnOf(view, own)) return
       void this.#takeSeat(view, lease, own).then((hold) => {
         if (hold !== 'wait') outcome.resolve(hold)
       }, outcome.reject)

@@ -1,4 +1,5 @@
 import { prefixRange } from '../../base/bytes.ts'
+import { grouped } from '../../base/grouped.ts'
 import type { KeyValue, ReadOptions, Store } from '../../contracts/store.ts'
 import type { Candidate, Leader } from './election-types.ts'
 import { candidateOf, electionKeys, electionView, leaderOf } from './election-view.ts'
@@ -21,15 +22,12 @@ export async function listElections(
   options: ReadOptions,
 ): Promise<readonly ElectionOverview[]> {
   const { kvs } = await readWholeRange(store, prefixRange(electionsPrefix), options)
-  const byName = new Map<string, KeyValue[]>()
-  for (const kv of kvs) {
-    const name = electionNameOf(kv.key)
-    if (name !== undefined) byName.set(name, [...(byName.get(name) ?? []), kv])
-  }
-  return [...byName].map(([name, own]) => overview(name, own)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  return [...grouped(kvs, ({ key }) => electionNameOf(key))]
+    .flatMap(([name, own]) => (name === undefined ? [] : electionOverview(name, own)))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function overview(name: string, kvs: readonly KeyValue[]): ElectionOverview {
+export function electionOverview(name: string, kvs: readonly KeyValue[]): ElectionOverview {
   const keys = electionKeys(name)
   const view = electionView(keys, new Map(kvs.map((kv) => [kv.key, kv])))
   const candidates = view.candidates.map((kv) => candidateOf(keys, kv, view.heir))

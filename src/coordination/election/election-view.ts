@@ -1,6 +1,7 @@
 import { bytesFromText, type ByteString, prefixRange, type KeySpan } from '../../base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../base/json-bytes.ts'
 import type { Compare, KeyValue, LeaseId, Operation } from '../../contracts/store.ts'
+import { deleteKey } from '../key-operations.ts'
 import type { Candidate, Leader } from './election-types.ts'
 import { keySegment, nameOfSegment } from '../names.ts'
 import { byCreation } from '../range-pages.ts'
@@ -75,7 +76,7 @@ export function takeSeat(
       { target: 'createRevision', key: keys.heir, op: '=', value: heirRevision },
       { target: 'createRevision', key: own.key, op: '=', value: own.createRevision },
     ],
-    then: [put, { op: 'delete', key: own.key }, ...(heirRevision === 0 ? [] : [deleteOf(keys.heir)])],
+    then: [put, { op: 'delete', key: own.key }, ...(heirRevision === 0 ? [] : [deleteKey(keys.heir)])],
   }
 }
 
@@ -93,7 +94,7 @@ export function nameHeir(
     compare: [{ target: 'createRevision', key: candidate.key, op: '=', value: candidate.createRevision }],
     then: [
       { op: 'put', key: keys.heir, value: bytesFromText(candidate.id), lease: candidate.lease },
-      deleteOf(keys.leader),
+      deleteKey(keys.leader),
     ],
   }
 }
@@ -124,8 +125,4 @@ function decodeElectionEntry(value: Uint8Array): ElectionEntry | undefined {
   const entry = objectFromBytes<ElectionEntry>(value)
   const isEntry = typeof entry?.candidate === 'string' && typeof entry.value === 'string'
   return isEntry ? { candidate: entry.candidate, value: entry.value, atMs: Number(entry.atMs) } : undefined
-}
-
-function deleteOf(key: ByteString): Operation {
-  return { op: 'delete', key }
 }

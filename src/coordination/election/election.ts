@@ -1,8 +1,10 @@
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { Service, type ServiceOptions } from '../service.ts'
 import { Campaign } from './campaign.ts'
+import { electionOverview } from './election-overview.ts'
 import type { CampaignOptions, Candidate, ElectionState, Leader, Leadership } from './election-types.ts'
-import { candidateOf, electionKeys, electionView, leaderOf } from './election-view.ts'
+import { electionKeys, leaderOf } from './election-view.ts'
 import { ElectionViews } from './election-views.ts'
 import type { Requirements } from '../guarantees.ts'
 import { LeadershipHandle } from './leadership.ts'
@@ -32,6 +34,7 @@ export class ElectionService extends Service {
 
   /** Stands as a candidate and resolves when elected. Survives outages of the store. Rejects with `aborted`, `conflict` or `closed`. */
   async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
+    warnOfUnknownOptions(options, ['candidate', 'value', 'ttl', 'signal'])
     const keys = electionKeys(name)
     const candidate = options.candidate ?? randomId(this.world)
     keys.candidate(candidate)
@@ -57,6 +60,7 @@ export class ElectionService extends Service {
 
   /** The leader by a linearizable read; undefined while nobody leads. */
   async leader(name: string, options: { readonly signal?: AbortSignal } = {}): Promise<Leader | undefined> {
+    this.assertOpen()
     const reply = await this.store.range({ key: electionKeys(name).leader }, options)
     return leaderOf(reply.kvs[0])
   }
@@ -66,11 +70,9 @@ export class ElectionService extends Service {
     name: string,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<readonly Candidate[]> {
-    const keys = electionKeys(name)
-    const { kvs } = await readWholeRange(this.store, keys.range, options)
-    const view = electionView(keys, new Map(kvs.map((kv) => [kv.key, kv])))
-    const candidates = view.candidates.map((kv) => candidateOf(keys, kv, view.heir))
-    return candidates.sort((a, b) => Number(b.isHeir) - Number(a.isHeir))
+    this.assertOpen()
+    const { kvs } = await readWholeRange(this.store, electionKeys(name).range, options)
+    return electionOverview(name, kvs).candidates
   }
 
   /**

@@ -1,3 +1,4 @@
+import { eachWithAnySignal, withAnySignal } from '../../base/any-signal.ts'
 import type { Duration } from '../../base/duration.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { Leadership } from '../election/election-types.ts'
@@ -52,12 +53,14 @@ export class LockElector implements Elector {
     this.#isCampaigning = true
     try {
       const { elections, election, node, ttl } = this.#options
-      const leadership = await elections.campaign(election, {
-        candidate: node,
-        value: node,
-        signal: signal === undefined ? closing : AbortSignal.any([signal, closing]),
-        ttl,
-      })
+      const leadership = await withAnySignal([signal, closing], (either) =>
+        elections.campaign(election, {
+          candidate: node,
+          value: node,
+          signal: either,
+          ttl,
+        }),
+      )
       this.#held = leadership
       return new LockTerm(leadership)
     } catch (error) {
@@ -74,8 +77,10 @@ export class LockElector implements Elector {
   } = {}): AsyncGenerator<ElectorLeader | undefined> {
     const { elections, election } = this.#options
     const closing = this.#closing.signal
-    const until = signal === undefined ? closing : AbortSignal.any([signal, closing])
-    for await (const { leader } of elections.observe(election, { signal: until }))
+    const states = eachWithAnySignal([signal, closing], (either) =>
+      elections.observe(election, { signal: either }),
+    )
+    for await (const { leader } of states)
       yield leader === undefined ? undefined : { node: leader.candidate, term: leader.term }
   }
 

@@ -1,3 +1,4 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
@@ -10,7 +11,7 @@ import {
   electionMachineDefaults,
   heartbeatsMissedMax,
 } from '../../protocols/election/types.ts'
-import { durationMs, keySegment } from '../names.ts'
+import { keySegment } from '../names.ts'
 import { type ElectionMember, ElectionTransport } from './election-transport.ts'
 import { type Elector, electorAlgorithms } from './elector-types.ts'
 import { LockElector, type LockElectorOptions } from './lock-elector.ts'
@@ -70,7 +71,7 @@ async function openMachine(
   state: Uint8Array | undefined,
 ): Promise<Elector> {
   const { world, algorithm, election, id, members } = options
-  const heartbeatMs = durationMs('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
+  const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
   // The machines differ in their messages only, which each sends to its like.
   const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
   const silenceMsMax = heartbeatsMissedMax * heartbeatMs
@@ -104,7 +105,7 @@ function createMachine(
       nowMs,
     )
   }
-  const delayMsMax = durationMs('delayMax', delayMax ?? electionMachineDefaults.delayMsMax)
+  const delayMsMax = durationArgument('delayMax', delayMax ?? electionMachineDefaults.delayMsMax)
   const term = state === undefined ? 0 : Standing.termIn(state)
   const machineOptions = { id, members: ids, heartbeatMs, delayMsMax, term, eligible: false }
   return algorithm === 'bully' ? new Bully(machineOptions, nowMs) : new RingElection(machineOptions, nowMs)

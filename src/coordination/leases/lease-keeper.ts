@@ -1,3 +1,4 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, Store } from '../../contracts/store.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
@@ -9,7 +10,7 @@ import { RenewalRunner } from '../../protocols/lease/renewal-runner.ts'
 import { firstLeaseSlot, SharedSlots } from '../../protocols/lease/shared-slots.ts'
 import { type KeptLease, KeptLeaseHandle, type KeptLeaseOwner } from './kept-lease.ts'
 import { lapseError, lostError } from './loss-cause.ts'
-import { durationMs, leaseTtlMs, wholeNumber } from '../names.ts'
+import { leaseTtlMs, wholeNumber } from '../names.ts'
 import type { Duration } from '../../base/duration.ts'
 
 export interface LeaseKeeperOptions {
@@ -65,7 +66,7 @@ export class LeaseKeeper {
   constructor(store: Store, world: World, options: LeaseKeeperOptions = {}) {
     this.#store = store
     this.#world = world
-    this.#maxStallMs = Math.max(1, durationMs('maxStall', options.maxStall ?? defaults.maxStall))
+    this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
     const leasesMax = wholeNumber('leasesMax', options.leasesMax ?? defaults.leasesMax, 1, 1_000_000)
     this.#leasesMax = leasesMax
     // Leases that wait for their next use take no place from those in use.

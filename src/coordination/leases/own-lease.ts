@@ -1,3 +1,4 @@
+import { withAnySignal } from '../../base/any-signal.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import { pause } from '../../contracts/waiting.ts'
@@ -27,7 +28,7 @@ export async function onOwnLease(
     try {
       const lease = await keeper.keep(ttl, { signal })
       try {
-        await work(lease, AbortSignal.any([signal, lease.lost]))
+        await withAnySignal([signal, lease.lost], (ended) => work(lease, ended))
       } finally {
         await lease.release().catch(() => {})
       }

@@ -1,7 +1,6 @@
-import { textFromBytes } from '../../base/bytes.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
-import { encodeLockEntry, type LockEntry } from './lock-entry.ts'
+import { type LockEntry } from './lock-entry.ts'
 
 /** Who had to wait writes since when the lock is held, unless it is over by then: a write less for each turn of a busy lock. */
 const announceAfterMs = 100
@@ -24,7 +23,7 @@ export class Announcement {
 async function announce(world: World, hold: ExclusiveHold, entry: LockEntry): Promise<void> {
   if (!hold.isHeld) return
   try {
-    await hold.setValue(textFromBytes(encodeLockEntry(entry)))
+    await hold.setValue(JSON.stringify(entry))
   } catch (error) {
     world.logger.log('debug', 'since when a lock is held could not be written', { error: String(error) })
   }

@@ -14,6 +14,8 @@ export interface Hold extends Right, AsyncDisposable {
    * right is free after its ttl at the latest. Idempotent.
    */
   release(): Promise<void>
+  /** The same as `release()`. */
+  close(): Promise<void>
 }
 
 /** A hold with one key in the store. */

@@ -1,6 +1,6 @@
 import { prefixRange, type ByteString, type KeySpan } from '../../base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../base/json-bytes.ts'
-import { keySegment, nameOfSegment } from '../names.ts'
+import { keySegment } from '../names.ts'
 
 /**
  * The keys of locks. A party of lock NAME has one key `/althing/locks/NAME/ID` (`NAME/r-ID` to read), which hangs on its lease; the parties are served in the order
@@ -13,6 +13,8 @@ export interface LockEntry {
   readonly owner?: string
   readonly note?: string
   readonly traceId?: string
+  /** Which process it is, while it is traced. */
+  readonly program?: string
   readonly ttlMs: number
   readonly queuedAtMs: number
   readonly heldSinceMs?: number
@@ -26,20 +28,6 @@ export function lockQueueRange(name: string): KeySpan {
 
 export function lockAuditRange(name: string): KeySpan {
   return prefixRange(`${auditPrefix}${keySegment('name', name)}/`)
-}
-
-export function lockAuditKey(name: string, token: number): ByteString {
-  return lockAuditRange(name).key + String(token).padStart(16, '0')
-}
-
-/** The name of the lock of a queue key; undefined for a key of another form. */
-export function lockNameOfKey(key: ByteString): string | undefined {
-  const segment = key.slice(locksPrefix.length, key.lastIndexOf('/'))
-  try {
-    return segment.length === 0 || segment.includes('/') ? undefined : nameOfSegment(segment)
-  } catch {
-    return undefined
-  }
 }
 
 export function encodeLockEntry(entry: LockEntry): Uint8Array {

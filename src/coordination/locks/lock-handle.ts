@@ -1,10 +1,9 @@
 import type { Duration } from '../../base/duration.ts'
-import { textFromBytes } from '../../base/bytes.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
 import type { FenceStamp } from '../fencing.ts'
 import { Announcement } from './announcement.ts'
-import { encodeLockEntry, type LockEntry } from './lock-entry.ts'
+import { type LockEntry } from './lock-entry.ts'
 import type { Lock, LockMode } from './lock-types.ts'
 import { leaseTtlMs } from '../names.ts'
 import { RightHandle } from '../right.ts'
@@ -76,13 +75,17 @@ export class LockHandle extends RightHandle implements Lock {
   async extend(ttl: Duration): Promise<void> {
     this.assertNotGivenUp()
     const entry = { ...this.#shared.entry, ttlMs: leaseTtlMs('ttl', ttl) }
-    await this.#shared.hold.moveToLease(entry.ttlMs, () => textFromBytes(encodeLockEntry(entry)))
+    await this.#shared.hold.moveToLease(entry.ttlMs, () => JSON.stringify(entry))
     this.#shared.entry = entry
   }
 
   async release(): Promise<void> {
     if (this.giveUp()) this.#shared.letGo()
     await this.#shared.releaseIfUnused()
+  }
+
+  close(): Promise<void> {
+    return this.release()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

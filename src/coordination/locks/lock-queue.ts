@@ -15,6 +15,7 @@ import { ArrivalIds } from './arrival-id.ts'
 import type { KeptLease } from '../leases/kept-lease.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import type { Awaited, Line, Standing } from './line.ts'
+import { traceHolder } from './holder-trace.ts'
 import { decodeLockEntry, encodeLockEntry, type LockEntry } from './lock-entry.ts'
 import { lostError } from '../leases/loss-cause.ts'
 import { entryReads, Place } from './place.ts'
@@ -155,6 +156,8 @@ export class LockQueue {
   async #waitInLines(request: TurnRequest, places: readonly Place[], limit: WaitLimit): Promise<LockEntry> {
     for (const place of places) await untilAborted(this.#assertRoom(place), limit.signal, reasonOf(limit))
     if (request.waitTimeoutMs === 0) throw waitTimedOut(request)
+    const taken = places.find(({ standing }) => standing.waitsFor !== undefined)
+    if (taken !== undefined) traceHolder(this.#options.store, taken.line.span, taken.fence.key)
     for (;;) {
       // A turn that has come in one line does not go away while that of another is waited for.
       for (const place of places) await this.#waitUntilTurn(place, limit)

@@ -98,11 +98,13 @@ export class LockService extends TurnTaker {
 
   /** Who holds the lock, since when, when it was last renewed, what the holder does, and who waits, in order. */
   async explain(name: string, options: { readonly signal?: AbortSignal } = {}): Promise<LockExplanation> {
+    this.assertOpen()
     return await this.#overview.explain(name, options)
   }
 
   /** Every lock that is held or waited for, by name. */
   async list(options: { readonly signal?: AbortSignal } = {}): Promise<readonly LockExplanation[]> {
+    this.assertOpen()
     return await this.#overview.list(options)
   }
 
@@ -112,11 +114,13 @@ export class LockService extends TurnTaker {
    * and no token says which of them is meant.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedLockRelease> {
+    this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }
 
   /** The records of forced releases of a lock, oldest first. */
   async forcedReleases(name: string): Promise<readonly ForcedLockRelease[]> {
+    this.assertOpen()
     return await this.#overview.forcedReleases(name)
   }
 

@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/any-signal.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { CallOptions, Operation, Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
@@ -44,7 +45,7 @@ export class MultiLockHandle implements MultiLock {
   constructor({ store, world, names, holds, entry }: MultiLockParts, onEnd: () => void) {
     this.names = names
     this.fences = holds.map(({ fence }, i) => ({ name: names[i] ?? '', ...fence }))
-    this.lost = AbortSignal.any(holds.map((hold) => hold.lost))
+    this.lost = anySignal(holds.map((hold) => hold.lost))
     this.stamp = { token: this.token }
     this.#store = store
     this.#holds = holds
@@ -80,6 +81,10 @@ export class MultiLockHandle implements MultiLock {
     for (const announcement of this.#announcements) announcement.cancel()
     this.#onEnd()
     await Promise.all(this.#holds.map((hold) => hold.release()))
+  }
+
+  close(): Promise<void> {
+    return this.release()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,8 +1,11 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { currentTrace } from '../../contracts/tracing.ts'
 import type { Duration } from '../../base/duration.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
 import type { Requirements } from '../guarantees.ts'
-import { durationMs, leaseTtlMs, shortText, wholeNumber } from '../names.ts'
+import { leaseTtlMs, shortText, wholeNumber } from '../names.ts'
 import { Service, type ServiceOptions } from '../service.ts'
 import type { Hold } from './hold-types.ts'
 import type { Line } from './line.ts'
@@ -34,6 +37,20 @@ export interface TurnOptions {
 
 export const turnDefaults = { ttl: '30s', waitTimeout: '1m', waitersMax: 1_000 } as const
 
+/** Of locks and semaphores together: a program may pass one object to both. */
+const turnOptions = [
+  'ttl',
+  'waitTimeout',
+  'signal',
+  'owner',
+  'note',
+  'traceId',
+  'mode',
+  'limit',
+  'permits',
+  'waitersMax',
+]
+
 /** A service of locks or semaphores: it takes turns. */
 export abstract class TurnTaker extends Service {
   readonly #queue: LockQueue
@@ -51,14 +68,18 @@ export abstract class TurnTaker extends Service {
   }
 
   protected request(lines: readonly Line[], options: TurnOptions, waitTimeoutMs: number): TurnRequest {
+    this.assertOpen()
+    warnOfUnknownOptions(options, turnOptions)
     const owner = shortText('owner', options.owner, 256)
     if (owner === '') throw invalidArgument('owner', owner, '1..256 characters')
     const note = shortText('note', options.note, 512)
-    const traceId = shortText('traceId', options.traceId, 128)
+    const trace = currentTrace()
+    const traceId = shortText('traceId', options.traceId, 128) ?? trace?.traceId
     const entry: LockEntry = {
       owner,
       note,
       traceId,
+      program: trace?.program,
       ttlMs: leaseTtlMs('ttl', options.ttl ?? turnDefaults.ttl),
       queuedAtMs: this.world.clock.wallMs(),
     }
@@ -129,7 +150,7 @@ export abstract class TurnTaker extends Service {
 }
 
 export function waitOf(options: TurnOptions): number {
-  return durationMs('waitTimeout', options.waitTimeout ?? turnDefaults.waitTimeout)
+  return durationArgument('waitTimeout', options.waitTimeout ?? turnDefaults.waitTimeout)
 }
 
 /** `null` where `take` found out that it would have to wait. */

@@ -43,6 +43,8 @@ export interface DoubleBarrier extends Passage, AsyncDisposable {
    * `aborted`, `closed`: it has left all the same.
    */
   leave(options?: WaitOptions): Promise<void>
+  /** The same as `leave()`. */
+  close(): Promise<void>
 }
 
 /**
@@ -86,6 +88,7 @@ export class Barriers extends Service {
       name,
       lost: lease.lost,
       leave,
+      close: () => leave(),
       [Symbol.asyncDispose]: () => leave(),
     }
     this.held.set(stay, () => stay.leave())

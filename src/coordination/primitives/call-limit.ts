@@ -1,8 +1,8 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
-import { durationMs } from '../names.ts'
 
 export interface WaitOptions {
   /** Default 1 minute; then `timeout`. */
@@ -14,7 +14,7 @@ export const waitDefaults = { waitTimeout: '1m' } as const
 
 /** Ends a wait: by its time, its signal, or the closing of its service. */
 export function waitLimit(world: World, what: string, options: WaitOptions, closing: AbortSignal): WaitLimit {
-  const timeoutMs = durationMs('waitTimeout', options.waitTimeout ?? waitDefaults.waitTimeout)
+  const timeoutMs = durationArgument('waitTimeout', options.waitTimeout ?? waitDefaults.waitTimeout)
   return new WaitLimit()
     .endWith(options.signal)
     .endWith(closing, (signal) => signal.reason)

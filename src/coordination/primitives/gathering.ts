@@ -1,3 +1,4 @@
+import { withAnySignal } from '../../base/any-signal.ts'
 import { type ByteString, type KeySpan } from '../../base/bytes.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { objectFromBytes, jsonBytes } from '../../base/json-bytes.ts'
@@ -221,8 +222,9 @@ export class Gathering {
     else {
       const waking = new AbortController()
       void changed.promise.then(() => waking.abort())
-      const signals = signal === undefined ? [waking.signal] : [waking.signal, signal]
-      await pause(this.#options.world, Math.max(1, withinMs), AbortSignal.any(signals))
+      await withAnySignal([waking.signal, signal], (either) =>
+        pause(this.#options.world, Math.max(1, withinMs), either),
+      )
     }
     if (this.#changed === changed) this.#changed = createDeferred()
     this.#throwIfFailed()

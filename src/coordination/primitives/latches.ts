@@ -6,6 +6,7 @@ import type { CallOptions, Compare, KeyValue, Operation, ReadOptions } from '../
 import { untilAborted } from '../../contracts/waiting.ts'
 import { fencedTxn } from '../fencing.ts'
 import type { Requirements } from '../guarantees.ts'
+import { readKeys } from '../key-operations.ts'
 import { keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
 import { Service, type ServiceOptions } from '../service.ts'
 import { compareAndWrite, type WriteOptions } from './compare-and-write.ts'
@@ -143,16 +144,7 @@ export class Latches extends Service {
     const key = latchKey(name)
     const { fence, ...call } = options
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const read = await this.store.txn(
-        {
-          then: [
-            { op: 'range', key },
-            { op: 'range', key: partyKey, keysOnly: true },
-          ],
-        },
-        call,
-      )
-      const [latch, party] = read.replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+      const [latch, party] = await readKeys(this.store, [key, partyKey], call)
       const state = latchOf(name, latch)
       if (party !== undefined) return state.count
       const next = countedDown(state, by)

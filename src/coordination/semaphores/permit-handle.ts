@@ -1,8 +1,6 @@
-import { textFromBytes } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
 import type { FenceStamp } from '../fencing.ts'
-import { encodeLockEntry } from '../locks/lock-entry.ts'
 import { leaseTtlMs } from '../names.ts'
 import { RightHandle } from '../right.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
@@ -41,7 +39,7 @@ export class PermitHandle extends RightHandle implements Permit {
   async extend(ttl: Duration): Promise<void> {
     this.assertNotGivenUp()
     const entry = { ...this.#entry, ttlMs: leaseTtlMs('ttl', ttl) }
-    await this.#hold.moveToLease(entry.ttlMs, () => textFromBytes(encodeLockEntry(entry)))
+    await this.#hold.moveToLease(entry.ttlMs, () => JSON.stringify(entry))
     this.#entry = entry
   }
 
@@ -49,6 +47,10 @@ export class PermitHandle extends RightHandle implements Permit {
     this.giveUp()
     this.#onEnd()
     await this.#hold.release()
+  }
+
+  close(): Promise<void> {
+    return this.release()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,8 +1,8 @@
 import { type ByteString, prefixRange, type KeySpan } from '../../base/bytes.ts'
-import { objectFromBytes, jsonBytes } from '../../base/json-bytes.ts'
+import { objectFromBytes } from '../../base/json-bytes.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { decodeLockEntry, type LockEntry } from '../locks/lock-entry.ts'
-import { keySegment, nameOfSegment } from '../names.ts'
+import { keySegment } from '../names.ts'
 
 /**
  * The keys of semaphores. A party of semaphore NAME has one key `/althing/semaphores/NAME/ID` on its lease, as with locks; an operator's limit, which stays
@@ -41,22 +41,8 @@ export function semaphoreAuditRange(name: string): KeySpan {
   return prefixRange(`${auditPrefix}${keySegment('name', name)}/`)
 }
 
-export function permitAuditKey(name: string, token: number): ByteString {
-  return `${semaphoreAuditRange(name).key}release/${String(token).padStart(16, '0')}`
-}
-
 export function limitAuditKey(name: string, id: string): ByteString {
   return `${semaphoreAuditRange(name).key}limit/${id}`
-}
-
-/** Undefined for a key of another form. */
-export function semaphoreNameOfKey(key: ByteString): string | undefined {
-  const segment = key.slice(semaphoresPrefix.length, key.lastIndexOf('/'))
-  try {
-    return segment.length === 0 || segment.includes('/') ? undefined : nameOfSegment(segment)
-  } catch {
-    return undefined
-  }
 }
 
 /** A party whose entry cannot be read counts as one permit that is held. */
@@ -68,10 +54,6 @@ export function permitEntry(kv: KeyValue): PermitEntry {
     ...entry,
     permits: permits !== undefined && Number.isInteger(permits) && permits > 0 ? permits : 1,
   }
-}
-
-export function encodeLimit(entry: LimitEntry): Uint8Array {
-  return jsonBytes(entry)
 }
 
 export function decodeLimit(value: Uint8Array): LimitEntry | undefined {

@@ -1,6 +1,7 @@
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { Compare, KeyValue, WatchEvent } from '../../contracts/store.ts'
+import type { KeyValue, WatchEvent } from '../../contracts/store.ts'
 import type { Fence } from '../fencing.ts'
+import { writtenAt } from '../key-operations.ts'
 import type { Line, LineView, Standing } from '../locks/line.ts'
 import { byCreation } from '../range-pages.ts'
 import {
@@ -104,12 +105,7 @@ function standingAt(
 ): Standing | undefined {
   const state = stateOf(view)
   const before = state.parties.filter(({ kv }) => kv.createRevision < own.token)
-  const compare: Compare = {
-    target: 'modRevision',
-    key: limitKey(name),
-    op: '=',
-    value: state.set?.modRevision ?? 0,
-  }
+  const compare = writtenAt(limitKey(name), state.set?.modRevision ?? 0)
   let taken = 0
   let lastWaiting: KeyValue | undefined
   let turnsAhead = 1

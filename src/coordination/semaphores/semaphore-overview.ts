@@ -1,39 +1,24 @@
-import { jsonBytes } from '../../base/json-bytes.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import { prefixRange } from '../../base/bytes.ts'
-import type { KeyValue, ReadOptions, Store, TxnRequest } from '../../contracts/store.ts'
+import type { KeyValue, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
-import {
-  auditKeptMs,
-  type ForceReleaseOptions,
-  recordsIn,
-  releaseByForce,
-  requiredText,
-} from '../locks/forced-release.ts'
+import { deleteKey, putJson, writtenAt } from '../key-operations.ts'
+import { auditKeptMs, recordsIn, requiredText } from '../locks/forced-release.ts'
+import { type LineKind, LineOverview } from '../locks/line-overview.ts'
 import { encodeLockEntry } from '../locks/lock-entry.ts'
-import { groupByName } from '../locks/lock-overview.ts'
-import { holding, type Leases, leasesOf, partyOf } from '../locks/party.ts'
 import { fenceCompare } from '../fencing.ts'
 import { randomId, wholeNumber } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 import {
-  encodeLimit,
   limitAuditKey,
   limitKey,
-  permitAuditKey,
   permitEntry,
   semaphoreAuditRange,
-  semaphoreNameOfKey,
   semaphoreRange,
   semaphoresPrefix,
 } from './semaphore-entry.ts'
 import { semaphoreState } from './semaphore-line.ts'
-import type {
-  ForcedPermitRelease,
-  LimitChange,
-  PermitParty,
-  SemaphoreExplanation,
-} from './semaphore-types.ts'
+import type { LimitChange, PermitParty, SemaphoreExplanation } from './semaphore-types.ts'
 
 export const limitMax = 1_000_000
 
@@ -43,52 +28,34 @@ export interface SetLimitOptions {
   readonly reason: string
 }
 
-/** What an operator sees of the semaphores of a store, and can do about them. */
-export class SemaphoreOverview {
-  readonly #store: Store
-  readonly #world: World
-
-  constructor(store: Store, world: World) {
-    this.#store = store
-    this.#world = world
-  }
-
-  async explain(name: string, options: ReadOptions): Promise<SemaphoreExplanation> {
-    const { revision, kvs } = await readWholeRange(this.#store, semaphoreRange(name), options)
-    return explanation(name, revision, kvs, await leasesOf(this.#store, kvs, options))
-  }
-
-  async list(options: ReadOptions): Promise<readonly SemaphoreExplanation[]> {
-    const { revision, kvs } = await readWholeRange(this.#store, prefixRange(semaphoresPrefix), options)
-    const leases = await leasesOf(this.#store, kvs, options)
-    return [...groupByName(kvs, semaphoreNameOfKey)]
-      .map(([name, own]) => explanation(name, revision, own, leases))
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
-  }
-
-  async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedPermitRelease> {
-    const { kvs } = await readWholeRange(this.#store, semaphoreRange(name))
+const semaphores: LineKind<PermitParty, SemaphoreExplanation> = {
+  noun: 'semaphore',
+  prefix: semaphoresPrefix,
+  releasesPrefix: (name) => `${semaphoreAuditRange(name).key}release/`,
+  split: (kvs) => {
     const { parties } = semaphoreState(kvs)
-    const target = {
-      name,
-      what: `semaphore "${name}"`,
+    return {
       holders: parties.filter(({ holds }) => holds).map(({ kv }) => kv),
-      partyOf: (kv: KeyValue) => permitParty(kv, new Map()),
-      auditKey: (token: number) => permitAuditKey(name, token),
+      waiters: parties.filter(({ holds }) => !holds).map(({ kv }) => kv),
     }
-    return await releaseByForce({ store: this.#store, world: this.#world }, target, options)
-  }
+  },
+  party: (party, kv) => ({ ...party, permits: permitEntry(kv).permits }),
+  explain: ({ name, revision, holders, waiters }, kvs) => {
+    const { limit, set } = semaphoreState(kvs)
+    const taken = holders.reduce((sum, { permits }) => sum + permits, 0)
+    return { name, revision, limit, limitSetBy: set?.by, taken, holders, waiters }
+  },
+}
 
-  async forcedReleases(name: string): Promise<readonly ForcedPermitRelease[]> {
-    return await recordsIn<ForcedPermitRelease>(
-      this.#store,
-      prefixRange(`${semaphoreAuditRange(name).key}release/`),
-    )
+/** What an operator sees of the semaphores of a store, and can do about them. */
+export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplanation> {
+  constructor(store: Store, world: World) {
+    super(store, world, semaphores)
   }
 
   async limitChanges(name: string): Promise<readonly LimitChange[]> {
     const range = prefixRange(`${semaphoreAuditRange(name).key}limit/`)
-    const records = await recordsIn<LimitChange>(this.#store, range)
+    const records = await recordsIn<LimitChange>(this.store, range)
     return [...records].sort((a, b) => a.atMs - b.atMs)
   }
 
@@ -96,7 +63,7 @@ export class SemaphoreOverview {
     const by = requiredText('by', options.by)
     const reason = requiredText('reason', options.reason)
     if (limit !== null) wholeNumber('limit', limit, 1, limitMax)
-    const { kvs } = await readWholeRange(this.#store, semaphoreRange(name))
+    const { kvs } = await readWholeRange(this.store, semaphoreRange(name))
     const { set } = semaphoreState(kvs)
     const record: LimitChange = {
       name,
@@ -104,11 +71,11 @@ export class SemaphoreOverview {
       formerLimit: set?.limit,
       by,
       reason,
-      atMs: this.#world.clock.wallMs(),
+      atMs: this.world.clock.wallMs(),
     }
     const revision = await this.#writeLimit(record, set?.modRevision ?? 0)
     await this.#markHolders(name, revision - 1)
-    this.#world.logger.log('warn', 'the limit of a semaphore was changed', {
+    this.world.logger.log('warn', 'the limit of a semaphore was changed', {
       semaphore: name,
       limit,
       by,
@@ -120,26 +87,22 @@ export class SemaphoreOverview {
   async #writeLimit(record: LimitChange, modRevision: number): Promise<number> {
     const { name, limit, by, atMs } = record
     const key = limitKey(name)
-    const audit = await this.#store.grantLease({ ttlMs: auditKeptMs })
-    const put = { op: 'put', key: limitAuditKey(name, randomId(this.#world)), lease: audit.lease } as const
-    const request: TxnRequest = {
-      compare: [{ target: 'modRevision', key, op: '=', value: modRevision }],
+    const audit = await this.store.grantLease({ ttlMs: auditKeptMs })
+    const { succeeded, revision } = await this.store.txn({
+      compare: [writtenAt(key, modRevision)],
       then: [
-        limit === undefined
-          ? { op: 'delete', key }
-          : { op: 'put', key, value: encodeLimit({ limit, by, atMs }) },
-        { ...put, value: jsonBytes(record) },
+        limit === undefined ? deleteKey(key) : putJson(key, { limit, by, atMs }),
+        putJson(limitAuditKey(name, randomId(this.world)), record, audit.lease),
       ],
-    }
-    const { succeeded, revision } = await this.#store.txn(request)
+    })
     if (succeeded) return revision
-    await this.#store.revokeLease(audit.lease)
+    await this.store.revokeLease(audit.lease)
     throw refusal('conflict', `the limit of semaphore "${name}" was changed by another meanwhile`, { name })
   }
 
   /** Who held under the former limit, at `revision`, holds on. Those whose keys do not show it, as they never had to wait, are marked, so that everyone can see it. */
   async #markHolders(name: string, revision: number): Promise<void> {
-    const { kvs } = await readWholeRange(this.#store, { ...semaphoreRange(name), revision })
+    const { kvs } = await readWholeRange(this.store, { ...semaphoreRange(name), revision })
     const unmarked = semaphoreState(kvs).parties.filter(
       ({ holds, entry }) => holds && entry.heldSinceMs === undefined,
     )
@@ -150,7 +113,7 @@ export class SemaphoreOverview {
   async #heldFromTheStart(name: string, { createRevision }: KeyValue): Promise<boolean> {
     try {
       const range = { ...semaphoreRange(name), revision: createRevision }
-      const { parties } = semaphoreState((await readWholeRange(this.#store, range)).kvs)
+      const { parties } = semaphoreState((await readWholeRange(this.store, range)).kvs)
       return parties.some(({ kv, holds }) => holds && kv.createRevision === createRevision)
     } catch (error) {
       // So old that its turn would have been taken long ago.
@@ -163,35 +126,9 @@ export class SemaphoreOverview {
     const { key, createRevision, modRevision } = kv
     const entry = permitEntry(kv)
     const value = encodeLockEntry({ ...entry, heldSinceMs: entry.queuedAtMs })
-    await this.#store.txn({
-      compare: [
-        fenceCompare({ key, token: createRevision }),
-        { target: 'modRevision', key, op: '=', value: modRevision },
-      ],
+    await this.store.txn({
+      compare: [fenceCompare({ key, token: createRevision }), writtenAt(key, modRevision)],
       then: [{ op: 'put', key, value, lease: 'keep' }],
     })
-  }
-}
-
-function permitParty(kv: KeyValue, leases: Leases): PermitParty {
-  return { ...partyOf(kv, leases), permits: permitEntry(kv).permits }
-}
-
-function explanation(
-  name: string,
-  revision: number,
-  kvs: readonly KeyValue[],
-  leases: Leases,
-): SemaphoreExplanation {
-  const { parties, limit, set } = semaphoreState(kvs)
-  const holders = parties.filter(({ holds }) => holds).map(({ kv }) => holding(permitParty(kv, leases)))
-  return {
-    name,
-    revision,
-    limit,
-    limitSetBy: set?.by,
-    taken: holders.reduce((sum, { permits }) => sum + permits, 0),
-    holders,
-    waiters: parties.filter(({ holds }) => !holds).map(({ kv }) => permitParty(kv, leases)),
   }
 }

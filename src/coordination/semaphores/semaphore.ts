@@ -74,11 +74,13 @@ export class SemaphoreService extends TurnTaker {
     name: string,
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<SemaphoreExplanation> {
+    this.assertOpen()
     return await this.#overview.explain(name, options)
   }
 
   /** Every semaphore that is held or waited for, or has a limit set, by name. */
   async list(options: { readonly signal?: AbortSignal } = {}): Promise<readonly SemaphoreExplanation[]> {
+    this.assertOpen()
     return await this.#overview.list(options)
   }
 
@@ -88,11 +90,13 @@ export class SemaphoreService extends TurnTaker {
    * record for 30 days. Rejects with `conflict` when another changed it at the same time.
    */
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {
+    this.assertOpen()
     return await this.#overview.setLimit(name, limit, options)
   }
 
   /** The records of limits set, oldest first. */
   async limitChanges(name: string): Promise<readonly LimitChange[]> {
+    this.assertOpen()
     return await this.#overview.limitChanges(name)
   }
 
@@ -102,11 +106,13 @@ export class SemaphoreService extends TurnTaker {
    * token says which of them is meant.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedPermitRelease> {
+    this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }
 
   /** The records of forced releases, oldest first. */
   async forcedReleases(name: string): Promise<readonly ForcedPermitRelease[]> {
+    this.assertOpen()
     return await this.#overview.forcedReleases(name)
   }
 

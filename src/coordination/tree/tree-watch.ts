@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyRange, Store, WatchEvent } from '../../contracts/store.ts'
@@ -14,7 +15,7 @@ export async function nextEvent(
   signal: AbortSignal,
 ): Promise<TreeEvent> {
   const ended = new AbortController()
-  const both = AbortSignal.any([signal, ended.signal])
+  const both = anySignal([signal, ended.signal])
   const own = (event: TreeEvent): TreeEvent | undefined => {
     if (event.type === 'deleted' || kind === 'exist') return event
     return kind === 'data' && event.type === 'data-changed' ? event : undefined

@@ -1,3 +1,4 @@
+import { eachWithAnySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
@@ -193,7 +194,9 @@ export class Tree extends Service {
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
   ): AsyncIterable<TreeChange> {
     segmentsOf(path)
-    return changesBelow(this.store, path, options.after, this.untilClosed(options.signal))
+    return eachWithAnySignal([options.signal, this.closing], (either) =>
+      changesBelow(this.store, path, options.after, either),
+    )
   }
 
   /**

@@ -3,8 +3,8 @@ import { withoutSecrets } from '../../access/audit-log.ts'
 import { asAlthingError } from '../../contracts/errors.ts'
 import type { Caller } from './operator-calls.ts'
 
-/** What operators ask for again and again to look at, and that changes nothing: it has no line in the audit log unless it is refused. */
-const looks = /\.(list|status|describe|check|read|hash|health|metrics)$/
+/** What operators ask for again and again to look at, and what is told of traces: it changes no data, and has no line in the audit log unless it is refused. */
+const looks = /\.(list|status|describe|check|read|hash|health|metrics)$|^telemetry\./
 
 /** Does what an operator asks for, between two lines of the audit log. Rejects with `unavailable` (outcome none) when the first cannot be written: nothing is done then. */
 export async function auditedOperation<T>(

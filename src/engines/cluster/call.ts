@@ -1,6 +1,8 @@
 import { backoffMs } from '../../base/backoff.ts'
 import { AlthingError, type ErrorCode, isAlthingError, withOutcome } from '../../contracts/errors.ts'
+import { retryAfterMsOf } from '../../contracts/retry-after.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { currentOperation } from '../../contracts/tracing.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import { type Settle, withDeadline } from '../core/deadline.ts'
 import type { EndpointPool } from './endpoint-pool.ts'
@@ -69,6 +71,12 @@ class Call<T> {
   /** Some attempt may have reached the store without its answer reaching us. */
   #mayBeApplied = false
   #timer: Timer | undefined
+  /** When the first attempt that failed began, and who led then. */
+  #failure: { readonly sinceMs: number; readonly leader: number } | undefined
+  /** Some node said that it knows no leader. */
+  #isLeaderless = false
+  /** That asked for the call. */
+  readonly #operation = currentOperation()
   lastError: AlthingError | undefined
 
   constructor(world: World, pool: EndpointPool, request: CallRequest<T>) {
@@ -90,9 +98,20 @@ class Call<T> {
   }
 
   abandon(): void {
+    if (!this.#ended) this.#tellLeaderless()
     this.#ended = true
     this.#timer?.cancel()
     this.#pool.offClose(this.#closeListener)
+  }
+
+  /** For traces: a leader that was silent until there was another is missing too. */
+  #tellLeaderless(): void {
+    if (this.#failure === undefined || this.#operation === undefined) return
+    const { sinceMs, leader } = this.#failure
+    const { leader: next } = this.#pool
+    const isReplaced = leader !== 0 && next !== 0 && next !== leader
+    if (!this.#isLeaderless && !isReplaced) return
+    this.#operation.add('althing.leader.missing_ms', this.#world.clock.monotonicMs() - sinceMs)
   }
 
   #closed(): void {
@@ -124,6 +143,7 @@ class Call<T> {
   #send(connection: RpcConnection): void {
     const { method, body, isLocal } = this.#request
     const sentMs = this.#world.clock.monotonicMs()
+    const { leader } = this.#pool
     const remainingMs = Math.max(1, this.#deadlineMs - sentMs)
     let id = 0
     let isAnswered = false
@@ -131,6 +151,7 @@ class Call<T> {
     const timer = this.#world.timers.after(Math.min(attemptTimeoutMs, remainingMs), () => {
       isAnswered = true
       connection.forget(id)
+      this.#failure ??= { sinceMs: sentMs, leader }
       this.#pool.distrust(connection)
       this.#failed(
         new AlthingError('timeout', `${connection.address} does not answer`, { outcome: 'unknown' }),
@@ -144,8 +165,9 @@ class Call<T> {
         timer.cancel()
         if (error === undefined && isLocal === true)
           this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
-        if (error === undefined) this.#succeeded(reply)
-        else this.#failed(error, connection)
+        if (error === undefined) return this.#succeeded(reply)
+        this.#failure ??= { sinceMs: sentMs, leader }
+        this.#failed(error, connection)
       },
     })
   }
@@ -183,6 +205,8 @@ class Call<T> {
 
   #again(error: AlthingError): void {
     this.lastError = error
+    this.#failure ??= { sinceMs: this.#world.clock.monotonicMs(), leader: this.#pool.leader }
+    this.#isLeaderless ||= error.details?.['leader'] === 0
     this.#request.noticed?.(error)
     const delayMs = this.#delayMs(error)
     if (error.code === 'overloaded' && this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) {
@@ -197,9 +221,8 @@ class Call<T> {
   /** Back-off with jitter; a node that says how long it wants to be left alone is left alone for that long, and clients do not come back all at once. */
   #delayMs(error: AlthingError): number {
     const { random } = this.#world
-    const asked = error.code === 'overloaded' ? error.details?.['retryAfterMs'] : undefined
-    if (typeof asked === 'number' && asked > 0)
-      return Math.min(retryAfterMsMax, asked) * (1 + random.float() / 4)
+    const askedMs = error.code === 'overloaded' ? retryAfterMsOf(error) : 0
+    if (askedMs > 0) return Math.min(retryAfterMsMax, askedMs) * (1 + random.float() / 4)
     return backoffMs(random, backoff, this.#attempts++)
   }
 

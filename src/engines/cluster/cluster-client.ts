@@ -99,6 +99,11 @@ export class ClusterStore extends CommandStore implements Store {
     if (renewal !== undefined) this.renewal = renewal
   }
 
+  /** `host:port` of the nodes that are known. */
+  get addresses(): readonly string[] {
+    return this.#pool.addresses
+  }
+
   /** Makes sure that a node can be reached. Rejects with `unavailable` when none can within the time. */
   async connect(options: CallOptions = {}): Promise<void> {
     await this.#read(

@@ -1,6 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, test } from 'vitest'
 import { byteStringFromText, bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import type { Store } from '../../contracts/store.ts'
+import { operationsChannel, type TracedOperation, traceOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { raftDefaults } from '../../protocols/raft/types.ts'
@@ -119,6 +121,28 @@ describe('cluster engine', () => {
       expect(await valueOf(store, 'n')).toBe(String(total))
       expect((await store.range({ key: 'n' })).kvs[0]?.version).toBe(total)
     })
+  })
+
+  test('a trace tells for how long a write waited for a leader', async () => {
+    const cluster = new TestCluster(2)
+    const missing: unknown[] = []
+    const listen = (message: unknown): void => {
+      const { name, outcome, attributes } = message as TracedOperation
+      if (name === 'order' && outcome !== undefined) missing.push(attributes['althing.leader.missing_ms'])
+    }
+    subscribe(operationsChannel, listen)
+    await cluster.client(async (store) => {
+      const write = (): Promise<unknown> =>
+        traceOperation({ name: 'order' }, () => store.txn({ then: [put('a', '1')] }))
+      await store.txn({ then: [put('a', '0')] })
+      await write()
+      cluster.processOf(cluster.leader()?.id ?? 0).crash()
+      await write()
+      await write()
+    })
+    unsubscribe(operationsChannel, listen)
+    expect(missing).toEqual([undefined, expect.any(Number), undefined])
+    expect(missing[1]).toBeGreaterThan(raftDefaults.electionTimeoutMs / 2)
   })
 
   test.each([

@@ -301,6 +301,6 @@ export function malformed(what: string): AlthingError {
   return new AlthingError('corrupt', `malformed ${what}`)
 }
 
-function isWhole(value: unknown): value is number {
+export function isWhole(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }

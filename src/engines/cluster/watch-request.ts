@@ -1,6 +1,6 @@
 import { byteStringFromBytes, bytesFromByteString } from '../../base/bytes.ts'
 import type { WatchRequest } from '../../contracts/store.ts'
-import { malformed } from './protocol.ts'
+import { isWhole, malformed } from './protocol.ts'
 
 /** `[key, end, fromRevision, previous, progressMs]`: keys as bytes; `end` true for "to the end of the key space", null for a single key; 0 for what is absent. */
 export function encodeWatchRequest(request: WatchRequest): unknown {
@@ -27,8 +27,4 @@ export function decodeWatchRequest(wire: unknown): WatchRequest {
     previous,
     ...(progressMs === 0 ? {} : { progressMs: progressMs as number }),
   }
-}
-
-function isWhole(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
 }

@@ -1,4 +1,5 @@
 import type { KeyRange, WatchBatch, WatchEvent } from '../../contracts/store.ts'
+import { eventRevision } from '../../models/store/key-space.ts'
 import type { StoreReader } from '../../models/store/types.ts'
 
 /** Where the batches of one watcher go. */
@@ -85,7 +86,7 @@ export class SharedEvents {
   /** For a watcher that has the first of the revisions already; `undefined` when nothing is left. */
   batchFrom(revision: number, wantsPrevious: boolean): WatchBatch | undefined {
     if (revision <= this.from) return this.batch(wantsPrevious)
-    const events = this.#events.filter((event) => revisionOf(event) >= revision)
+    const events = this.#events.filter((event) => eventRevision(event) >= revision)
     if (events.length === 0) return undefined
     return this.#batchOf(wantsPrevious ? events : withoutPrevious(events))
   }
@@ -120,10 +121,6 @@ export function readHistory(
     break
   }
   return new SharedEvents(from, to, events)
-}
-
-function revisionOf(event: WatchEvent): number {
-  return event.type === 'put' ? event.kv.modRevision : event.modRevision
 }
 
 function withoutPrevious(events: readonly WatchEvent[]): readonly WatchEvent[] {

@@ -1,6 +1,7 @@
 import { IntervalTree } from '../../base/interval-tree.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import type { KeyRange, WatchEvent } from '../../contracts/store.ts'
+import { eventKey } from '../../models/store/key-space.ts'
 import type { WatchGroup } from './watch-group.ts'
 
 /**
@@ -30,7 +31,7 @@ export class WatchGroups {
   concernedBy(events: readonly WatchEvent[]): Map<WatchGroup, WatchEvent[]> {
     const concerned = new Map<WatchGroup, WatchEvent[]>()
     for (const event of events) {
-      const key = keyOf(event)
+      const key = eventKey(event)
       const found = (group: WatchGroup): void => {
         const own = concerned.get(group)
         if (own === undefined) concerned.set(group, [event])
@@ -47,8 +48,4 @@ export class WatchGroups {
     yield* this.#byKey.values()
     yield* this.#byRange.values()
   }
-}
-
-export function keyOf(event: WatchEvent): ByteString {
-  return event.type === 'put' ? event.kv.key : event.key
 }

@@ -2,7 +2,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { AlthingError, asAlthingError, type ErrorCode } from '../../contracts/errors.ts'
 import type { WatchEvent, WatchRequest } from '../../contracts/store.ts'
 import type { Timer, World } from '../../contracts/world.ts'
-import { eventKey } from '../../models/store/key-space.ts'
+import { eventKey, eventRevision } from '../../models/store/key-space.ts'
 import { WatchStream } from '../core/watch-stream.ts'
 import type { EtcdCalls } from './calls.ts'
 import type { Endpoint, OpenStream } from './endpoint.ts'
@@ -176,11 +176,11 @@ export class EtcdWatch {
 
   #deliver(found: readonly EtcdEvent[]): void {
     const next = this.#next as number
-    const events = this.#isEmpty ? [] : found.map(watchEventOf).filter((each) => revisionOf(each) >= next)
+    const events = this.#isEmpty ? [] : found.map(watchEventOf).filter((each) => eventRevision(each) >= next)
     const last = events.at(-1)
     if (last === undefined) return
     events.sort(byRevisionAndKey)
-    const revision = revisionOf(last)
+    const revision = eventRevision(last)
     this.#next = revision + 1
     this.#wasPaused = false
     if (!this.stream.push({ kind: 'events', revision, events })) this.#pause()
@@ -314,10 +314,6 @@ function watchEventOf({ type, kv, prevKv }: EtcdEvent): WatchEvent {
     : { type: 'put', kv, ...previous }
 }
 
-function revisionOf(event: WatchEvent): number {
-  return event.type === 'put' ? event.kv.modRevision : event.modRevision
-}
-
 function byRevisionAndKey(a: WatchEvent, b: WatchEvent): number {
-  return revisionOf(a) - revisionOf(b) || (eventKey(a) < eventKey(b) ? -1 : 1)
+  return eventRevision(a) - eventRevision(b) || (eventKey(a) < eventKey(b) ? -1 : 1)
 }

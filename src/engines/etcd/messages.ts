@@ -12,7 +12,7 @@ import {
   type Sent,
   utf8,
   wideInt,
-} from './protobuf.ts'
+} from '../../contracts/protobuf.ts'
 
 /*
  * etcd's client interface, version 3 (`etcdserverpb/rpc.proto`): the methods that the engine calls, with the fields that it writes or reads. Leases that other
@@ -171,7 +171,6 @@ const memberListResponse = message({ members: many(2, message({ id: one(1, wideI
 const authenticateRequest = message({ name: one(1, utf8), password: one(2, utf8) })
 const authenticateResponse = message({ token: one(2, utf8) })
 
-export type EtcdKeyValue = Received<typeof keyValue>
 export type EtcdCompare = Sent<typeof compare>
 export type EtcdOperation = Sent<typeof requestOperation>
 export type EtcdOperationResponse = Received<typeof responseOperation>

@@ -4,7 +4,18 @@ import path from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { isAlthingError } from '../../contracts/errors.ts'
 import * as messages from './messages.ts'
-import { bool, bytes, choice, int, latin1, many, message, one, utf8, wideInt } from './protobuf.ts'
+import {
+  bool,
+  bytes,
+  choice,
+  int,
+  latin1,
+  many,
+  message,
+  one,
+  utf8,
+  wideInt,
+} from '../../contracts/protobuf.ts'
 
 /** The same messages as another implementation of the format reads and writes them, from the text of their definition. */
 const definition = loadSync(path.join(import.meta.dirname, 'testdata/etcd.proto'), {

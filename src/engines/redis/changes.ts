@@ -1,6 +1,7 @@
 import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
 import { AlthingError } from '../../contracts/errors.ts'
-import type { KeyRange, WatchEvent } from '../../contracts/store.ts'
+import type { KeyRange } from '../../contracts/store.ts'
+import { eventKey } from '../../models/store/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
 import { compactedError } from '../polling/refusals.ts'
 import type { HistoryEvent, HistoryPage, HistoryQuery } from '../polling/server.ts'
@@ -125,7 +126,7 @@ export class ChangesReader {
 
 function eventsOf(changes: readonly RawChange[], withPrevious: boolean): HistoryEvent[] {
   const events = changes.map((change) => eventOf(change, withPrevious))
-  return events.sort((a, b) => a.revision - b.revision || (keyOf(a.event) < keyOf(b.event) ? -1 : 1))
+  return events.sort((a, b) => a.revision - b.revision || (eventKey(a.event) < eventKey(b.event) ? -1 : 1))
 }
 
 function eventOf(
@@ -137,10 +138,6 @@ function eventOf(
   return isPut === 1
     ? { revision, event: { type: 'put', kv: versionOf(key, revision, record), ...previous } }
     : { revision, event: { type: 'delete', key, modRevision: revision, ...previous } }
-}
-
-function keyOf(event: WatchEvent): ByteString {
-  return event.type === 'put' ? event.kv.key : event.key
 }
 
 /** The pieces of a read must come from one server: another may have lost what this one had. */

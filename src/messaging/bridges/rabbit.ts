@@ -1,4 +1,5 @@
 import type { ConsumeMessage, Options } from 'amqplib'
+import { anySignal } from '../../base/any-signal.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
@@ -113,7 +114,7 @@ class RabbitEnd implements BridgeEnd {
           underWay.add(moving)
         })
         pauses.reset()
-        await untilFired(AbortSignal.any([link.closed, signal]))
+        await untilFired(anySignal([link.closed, signal]))
         if (signal.aborted) await link.channel.cancel(consumerTag)
       } catch (error) {
         this.#world.logger.log('warn', 'a bridge waits for RabbitMQ', { error: errorText(error) })

@@ -1,6 +1,8 @@
 import type { ErrorJson } from '../../contracts/errors.ts'
+import type { CallScope } from '../../resilience/call-scope.ts'
+import { parseTraceparent } from '../../contracts/trace-context.ts'
 import type { MessageHeader } from '../message.ts'
-import { bodyOf, encodeRecord, headerOf, jsonIn } from '../queues/job-record.ts'
+import { bodyOf, headerOf, jsonIn } from '../queues/job-record.ts'
 
 /** What a subscriber is given. */
 export interface Message<Data = unknown> extends MessageHeader {
@@ -16,6 +18,10 @@ export interface BusHeader extends MessageHeader {
   readonly to?: string | undefined
   /** Of a request: who waits for the answer. */
   readonly from?: string | undefined
+  /** Of a request: how long its answer is waited for, from when it is sent. */
+  readonly timeoutMs?: number | undefined
+  /** Of a request: retries that calls on its behalf may still make. */
+  readonly retriesLeft?: number | undefined
   /** Of an answer: why there is none. */
   readonly error?: ErrorJson | undefined
   /** Of an answer: the replier takes no more requests, another may. */
@@ -28,10 +34,6 @@ export interface BusMessage {
   readonly body: Uint8Array
 }
 
-export function encodeMessage(header: BusHeader, data: string): Uint8Array {
-  return encodeRecord(header, data)
-}
-
 /** Throws `corrupt`. */
 export function decodeMessage(record: Uint8Array): BusMessage {
   return { header: headerOf<BusHeader>(record), body: bodyOf(record) }
@@ -42,6 +44,22 @@ export function dataOf(message: BusMessage): unknown {
 }
 
 export function shownMessage<Data>(message: BusMessage): Message<Data> {
-  const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, ...header } = message.header
+  const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, ...request } = message.header
+  const { timeoutMs: _timeoutMs, retriesLeft: _retriesLeft, ...header } = request
   return { ...header, data: dataOf(message) as Data }
+}
+
+/** For how long a message is worth handling after it has come. `Infinity`: for ever. */
+export function worthMs({ ttlMs, timeoutMs }: BusHeader): number {
+  return Math.min(ttlMs ?? Number.POSITIVE_INFINITY, timeoutMs ?? Number.POSITIVE_INFINITY)
+}
+
+/** Of the calls that its handler makes. `atMs`: when it came, on the monotonic clock. */
+export function scopeOf(header: BusHeader, atMs: number): CallScope | undefined {
+  const deadlineMs = atMs + worthMs(header)
+  const { retriesLeft = Number.POSITIVE_INFINITY } = header
+  const trace = parseTraceparent(header.traceparent)
+  if (deadlineMs === Number.POSITIVE_INFINITY && retriesLeft === deadlineMs && trace === undefined)
+    return undefined
+  return { deadlineMs, retriesLeft, trace }
 }

@@ -1,22 +1,25 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { Duration } from '../../base/duration.ts'
 import { errorText } from '../../base/error-text.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { Broadcast, CallOptions } from '../../contracts/store.ts'
-import { untilAborted, WaitLimit } from '../../contracts/waiting.ts'
+import { abortedError, untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { Requirements } from '../../coordination/guarantees.ts'
-import { durationMs, randomId, wholeNumber } from '../../coordination/names.ts'
+import { randomId, wholeNumber } from '../../coordination/names.ts'
 import { Service, type ServiceOptions } from '../../coordination/service.ts'
-import { dataText, messageHeader, type MessageHeader, type MessageOptions } from '../message.ts'
-import { QueueService } from '../queues/queue-service.ts'
+import { encodeRecord } from '../queues/job-record.ts'
+import { handleTraced } from '../traced-handler.ts'
 import {
-  type BusHeader,
-  type BusMessage,
-  decodeMessage,
-  encodeMessage,
-  type Message,
-  shownMessage,
-} from './bus-message.ts'
+  dataText,
+  type MessageHeader,
+  messageHeader,
+  type MessageOptions,
+  sendOptionNames,
+} from '../message.ts'
+import { QueueService } from '../queues/queue-service.ts'
+import { type BusHeader, type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
 import { Inbox } from './inbox.ts'
 import { Repliers } from './repliers.ts'
@@ -48,6 +51,7 @@ export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
   readonly timeout?: Duration
 }
 
+const requestOptionNames = ['timeout', ...sendOptionNames]
 const listenMsMax = 10_000
 
 /** Messages to whoever listens now, in any process on the same store: each subscriber gets one at most once. */
@@ -86,6 +90,7 @@ export class BusService extends Service {
 
   /** Sends a message to all who subscribe to its subject at the moment. Resolves when it is on its way. */
   async publish(subject: string, data: unknown, options: PublishOptions = {}): Promise<void> {
+    warnOfUnknownOptions(options, sendOptionNames)
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
     await this.#send({ ...header, id: this.#newId() }, dataText(data), { signal, timeoutMs })
@@ -97,6 +102,7 @@ export class BusService extends Service {
     handler: (message: Message<Data>) => unknown,
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     const inbox = this.#inbox(pattern, options, (message) => handler(shownMessage<Data>(message)))
     const remove = this.#subscribers.add(pattern, inbox)
     try {
@@ -117,11 +123,12 @@ export class BusService extends Service {
     data: unknown,
     options: RequestOptions = {},
   ): Promise<Answer> {
+    warnOfUnknownOptions(options, requestOptionNames)
     const { timeout, signal } = withDefaults({ timeout: '5s' }, options)
     const question = {
       header: this.#header(subject, options),
       data: dataText(data),
-      timeoutMs: durationMs('timeout', timeout),
+      timeoutMs: durationArgument('timeout', timeout),
       signal,
     }
     return await this.whileOpen(signal, async (either) => {
@@ -137,6 +144,7 @@ export class BusService extends Service {
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
     wordsOf('pattern', pattern, true)
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     const inbox = this.#inbox(pattern, options, (message) =>
       this.#requests.answer(message, () => handler(shownMessage<Data>(message))),
     )
@@ -180,21 +188,26 @@ export class BusService extends Service {
 
   #header(subject: string, options: PublishOptions | RequestOptions): MessageHeader & { subject: string } {
     this.assertOpen()
+    if (options.signal?.aborted === true) throw abortedError(options.signal)
     wordsOf('subject', subject, false)
     return { ...messageHeader(options, this.world.clock.wallMs()), subject }
   }
 
   async #send(header: BusHeader, data: string, options: CallOptions): Promise<void> {
-    await this.#broadcast.send(encodeMessage(header, data), options)
+    await this.#broadcast.send(encodeRecord(header, data), options)
   }
 
   #inbox(pattern: string, options: SubscribeOptions, handle: (message: BusMessage) => unknown): Inbox {
     this.assertOpen()
+    warnOfUnknownOptions(options, ['concurrency', 'messagesMax', 'signal'])
     const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
     return new Inbox({
       world: this.world,
       pattern,
-      handle,
+      handle: (message) => {
+        const { header } = message
+        return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message))
+      },
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       messagesMax: wholeNumber('messagesMax', messagesMax, 1, 1_000_000),
     })

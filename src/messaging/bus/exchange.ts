@@ -1,5 +1,6 @@
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
+import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment } from '../../coordination/names.ts'
 import { checkedHeaders } from '../message.ts'
 import type { JobOptions } from '../queues/job-options.ts'
@@ -107,7 +108,7 @@ export class Exchange {
       const writes: (JobWrites & { readonly queue: string })[] = []
       for (const queue of queues)
         writes.push({ queue, ...(await this.#queue(queue).writes(data, { ...options, subject })) })
-      const isSame = { target: 'modRevision', key, op: '=', value: known.modRevision } as const
+      const isSame = writtenAt(key, known.modRevision)
       const { succeeded, replies } = await this.#store.txn(
         {
           compare: [isSame, ...writes.flatMap(({ compare }) => compare)],

@@ -2,7 +2,8 @@ import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
 import { Heap } from '../../base/heap.ts'
 import type { World } from '../../contracts/world.ts'
-import type { BusMessage } from './bus-message.ts'
+import { withinScope } from '../../resilience/call-scope.ts'
+import { type BusMessage, scopeOf, worthMs } from './bus-message.ts'
 
 export interface InboxOptions {
   readonly world: World
@@ -65,6 +66,7 @@ export class Inbox {
   close(): void {
     this.#isClosed = true
     this.#waiting.clear()
+    this.#idle.resolve()
   }
 
   #next(): void {
@@ -72,10 +74,10 @@ export class Inbox {
       const next = this.#waiting.pop()
       if (next === undefined) break
       this.#bytes -= next.message.body.length
-      const { ttlMs = Infinity } = next.message.header
-      if (this.#options.world.clock.monotonicMs() - next.atMs > ttlMs) continue
+      const { header } = next.message
+      if (this.#options.world.clock.monotonicMs() - next.atMs > worthMs(header)) continue
       this.#active++
-      void this.#handle(next.message)
+      void withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message))
     }
     if (this.#active > 0) return
     this.#idle.resolve()

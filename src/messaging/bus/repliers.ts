@@ -1,3 +1,4 @@
+import { anySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
@@ -45,7 +46,7 @@ export class Repliers {
     const { closing } = this.#parts
     const ending = new AbortController()
     const told = createDeferred<void>()
-    const running = this.#tell(id, pattern, told, AbortSignal.any([closing, ending.signal]))
+    const running = this.#tell(id, pattern, told, anySignal([closing, ending.signal]))
     const end = async (): Promise<void> => {
       ending.abort()
       await running

@@ -9,6 +9,7 @@ import {
 } from '../../contracts/errors.ts'
 import { untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
+import { currentScope } from '../../resilience/call-scope.ts'
 import { dataText, type MessageHeader } from '../message.ts'
 import { type BusHeader, type BusMessage, dataOf } from './bus-message.ts'
 import type { Inbox } from './inbox.ts'
@@ -43,24 +44,31 @@ export class Requests {
     this.#parts = parts
   }
 
-  async ask({ header, data, timeoutMs, signal }: Question): Promise<unknown> {
+  async ask({ header, data, signal, ...question }: Question): Promise<unknown> {
     const { world, repliers, send, self, newId } = this.#parts
     const { subject } = header
+    const scope = currentScope()
+    const askedMs = world.clock.monotonicMs()
+    const scopeLeftMs = Math.max(0, (scope?.deadlineMs ?? Number.POSITIVE_INFINITY) - askedMs)
+    const timeoutMs = Math.min(question.timeoutMs, Math.ceil(scopeLeftMs))
     const id = newId()
     let outcome: 'none' | 'unknown' = 'none'
     const late = (): AlthingError =>
       new AlthingError('timeout', `${subject} was not answered within ${timeoutMs} ms`, { outcome })
-    const limit = new WaitLimit().endWith(signal).endAfter(world, timeoutMs, late)
+    const limit = new WaitLimit().endWith(signal).endWith(scope?.signal).endAfter(world, timeoutMs, late)
     let answered = createDeferred<BusMessage>()
     this.#asked.set(id, answered)
     const gone = new Set<string>()
+    const retriesLeft = Number.isFinite(scope?.retriesLeft) ? scope?.retriesLeft : undefined
     const work = async (): Promise<BusMessage> => {
       for (;;) {
         const found = await repliers.find(subject, gone, { signal: limit.signal })
         if (found.length === 0) throw refusal('unavailable', `nobody replies to ${subject}`, { subject })
         const to = found[this.#turn++ % found.length] as string
         outcome = 'unknown'
-        await send({ ...header, id, to, from: self }, data, limit.signal)
+        const leftMs = Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
+        const asked = { ...header, id, to, from: self, timeoutMs: Math.max(0, leftMs), retriesLeft }
+        await send(asked, data, limit.signal)
         const answer = await answered.promise
         if (answer.header.hasLeft !== true) return answer
         outcome = 'none'

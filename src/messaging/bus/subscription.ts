@@ -1,3 +1,5 @@
+import type { CallOptions } from '../../contracts/store.ts'
+import { untilAborted } from '../../contracts/waiting.ts'
 import type { Inbox } from './inbox.ts'
 
 /** A handler on the bus, until it is closed. */
@@ -23,11 +25,13 @@ export class Subscription {
     return this.#inbox.failed
   }
 
-  /** Takes no more messages, and resolves when those that have come are handled. */
-  async drain(): Promise<void> {
+  /** Takes no more messages, and resolves when those that have come are handled. The signal ends only the wait. */
+  async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     this.#ended ??= this.#end()
-    await this.#ended
-    await this.#inbox.drain()
+    await untilAborted(
+      this.#ended.then(() => this.#inbox.drain()),
+      signal,
+    )
   }
 
   /** Hands over no more messages. Idempotent. */

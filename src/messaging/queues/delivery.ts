@@ -1,3 +1,4 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import type { Duration } from '../../base/duration.ts'
@@ -11,7 +12,7 @@ import {
 } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
-import { durationMs } from '../../coordination/names.ts'
+import { putJson } from '../../coordination/key-operations.ts'
 import { dataText } from '../message.ts'
 import { type ActiveRecord, activeRecord, assertFits, encodeRecord, type JobHeader } from './job-record.ts'
 
@@ -31,15 +32,15 @@ export interface Delivery<Payload = unknown> {
   /** For {@link fencedTxn}, and for resources outside the store: refused once this delivery has ended. */
   readonly fence: Fence
   /** Tells others how far it is: any JSON. */
-  progress(value: unknown): Promise<void>
+  progress(this: void, value: unknown): Promise<void>
   /** Replaces its data, for later attempts too. */
-  update(data: Payload): Promise<void>
+  update(this: void, data: Payload): Promise<void>
   /** Gives the handler so much time from now, where it has a `timeout`. */
-  extend(by: Duration): void
+  extend(this: void, by: Duration): void
   /** Writes at once, if the job is still with this delivery; otherwise rejects with `stale-token`. */
-  txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(this: void, request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
   /** Writes together with the end of the job, once the handler has returned: both are done, or neither. May be called several times. */
-  atEnd(operations: readonly Operation[], compare?: readonly Compare[]): void
+  atEnd(this: void, operations: readonly Operation[], compare?: readonly Compare[]): void
 }
 
 export interface GivenJob<Payload> {
@@ -54,7 +55,7 @@ export interface GivenJob<Payload> {
   readonly record: Uint8Array
 }
 
-/** One delivery on its way through the handler. */
+/** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
 export class ActiveDelivery<Payload> implements Delivery<Payload> {
   readonly id: string
   data: Payload
@@ -101,12 +102,12 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
     return this.ended.signal
   }
 
-  async progress(value: unknown): Promise<void> {
+  readonly progress = async (value: unknown): Promise<void> => {
     const record: ActiveRecord = { ...activeRecord(this.attempt, this.isRetry), progress: value }
-    await this.txn({ then: [{ op: 'put', key: this.fence.key, value: Buffer.from(JSON.stringify(record)) }] })
+    await this.txn({ then: [putJson(this.fence.key, record)] })
   }
 
-  async update(data: Payload): Promise<void> {
+  readonly update: Delivery<Payload>['update'] = async (data) => {
     const record = encodeRecord(this.header, dataText(data))
     assertFits('data', record.length, limitsOf(this.#store.capabilities))
     await this.txn({ then: [{ op: 'put', key: this.#jobKey, value: record }] })
@@ -114,16 +115,16 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
     this.data = data
   }
 
-  extend(by: Duration): void {
-    const byMs = durationMs('by', by)
+  readonly extend = (by: Duration): void => {
+    const byMs = durationArgument('by', by)
     if (this.endMs !== Infinity) this.endMs = this.#clock.monotonicMs() + byMs
   }
 
-  async txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> {
+  readonly txn = async (request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> => {
     return await fencedTxn(this.#store, this.fence, request, options)
   }
 
-  atEnd(operations: readonly Operation[], compare: readonly Compare[] = []): void {
+  readonly atEnd = (operations: readonly Operation[], compare: readonly Compare[] = []): void => {
     this.operations.push(...operations)
     this.compare.push(...compare)
   }

@@ -7,7 +7,7 @@ const job = (id: string, facts: Partial<JobFacts> = {}): JobFacts => ({
   priority: 0,
   key: '',
   notBeforeMs: 0,
-  after: [],
+  isBlocked: false,
   ...facts,
 })
 
@@ -65,7 +65,9 @@ describe('the plan of a dispatcher', () => {
       { rate: { max: 2, perMs: 1_000 } },
       ['a', 'b', 'c', 'd'].map((id) => job(id)),
     )
-    expect(taken(plan, 10_000)).toEqual(['a', 'b'])
+    const first = plan.take(9_500, 100)
+    expect(first.map(({ id }) => id)).toEqual(['a', 'b'])
+    for (const each of first) plan.confirm(each, 10_000)
     expect(taken(plan, 10_999)).toEqual([])
     const nextMs = plan.nextMs() ?? 0
     expect(nextMs).toBeGreaterThan(10_999)
@@ -77,11 +79,11 @@ describe('the plan of a dispatcher', () => {
     const plan = planOf({}, [
       job('late', { notBeforeMs: 500 }),
       job('first'),
-      job('then', { after: ['first'] }),
+      job('then', { isBlocked: true }),
     ])
     expect(taken(plan)).toEqual(['first'])
     expect(plan.nextMs()).toBe(500)
-    plan.remove('first')
+    plan.unblock('then')
     expect(taken(plan, 499)).toEqual(['then'])
     expect(taken(plan, 500)).toEqual(['late'])
   })

@@ -14,8 +14,8 @@ export interface JobFacts {
   readonly notBeforeMs: number
   /** That is a moment by the clock on the wall, and not the end of a delay. */
   readonly isMoment?: boolean
-  /** Jobs that must have ended before. */
-  readonly after: readonly string[]
+  /** It waits for {@link DispatchPlan.unblock}. */
+  readonly isBlocked: boolean
 }
 
 export interface Limits {
@@ -29,6 +29,7 @@ export interface Limits {
 
 export interface Assignment {
   readonly id: string
+  readonly key: string
   readonly worker: string
   /** 1 at first. */
   readonly attempt: number
@@ -43,8 +44,6 @@ interface Job extends JobFacts {
   attempts: number
   state: 'blocked' | 'delayed' | 'waiting' | 'active' | 'gone'
   worker: string | undefined
-  /** Jobs of `after` that have not ended. */
-  open: number
   retryMs: number
   /** By how much the moment has moved since. */
   shiftMs: number
@@ -106,7 +105,6 @@ export class DispatchPlan {
   readonly #groups = new Map<string, Group>()
   readonly #workers = new Map<string, Worker>()
   readonly #free = new Set<string>()
-  readonly #dependents = new Map<string, Job[]>()
   readonly #delayed = new Heap<Delayed>((a, b) => a.atMs < b.atMs)
   readonly #ready = new Heap<Listing>((a, b) =>
     a.priority === b.priority ? a.turn < b.turn : a.priority > b.priority,
@@ -122,22 +120,34 @@ export class DispatchPlan {
     return this.#jobs.size
   }
 
-  /** Windows as they were stored; before jobs are added. */
-  configure(limits: Limits, rates: ReadonlyMap<string, StartCounts> = new Map()): void {
+  configure(limits: Limits): void {
     this.#limits = limits
-    this.#window = limits.rate && new RateWindow(limits.rate, rates.get('') ?? this.#window?.counts)
+    this.#window = windowFor(limits.rate, this.#window)
     for (const group of this.#groups.values()) {
-      group.window = this.#windowOf(group.key, rates.get(group.key) ?? group.window?.counts)
+      group.window = windowFor(this.#perKey(group.key)?.rate, group.window)
       this.#list(group)
     }
-    for (const [key, counts] of rates) if (key !== '') this.#group(key).window = this.#windowOf(key, counts)
   }
 
-  /** `ended`: jobs of `after` that have ended already. */
-  add(facts: JobFacts, ended: (id: string) => boolean = (id) => !this.#jobs.has(id)): void {
+  /** A window as it was stored; once the limits are known, and before any job starts. */
+  restoreStarts(key: string, counts: StartCounts, nowMs: number): void {
+    const window = key === '' ? this.#window : this.#group(key).window
+    window?.restore(counts, nowMs)
+    if (window !== undefined && counts.some(([, , isPending]) => isPending)) this.#startedIn.set(key, window)
+  }
+
+  /** The store has this start: it counts against the rates from now. */
+  confirm({ key }: Assignment, nowMs: number): void {
+    this.#count('confirm', key, nowMs)
+  }
+
+  has(id: string): boolean {
+    return this.#jobs.has(id)
+  }
+
+  add(facts: JobFacts): void {
     const known = this.#jobs.get(facts.id)
     if (known !== undefined) return this.#change(known, facts)
-    const open = facts.after.filter((id) => !ended(id))
     const group = this.#group(facts.key)
     const job: Job = {
       ...facts,
@@ -145,15 +155,18 @@ export class DispatchPlan {
       attempts: 0,
       state: 'blocked',
       worker: undefined,
-      open: open.length,
       retryMs: 0,
       shiftMs: 0,
       countedAs: undefined,
     }
     this.#jobs.set(job.id, job)
     group.size += 1
-    for (const id of open) this.#dependents.set(id, [...(this.#dependents.get(id) ?? []), job])
-    if (job.open === 0) this.#wait(job)
+    if (!facts.isBlocked) this.#wait(job)
+  }
+
+  unblock(id: string): void {
+    const job = this.#jobs.get(id)
+    if (job?.state === 'blocked') this.#wait(job)
   }
 
   /**
@@ -168,7 +181,8 @@ export class DispatchPlan {
     const [worker] = this.#free
     if (worker === undefined || !isNear(worker)) return undefined
     const isOrdered = this.#limits.concurrency === 1 || this.#perKey(facts.key)?.concurrency === 1
-    if (isOrdered || facts.notBeforeMs > nowMs || facts.after.length > 0) return undefined
+    const isRated = (this.#limits.rate ?? this.#perKey(facts.key)?.rate) !== undefined
+    if (isOrdered || isRated || facts.notBeforeMs > nowMs || facts.isBlocked) return undefined
     this.#wake(nowMs)
     if (this.#ready.size > 0) return undefined
     this.add({ ...facts, order: Infinity })
@@ -242,16 +256,12 @@ export class DispatchPlan {
     job.state = 'gone'
     if (job.group.retried === job) job.group.retried = undefined
     this.#list(job.group)
-    for (const dependent of this.#dependents.get(id) ?? []) {
-      dependent.open -= 1
-      if (dependent.open === 0 && dependent.state === 'blocked') this.#wait(dependent)
-    }
-    this.#dependents.delete(id)
   }
 
-  /** Those that wait for the end of this one. */
-  dependentsOf(id: string): readonly string[] {
-    return (this.#dependents.get(id) ?? []).map((job) => job.id)
+  /** The worker never began this job, so the delivery is no attempt. */
+  uncount(id: string, worker: string): void {
+    const job = this.#jobs.get(id)
+    if (job?.worker === worker) job.attempts -= 1
   }
 
   workerOf(id: string): string | undefined {
@@ -330,16 +340,18 @@ export class DispatchPlan {
 
   #assign(job: Job, worker: string, nowMs: number): Assignment {
     job.attempts += 1
-    this.#count('', this.#window, nowMs)
-    this.#count(job.key, job.group.window, nowMs)
+    this.#count('start', job.key, nowMs)
     this.#start(job, worker)
-    return { id: job.id, worker, attempt: job.attempts, isRetry: job.retryMs > 0 }
+    return { id: job.id, key: job.key, worker, attempt: job.attempts, isRetry: job.retryMs > 0 }
   }
 
-  #count(key: string, window: RateWindow | undefined, nowMs: number): void {
-    if (window === undefined) return
-    window.start(nowMs)
-    this.#startedIn.set(key, window)
+  #count(step: 'start' | 'confirm', jobKey: string, nowMs: number): void {
+    for (const key of jobKey === '' ? [''] : ['', jobKey]) {
+      const window = key === '' ? this.#window : this.#groups.get(key)?.window
+      if (window === undefined) continue
+      window[step](nowMs)
+      this.#startedIn.set(key, window)
+    }
   }
 
   #start(job: Job, name: string): void {
@@ -454,7 +466,7 @@ export class DispatchPlan {
       waiting: new Heap(isEarlier),
       size: 0,
       active: 0,
-      window: this.#windowOf(key, undefined),
+      window: windowFor(this.#perKey(key)?.rate, undefined),
       retried: undefined,
       turn: 0,
       listed: undefined,
@@ -466,11 +478,13 @@ export class DispatchPlan {
   #perKey(key: string): Limits['perKey'] {
     return key === '' ? undefined : this.#limits.perKey
   }
+}
 
-  #windowOf(key: string, counts: StartCounts | undefined): RateWindow | undefined {
-    const rate = this.#perKey(key)?.rate
-    return rate && new RateWindow(rate, counts)
-  }
+/** A window keeps its starts when its rate changes. */
+function windowFor(rate: Rate | undefined, known: RateWindow | undefined): RateWindow | undefined {
+  if (rate === undefined || known === undefined) return rate && new RateWindow(rate)
+  known.rate = rate
+  return known
 }
 
 function startMsOf(job: Job): number {

@@ -1,11 +1,15 @@
-import type { ByteString } from '../../base/bytes.ts'
+import { anySignal } from '../../base/any-signal.ts'
+import { prefixRange } from '../../base/bytes.ts'
+import { grouped } from '../../base/grouped.ts'
 import type { Compare, KeyValue, Operation, Store, WatchEvent } from '../../contracts/store.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import type { ExclusiveHold } from '../../coordination/exclusive-hold.ts'
 import { fenceCompare, staleToken } from '../../coordination/fencing.ts'
+import { deleteKey, isPresent, putJson, readKeys } from '../../coordination/key-operations.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
 import { type Assignment, DispatchPlan, type JobFacts } from './dispatch-plan.ts'
 import { DoneJobs } from './done-jobs.ts'
+import { JobDependencies } from './job-dependencies.ts'
 import { failure, stillThere } from './job-end.ts'
 import {
   type ActiveRecord,
@@ -16,6 +20,7 @@ import {
   jsonIn,
   type TriesRecord,
 } from './job-record.ts'
+import { revisionOf } from './queue-events.ts'
 import { type QueueFigures, QueueMeter } from './queue-figures.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import { queueSettings, type QueueSettings } from './queue-settings.ts'
@@ -52,7 +57,14 @@ const upkeepMs = 1_000
 /** A wall clock that is off by more than this was set. */
 const clockStepMs = 500
 
-/** One time of having the role. It ends, and all is read anew, whenever the outcome of a write is not known. */
+/**
+ * One term of office of a dispatcher. It ends, and the next one reads everything anew, whenever the outcome of a write is unknown.
+ *
+ *     store --load, then watch--> DispatchPlan      which job starts where --+
+ *                                 JobDependencies   which job fails          +--fenced writes--> store
+ *                                 Repeats           which job is added       |
+ *                                 DoneJobs          which result is deleted -+
+ */
 export class DispatcherTerm {
   readonly #parts: DispatcherParts
   readonly #hold: ExclusiveHold
@@ -60,12 +72,15 @@ export class DispatcherTerm {
   readonly #over = new AbortController()
   readonly #done: DoneJobs
   readonly #repeats: Repeats
+  readonly #dependencies: JobDependencies
   readonly #lease: number
   #meter = new QueueMeter(0)
   #settings: QueueSettings = queueSettings()
   #settledAt = 0
   /** Jobs whose workers are gone: how they go on is known with the first worker that comes. */
   readonly #lost = new Set<string>()
+  /** Stored windows: they wait for the first worker too, which tells the limits. */
+  readonly #rates = new Map<string, StartCounts>()
   readonly #begun: { readonly wallMs: number; readonly monotonicMs: number }
   /** What {@link #nowMs} shows more than the wall clock does now. */
   #steadyAheadMs = 0
@@ -81,6 +96,12 @@ export class DispatcherTerm {
     this.#hold = hold
     this.#done = new DoneJobs(parts.keys)
     this.#repeats = new Repeats(parts.keys)
+    this.#dependencies = new JobDependencies(parts, {
+      isOpen: (id) => this.#plan.has(id),
+      unblock: (id) => this.#plan.unblock(id),
+      fail: (id) =>
+        void this.#fail(id, { reason: 'dependency', message: 'a job that had to come before it failed' }),
+    })
     this.#lease = lease
     const { clock } = parts.world
     this.#begun = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() }
@@ -138,7 +159,7 @@ export class DispatcherTerm {
 
   async run(signal: AbortSignal): Promise<void> {
     const { store, world, keys } = this.#parts
-    const over = AbortSignal.any([signal, this.#hold.lost, this.#over.signal])
+    const over = anySignal([signal, this.#hold.lost, this.#over.signal])
     const upkeep = (): void => {
       this.#upkeep = world.timers.after(upkeepMs, upkeep)
       this.#followClock()
@@ -150,12 +171,11 @@ export class DispatcherTerm {
       this.#isLoaded = true
       this.#seenAt = revision
       upkeep()
-      const all = { key: keys.prefix, end: `${keys.prefix.slice(0, -1)}0` }
+      const all = prefixRange(keys.prefix)
       for await (const batch of store.watch({ ...all, fromRevision: revision + 1, signal: over })) {
         if (batch.kind === 'resync') return
         if (batch.kind !== 'events') continue
-        for (const events of byRevision(batch.events)) this.#apply(events)
-        this.#seenAt = revisionOf(batch.events.at(-1)) ?? this.#seenAt
+        for (const [at, events] of grouped(batch.events, revisionOf)) this.#apply(at, events)
         this.#pump()
       }
       if (this.#over.signal.aborted) throw this.#over.signal.reason
@@ -185,16 +205,12 @@ export class DispatcherTerm {
         key = `${page.kvs.at(-1)?.key}\0`
       }
     }
-    const rates = new Map<string, StartCounts>()
-    await each('rates', (key, { value }) => rates.set(decodeURIComponent(key), jsonIn(value) as StartCounts))
+    await each('rates', (key, { value }) =>
+      this.#rates.set(decodeURIComponent(key), jsonIn(value) as StartCounts),
+    )
     await each('workers', (name, kv) => this.#onWorker(name, kv))
-    this.#plan.configure(this.#settings, rates)
-    const waiting: [string, KeyValue][] = []
-    await each('jobs', (id, kv) => {
-      if (headerOf<JobHeader>(kv.value).after === undefined) this.#add(id, kv)
-      else waiting.push([id, kv])
-    })
-    for (const [id, kv] of waiting) this.#add(id, kv)
+    if (this.#settledAt > 0) this.#restoreRates()
+    await each('jobs', (id, kv) => this.#add(id, kv))
     await each('tries', (id, { value }) => {
       const tries = headerOf<TriesRecord>(value)
       this.#plan.tried(id, tries.attempts, this.#startMs(tries))
@@ -207,52 +223,91 @@ export class DispatcherTerm {
     await each('repeats', (id, kv) => this.#repeats.set(id, kv))
     await each('done', (id, { value }) => this.#done.add(id, headerOf(value)))
     for (const id of lost) void this.#takeBack(id)
-    for (const [id, kv] of waiting) void this.#failWithDead(id, headerOf<JobHeader>(kv.value).after)
+    this.#linkDependencies()
     return revision
   }
 
-  #add(id: string, { value, createRevision }: KeyValue): void {
-    if (!this.#isLoaded || !this.#plan.place(id, createRevision))
-      this.#plan.add({ ...this.#factsOf(id, headerOf<JobHeader>(value)), order: createRevision })
+  #add(id: string, { value, createRevision: order }: KeyValue): void {
+    if (this.#isLoaded && this.#plan.place(id, order)) return
+    const header = headerOf<JobHeader>(value)
+    const facts = this.#factsOf(id, header)
+    if (facts.isBlocked && !this.#plan.has(id)) this.#dependencies.add(id, order, header)
+    this.#plan.add({ ...facts, order })
+  }
+
+  #linkDependencies(): void {
+    this.#dependencies.link()?.then(
+      () => this.#pump(),
+      (error: unknown) => this.end(error),
+    )
   }
 
   #factsOf(id: string, header: JobHeader): Omit<JobFacts, 'order'> {
     const { priority = 0, key = '', after = [], delayMs } = header
     const notBeforeMs = this.#startMs(header)
     const isMoment = notBeforeMs !== 0 && delayMs === undefined
-    return { id, priority, key, notBeforeMs, isMoment, after }
+    return { id, priority, key, notBeforeMs, isMoment, isBlocked: after.length > 0 }
   }
 
-  /** The changes of one transaction. */
-  #apply(events: readonly WatchEvent[]): void {
+  /** The changes of one transaction. A deletion is judged last: its meaning depends on what came with it. */
+  #apply(revision: number, events: readonly WatchEvent[]): void {
     const { keys } = this.#parts
-    const deleted = new Set<string>()
+    const leftWorker = new Set<string>()
     const dead = new Set<string>()
-    const removed: string[] = []
+    const endedJobs: string[] = []
+    const goneWorkers: string[] = []
     for (const event of events) {
-      const [kind, id = '', last = ''] = keys.partsOf(event.type === 'put' ? event.kv.key : event.key)
+      const [kind = '', id = '', job = ''] = keys.partsOf(event.type === 'put' ? event.kv.key : event.key)
       if (event.type === 'put') {
         if (kind === 'dead') dead.add(id)
-        this.#onPut(kind as string, id, event.kv)
-        // It was given to a worker that went while that was on its way.
-        if (kind === 'active' && !this.#plan.hasWorker(id)) void this.#takeBack(last)
-      } else if (kind === 'active') deleted.add(last)
-      else if (kind === 'jobs') removed.push(id)
+        if (kind === 'active') this.#onDelivery(id, job, event.kv)
+        else this.#onPut(kind, id, event.kv)
+      } else if (kind === 'active') leftWorker.add(job)
+      else if (kind === 'jobs') endedJobs.push(id)
+      else if (kind === 'workers') goneWorkers.push(id)
       else if (kind === 'paused') this.#plan.isPaused = false
       else if (kind === 'repeats') this.#repeats.remove(id)
-      else if (kind === 'workers') for (const job of this.#plan.removeWorker(id)) void this.#takeBack(job)
     }
-    for (const id of removed) {
-      const worker = this.#plan.workerOf(id)
-      // It was cancelled: its worker learns of it by the end of its delivery.
-      if (worker !== undefined && !deleted.has(id))
-        void this.#write([{ op: 'delete', key: keys.active(worker, id) }])
-      const dependents = this.#plan.dependentsOf(id)
-      this.#plan.remove(id)
-      if (!dead.has(id) && deleted.has(id)) this.#meter.count('completed')
-      if (dead.has(id) || !deleted.has(id)) for (const each of dependents) void this.#failDependent(each)
+    for (const worker of goneWorkers) this.#onWorkerGone(worker, revision, leftWorker)
+    for (const id of endedJobs) this.#onJobEnded(id, leftWorker.has(id), dead.has(id))
+    for (const id of leftWorker) this.#plan.deactivate(id)
+    this.#linkDependencies()
+    this.#seenAt = revision
+  }
+
+  /** A delivery that is stored after its worker has gone was never begun. */
+  #onDelivery(worker: string, id: string, { key, createRevision, modRevision }: KeyValue): void {
+    if (this.#plan.hasWorker(worker) || createRevision !== modRevision) return
+    this.#plan.uncount(id, worker)
+    void this.#write([deleteKey(key)])
+  }
+
+  /** A worker that has drained returns the jobs that it never began. */
+  #onWorkerGone(worker: string, revision: number, returned: ReadonlySet<string>): void {
+    const ids = [...this.#plan.removeWorker(worker)]
+    const jobs = ids.filter((id) => !returned.has(id)).length
+    const { world, keys } = this.#parts
+    if (jobs > 0)
+      world.logger.log('warn', 'a worker is gone, and its jobs are taken back', {
+        queue: keys.prefix,
+        worker,
+        jobs,
+      })
+    for (const id of ids) {
+      if (returned.has(id)) this.#plan.uncount(id, worker)
+      else void this.#takeBack(id, revision)
     }
-    for (const id of deleted) this.#plan.deactivate(id)
+  }
+
+  #onJobEnded(id: string, hasLeftWorker: boolean, isDead: boolean): void {
+    const worker = this.#plan.workerOf(id)
+    // It was cancelled: its worker learns of it by the end of its delivery.
+    if (worker !== undefined && !hasLeftWorker)
+      void this.#write([deleteKey(this.#parts.keys.active(worker, id))])
+    const isCompleted = hasLeftWorker && !isDead
+    if (isCompleted) this.#meter.count('completed')
+    this.#plan.remove(id)
+    this.#dependencies.ended(id, isCompleted)
   }
 
   #onPut(kind: string, id: string, kv: KeyValue): void {
@@ -280,8 +335,22 @@ export class DispatcherTerm {
     this.#settings = settings
     this.#plan.configure(settings)
     if (!this.#isLoaded) return
+    this.#restoreRates()
     for (const id of this.#lost) void this.#takeBack(id)
     this.#lost.clear()
+  }
+
+  #restoreRates(): void {
+    for (const [key, counts] of this.#rates) {
+      this.#plan.restoreStarts(key, counts, this.#nowMs())
+      this.#storeRates()
+    }
+    this.#rates.clear()
+  }
+
+  #storeRates(): void {
+    const changed = this.#startsOf([])
+    if (changed.length > 0 && !this.#over.signal.aborted) void this.#write(changed)
   }
 
   /** Gives out what can start, and sets the alarm for what can start later. */
@@ -306,6 +375,8 @@ export class DispatcherTerm {
   async #give(taken: readonly Assignment[]): Promise<void> {
     this.#inFlight += 1
     await this.#write(this.#startsOf(taken))
+    for (const each of taken) this.#plan.confirm(each, this.#nowMs())
+    this.#storeRates()
     this.#inFlight -= 1
     this.#pump()
   }
@@ -313,15 +384,15 @@ export class DispatcherTerm {
   #startsOf(taken: readonly Assignment[]): readonly Operation[] {
     const { keys } = this.#parts
     const starts = taken.map(({ id, worker, attempt, isRetry }) =>
-      put(keys.active(worker, id), activeRecord(attempt, isRetry)),
+      putJson(keys.active(worker, id), activeRecord(attempt, isRetry)),
     )
     for (const [key, counts] of this.#plan.takeStarts())
-      starts.push(put(keys.of('rates', encodeURIComponent(key)), counts))
+      starts.push(putJson(keys.of('rates', encodeURIComponent(key)), counts))
     return starts
   }
 
-  /** What becomes of a job whose worker is gone. */
-  async #takeBack(id: string): Promise<void> {
+  /** Fails the attempt of a job whose worker is gone. Deliveries after the revision `goneAt` are left to {@link #onDelivery}. */
+  async #takeBack(id: string, goneAt?: number): Promise<void> {
     const { keys } = this.#parts
     const worker = this.#plan.workerOf(id)
     if (worker === undefined) return
@@ -331,24 +402,9 @@ export class DispatcherTerm {
     }
     const key = keys.active(worker, id)
     const lost = { reason: 'worker-lost', message: 'its worker stopped or lost its lease', worker } as const
-    await this.#fail(id, lost, [{ op: 'delete', key }], [{ target: 'version', key, op: '>', value: 0 }])
-  }
-
-  /** A job fails with one that had to come before it. */
-  async #failWithDead(id: string, after: readonly string[] = []): Promise<void> {
-    const { store, keys } = this.#parts
-    try {
-      for (const each of after) {
-        const { count } = await store.range({ key: keys.of('dead', each), countOnly: true })
-        if (count > 0) return await this.#failDependent(id)
-      }
-    } catch (error) {
-      this.#over.abort(error)
-    }
-  }
-
-  async #failDependent(id: string): Promise<void> {
-    await this.#fail(id, { reason: 'dependency', message: 'a job that had to come before it failed' })
+    const compare = [isPresent(key)]
+    if (goneAt !== undefined) compare.push({ target: 'createRevision', key, op: '<', value: goneAt })
+    await this.#fail(id, lost, [deleteKey(key)], compare)
   }
 
   async #fail(
@@ -359,12 +415,8 @@ export class DispatcherTerm {
   ): Promise<void> {
     const { store, keys, world } = this.#parts
     try {
-      const { replies } = await store.txn({
-        then: (['jobs', 'tries'] as const).map((kind) => ({ op: 'range', key: keys.of(kind, id) })),
-      })
-      const [kv, tried] = replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+      const [kv, tried] = await readKeys(store, [keys.of('jobs', id), keys.of('tries', id)])
       if (kv === undefined) return
-      if (failed.reason === 'dependency' && headerOf<JobHeader>(kv.value).afterAny === true) return
       const losses = tried === undefined ? 0 : (headerOf<TriesRecord>(tried.value).losses ?? 0)
       const ended = {
         id,
@@ -389,10 +441,9 @@ export class DispatcherTerm {
       .map((key) => this.#parts.keys.of('rates', encodeURIComponent(key)))
     const old = [...idle, ...this.#done.takeOld(wallMs, this.#settings.results.most)]
     for (let at = 0; at < old.length; at += batchMax)
-      void this.#write(old.slice(at, at + batchMax).map((key) => ({ op: 'delete', key })))
+      void this.#write(old.slice(at, at + batchMax).map(deleteKey))
     const figures = this.#meter.look(nowMs, this.#plan.counts)
-    if (figures !== undefined)
-      void this.#write([{ ...put(this.#parts.keys.figures, figures), lease: this.#lease }])
+    if (figures !== undefined) void this.#write([putJson(this.#parts.keys.figures, figures, this.#lease)])
   }
 
   /** Under the fence of the role. */
@@ -406,22 +457,5 @@ export class DispatcherTerm {
     } catch (error) {
       this.#over.abort(error)
     }
-  }
-}
-
-function put(key: ByteString, value: unknown): Operation & { readonly op: 'put' } {
-  return { op: 'put', key, value: Buffer.from(JSON.stringify(value)) }
-}
-
-function revisionOf(event: WatchEvent | undefined): number | undefined {
-  return event?.type === 'put' ? event.kv.modRevision : event?.modRevision
-}
-
-function* byRevision(events: readonly WatchEvent[]): Generator<readonly WatchEvent[]> {
-  for (let from = 0; from < events.length; ) {
-    let to = from + 1
-    while (to < events.length && revisionOf(events[to]) === revisionOf(events[from])) to += 1
-    yield events.slice(from, to)
-    from = to
   }
 }

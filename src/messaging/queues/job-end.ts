@@ -1,8 +1,8 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { Compare, Operation } from '../../contracts/store.ts'
 import type { Random } from '../../contracts/world.ts'
+import { isPresent } from '../../coordination/key-operations.ts'
 import {
-  bodyOf,
   type DeadHeader,
   type DoneHeader,
   encodeRecord,
@@ -40,7 +40,7 @@ const finalReasons = new Set<JobFailure['reason']>(['rejected', 'dependency', 'e
 
 /** A job that was cancelled, or has ended in another way, is not there any more. */
 export function stillThere(keys: QueueKeys, id: string): Compare {
-  return { target: 'version', key: keys.of('jobs', id), op: '>', value: 0 }
+  return isPresent(keys.of('jobs', id))
 }
 
 /** Writes that end a job well. `result` is JSON, or empty. */
@@ -115,11 +115,6 @@ export function failure(
     last: failed,
   }
   return [put(keys.of('tries', id), encodeRecord(tries))]
-}
-
-/** What a dead job was: its header and payload. */
-export function jobOfDead(record: Uint8Array): Uint8Array {
-  return bodyOf(record)
 }
 
 function removal(keys: QueueKeys, id: string, isRetry: boolean): readonly Operation[] {

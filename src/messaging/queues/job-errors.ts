@@ -1,7 +1,8 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
-import { errorText } from '../../base/error-text.ts'
+import { errorText, stackOf } from '../../base/error-text.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
-import { durationMs } from '../../coordination/names.ts'
+import type { World } from '../../contracts/world.ts'
 import type { JobFailure } from './job-record.ts'
 
 /** What is asked for by an error that a handler throws. */
@@ -25,7 +26,7 @@ export function retryAfter(
   { counts = true }: { readonly counts?: boolean | undefined } = {},
 ): Error {
   return withWish(reason, {
-    delayMs: delay === undefined ? undefined : durationMs('delay', delay),
+    delayMs: delay === undefined ? undefined : durationArgument('delay', delay),
     isUncounted: !counts,
   })
 }
@@ -39,12 +40,12 @@ export function wishOf(error: unknown): Wish {
   return wishes.get(error as object) ?? {}
 }
 
-export function failureFrom(error: unknown, worker: string): JobFailure {
+export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
   const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = wishOf(error)
   return {
     reason,
     message: errorText(error).slice(0, 2_000),
-    stack: error instanceof Error ? error.stack?.slice(0, 8_000) : undefined,
+    stack: stackOf(error, world),
     worker,
   }
 }

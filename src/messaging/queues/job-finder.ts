@@ -1,7 +1,9 @@
 import { textFromBytes } from '../../base/bytes.ts'
 import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
+import { readKeys } from '../../coordination/key-operations.ts'
 import { keySegment } from '../../coordination/names.ts'
+import { readWholeRange } from '../../coordination/range-pages.ts'
 import {
   bodyOf,
   type DeadHeader,
@@ -127,14 +129,15 @@ export class JobFinder {
   async one(id: string, call: CallOptions): Promise<JobDetails | undefined> {
     const segment = keySegment('id', id)
     const kinds = ['jobs', 'dead', 'done'] as const
-    const { replies } = await this.#store.txn(
-      { then: kinds.map((kind) => ({ op: 'range', key: this.#keys.of(kind, segment) })) },
+    const found = await readKeys(
+      this.#store,
+      kinds.map((kind) => this.#keys.of(kind, segment)),
       call,
     )
-    for (const [i, reply] of replies.entries()) {
-      if (reply.op !== 'range' || reply.kvs.length === 0) continue
+    for (const [i, kv] of found.entries()) {
+      if (kv === undefined) continue
       const kind = kinds[i] as (typeof kinds)[number]
-      const [job] = await this.#details(kind, reply.kvs, await this.#active(call), call)
+      const [job] = await this.#details(kind, [kv], await this.#active(call), call)
       return job
     }
     return undefined
@@ -186,15 +189,8 @@ export class JobFinder {
   }
 
   async #active(call: CallOptions): Promise<ReadonlyMap<string, ActiveJob>> {
-    const found = new Map<string, ActiveJob>()
-    let { key, end } = this.#keys.range('active')
-    for (;;) {
-      const { kvs, more } = await this.#store.range({ key, end }, call)
-      for (const kv of kvs) found.set(this.#keys.partsOf(kv.key)[2] as string, this.#activeIn(kv))
-      const last = kvs.at(-1)
-      if (!more || last === undefined) return found
-      key = `${last.key}\0`
-    }
+    const { kvs } = await readWholeRange(this.#store, this.#keys.range('active'), call)
+    return new Map(kvs.map((kv) => [this.#keys.partsOf(kv.key)[2] as string, this.#activeIn(kv)]))
   }
 
   #activeIn({ key, value }: KeyValue): ActiveJob {

@@ -1,8 +1,10 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
-import { durationMs, keySegment, wholeNumber } from '../../coordination/names.ts'
-import { type MessageOptions, messageHeader } from '../message.ts'
+import { checkedName, keySegment, wholeNumber } from '../../coordination/names.ts'
+import { currentScope } from '../../resilience/call-scope.ts'
+import { currentTraceparent, messageHeader, type MessageOptions, sendOptionNames } from '../message.ts'
 import type { JobHeader } from './job-record.ts'
 import { type BackoffOption, backoffFrom } from './queue-settings.ts'
 
@@ -26,25 +28,33 @@ export interface JobOptions extends MessageOptions, CallOptions {
   readonly lossesMax?: number
 }
 
+export const jobOptionNames = [
+  ...['id', 'key', 'delay', 'at', 'after', 'afterAny', 'attempts', 'backoff', 'lossesMax'],
+  ...sendOptionNames,
+]
+
 const uniqueForMs = 600_000
 
 /** Throws `invalid-argument`. */
 export function headerFrom(options: JobOptions, atMs: number): JobHeader {
   // Most jobs say nothing of themselves.
-  if (Object.keys(options).length === 0) return { atMs }
+  if (Object.keys(options).length === 0 && currentScope() === undefined)
+    return { atMs, traceparent: currentTraceparent() }
   const { id, key, delay, at, after, afterAny, attempts, backoff, lossesMax } = options
-  if (at !== undefined && Number.isNaN(at.getTime())) throw invalidArgument('at', at, 'a date')
-  const delayMs = delay === undefined ? undefined : durationMs('delay', delay)
+  if (at !== undefined && !Number.isFinite(at?.getTime?.())) throw invalidArgument('at', at, 'a date')
+  if (after !== undefined && !Array.isArray(after as unknown))
+    throw invalidArgument('after', after, 'a list of jobs or ids')
+  const delayMs = delay === undefined ? undefined : durationArgument('delay', delay)
   return {
     ...messageHeader(options, atMs),
-    key: key === undefined ? undefined : decodeURIComponent(keySegment('key', key)),
+    key: key === undefined ? undefined : checkedName('key', key),
     notBeforeMs: delayMs === undefined ? at?.getTime() : atMs + delayMs,
     delayMs,
     after: after?.map((each) => keySegment('after', typeof each === 'string' ? each : each.id)),
     afterAny,
     attemptsMax: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1_000),
     uniqueUntilMs: id === undefined ? undefined : atMs + uniqueForMs,
-    backoff: backoff && backoffFrom(backoff),
+    backoff: backoff === undefined ? undefined : backoffFrom(backoff),
     lossesMax: lossesMax === undefined ? undefined : wholeNumber('lossesMax', lossesMax, 0, 1_000),
   }
 }

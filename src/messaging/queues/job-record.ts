@@ -18,6 +18,8 @@ export interface JobHeader extends MessageHeader {
   readonly backoff?: BackoffRange | undefined
   /** So many deliveries that end with their worker do not count as attempts. Default 0. */
   readonly lossesMax?: number | undefined
+  /** It was added together with others, while somebody traced. */
+  readonly isOneOfMany?: boolean | undefined
   /** Its id was chosen by the caller, and suppresses others of the same until then. */
   readonly uniqueUntilMs?: number | undefined
 }

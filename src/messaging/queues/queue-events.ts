@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import { type ByteString, prefixRange } from '../../base/bytes.ts'
 import { grouped } from '../../base/grouped.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { KeyValue, Store, WatchEvent } from '../../contracts/store.ts'
@@ -62,8 +62,7 @@ export async function* queueEvents(
   const keys = new QueueKeys(queue)
   const seen = after === undefined ? undefined : placeOf(after)
   const reading = new EventReader(keys)
-  const end = `${keys.prefix.slice(0, -1)}0`
-  const watch = store.watch({ key: keys.prefix, end, fromRevision: seen?.revision, signal })
+  const watch = store.watch({ ...prefixRange(keys.prefix), fromRevision: seen?.revision, signal })
   for await (const batch of watch) {
     const position = `${batch.revision + 1}-0`
     if (batch.kind === 'created') yield { type: 'watching', position: after ?? position }
@@ -170,7 +169,7 @@ function keyOf(change: WatchEvent): ByteString {
   return change.type === 'put' ? change.kv.key : change.key
 }
 
-function revisionOf(event: WatchEvent): number {
+export function revisionOf(event: WatchEvent): number {
   return event.type === 'put' ? event.kv.modRevision : event.modRevision
 }
 

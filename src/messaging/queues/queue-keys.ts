@@ -18,12 +18,14 @@ export const queuesPrefix = '/althing/queues/'
  *     figures            what the dispatcher tells of the queue once a second
  */
 export class QueueKeys {
+  readonly name: string
   readonly prefix: ByteString
   readonly dispatcher: ByteString
   readonly paused: ByteString
   readonly figures: ByteString
 
   constructor(name: string) {
+    this.name = name
     this.prefix = `${queuesPrefix}${keySegment('queue', name)}/`
     this.dispatcher = `${this.prefix}dispatcher`
     this.paused = `${this.prefix}paused`

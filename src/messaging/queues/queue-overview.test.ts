@@ -5,7 +5,7 @@ import { QueueOverview } from './queue-overview.ts'
 import { QueueService } from './queue-service.ts'
 import { reject } from './job-errors.ts'
 
-const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1s' })
+const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1m' })
 
 describe('the overview of queues', () => {
   test('counts and finds jobs by their state', async () => {

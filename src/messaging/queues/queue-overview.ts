@@ -1,4 +1,4 @@
-import { prefixEnd, prefixRange } from '../../base/bytes.ts'
+import { prefixRange } from '../../base/bytes.ts'
 import { refusal } from '../../contracts/errors.ts'
 import {
   type CallOptions,
@@ -9,7 +9,9 @@ import {
   type Store,
 } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
+import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../coordination/names.ts'
+import { storedNames } from '../stored-names.ts'
 import { completionOfCancel } from './job-end.ts'
 import { type JobDetails, JobFinder, type JobFilter, type JobPage, type JobState } from './job-finder.ts'
 import { bodyOf, encodeRecord, headerOf, type JobHeader, jsonIn } from './job-record.ts'
@@ -76,15 +78,7 @@ export class QueueOverview {
   }
 
   async list(options: CallOptions = {}): Promise<readonly QueueSummary[]> {
-    const names: string[] = []
-    let { key, end } = prefixRange(queuesPrefix)
-    for (;;) {
-      const [next] = (await this.#store.range({ key, end, limit: 1, keysOnly: true }, options)).kvs
-      if (next === undefined) break
-      const segment = next.key.slice(queuesPrefix.length).split('/')[0] as string
-      names.push(nameOfSegment(segment))
-      key = prefixEnd(`${queuesPrefix}${segment}/`) as string
-    }
+    const names = await storedNames(this.#store, queuesPrefix, options)
     const found: QueueSummary[] = []
     for (let at = 0; at < names.length; at += togetherMax) {
       const some = names.slice(at, at + togetherMax).map((name) => this.#summary(name, options))
@@ -238,7 +232,7 @@ export class QueueOverview {
         looked += 1
         if (kv === undefined) continue
         const id = some[i] as string
-        compare.push({ target: 'modRevision', key: kv.key, op: '=', value: kv.modRevision })
+        compare.push(writtenAt(kv.key, kv.modRevision))
         then.push(...change(kv, id))
         meant.push(id)
       }

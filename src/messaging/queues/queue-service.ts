@@ -66,7 +66,7 @@ export class QueueService extends Service {
         await (this.#dispatchers.get(name)?.add(job) ??
           this.#writes.write(job).then((writtenAt) => writtenAt !== undefined)),
       follow: (write) => this.#dispatchers.get(name)?.follow(write) ?? write,
-      leave: (queue) => this.held.delete(queue),
+      closing: this.closing,
       work: (handler, options) => {
         const dispatcher = this.#dispatcherOf(name, shared)
         const workerParts = { ...shared, dispatcher, settings, program: this.#program }
@@ -75,7 +75,7 @@ export class QueueService extends Service {
         return worker
       },
     }
-    return this.#kept(new Queue(parts, options))
+    return new Queue(parts, options)
   }
 
   /** Moves messages between a queue here and another broker, until it is closed. Resolves once both sides are connected. */

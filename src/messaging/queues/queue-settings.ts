@@ -1,7 +1,9 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { BackoffRange } from '../../base/backoff.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
-import { durationMs, wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../coordination/names.ts'
 import type { Limits } from './dispatch-plan.ts'
 import type { Rate } from './rate-window.ts'
 
@@ -42,6 +44,8 @@ const most = 1_000_000
 /** Checked, with the defaults. Throws `invalid-argument`. */
 export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings {
   const { concurrency, rate, perKey, attempts } = withDefaults({ attempts: 3 }, options)
+  warnOfUnknownOptions(perKey ?? {}, ['concurrency', 'rate'])
+  warnOfUnknownOptions(options.results ?? {}, ['for', 'most'])
   const results = withDefaults({ for: '1h', most: 1_000 }, options.results ?? {})
   return {
     concurrency: concurrency === undefined ? undefined : wholeNumber('concurrency', concurrency, 1, most),
@@ -56,22 +60,23 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
     attempts: wholeNumber('attempts', attempts, 1, 1_000),
     backoff: backoffFrom(options.backoff),
     results: {
-      forMs: durationMs('results.for', results.for),
+      forMs: durationArgument('results.for', results.for),
       most: wholeNumber('results.most', results.most, 0, most),
     },
   }
 }
 
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
+  warnOfUnknownOptions(options, ['first', 'most'])
   const { first, most } = withDefaults({ first: '1s', most: '1h' }, options)
-  const minMs = durationMs('backoff.first', first)
-  return { minMs, maxMs: Math.max(minMs, durationMs('backoff.most', most)) }
+  const minMs = durationArgument('backoff.first', first)
+  return { minMs, maxMs: Math.max(minMs, durationArgument('backoff.most', most)) }
 }
 
 function rateOf(field: string, rate: RateOption | undefined): Rate | undefined {
   if (rate === undefined) return undefined
   return {
     max: wholeNumber(`${field}.max`, rate.max, 1, most),
-    perMs: Math.max(1, durationMs(`${field}.per`, rate.per)),
+    perMs: Math.max(1, durationArgument(`${field}.per`, rate.per)),
   }
 }

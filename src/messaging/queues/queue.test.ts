@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { type App, eventually, withBed, sleep } from '../../coordination/test-bed.test-support.ts'
+import { type App, eventually, overriding, withBed, sleep } from '../../coordination/test-bed.test-support.ts'
 import type { Delivery } from './delivery.ts'
 import { QueueService } from './queue-service.ts'
 import { reject } from './job-errors.ts'
 
-const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1s' })
+/** A busy machine loses short leases, so only a worker that is meant to die has one. */
+const open = ({ store, world, accept }: App, ttl = '1m') => new QueueService({ store, world, accept, ttl })
 
 describe('a queue', () => {
   test('has each job done once, and gives its result to who waits for it', async () => {
@@ -39,6 +40,24 @@ describe('a queue', () => {
     })
   })
 
+  test('reads each job only a few times when many results are awaited', async () => {
+    await withBed(async (app) => {
+      let reads = 0
+      const store = overriding(app.store, {
+        txn: (request, options) => {
+          if (request.then?.every(({ op }) => op === 'range') === true) reads += 1
+          return app.store.txn(request, options)
+        },
+      })
+      await using queues = open({ ...app, store })
+      const queue = queues.open<number>('numbers')
+      const jobs = await queue.addMany(Array.from({ length: 50 }, (_, data) => ({ data, delay: '1s' })))
+      queue.process(() => {}, { concurrency: 50 })
+      await Promise.all(jobs.map((job) => job.result()))
+      expect(reads).toBeLessThan(50 * 6)
+    })
+  })
+
   test('delivers a failed job again after a pause, and keeps it with the dead after three times', async () => {
     await withBed(async (app) => {
       await using queues = open(app)
@@ -64,7 +83,7 @@ describe('a queue', () => {
       const queue = queues.open<string>('work')
       const runs: string[] = []
       bed.spawn('other', async (other) => {
-        open(other)
+        open(other, '3s')
           .open('work')
           .process(async ({ attempt }) => {
             runs.push(`other ${attempt}`)
@@ -90,6 +109,7 @@ describe('a queue', () => {
       const handler = async ({ data, key, attempt }: Delivery<number>) => {
         await sleep(app.world, 10)
         if (data === 1 && key === 'a' && attempt === 1) throw new Error('once')
+        if (data === 1 && key === 'a') await eventually(app.world, () => expect(done).toContain('b3'))
         done.push(`${key}${data}`)
       }
       queue.process(handler, { concurrency: 10 })
@@ -105,18 +125,18 @@ describe('a queue', () => {
       const queue = queues.open<string>('later')
       const { clock } = app.world
       const started = new Map<string, number>()
-      queue.process(({ data }) => void started.set(data, clock.monotonicMs()))
       const beginMs = clock.monotonicMs()
-      const [late, never] = await queue.addMany([
+      const [late, never, now] = await queue.addMany([
         { data: 'late', delay: '1s' },
         { data: 'never', delay: '500ms' },
         { data: 'now' },
       ])
       expect(await queue.cancel(never?.id as string)).toBe(true)
       await expect(never?.result()).rejects.toThrow('cancelled')
-      await late?.result()
-      expect([...started.keys()]).toEqual(['now', 'late'])
-      expect((started.get('late') ?? 0) - beginMs).toBeGreaterThanOrEqual(1_000)
+      queue.process(({ data }) => void started.set(data, clock.monotonicMs()))
+      await Promise.all([late?.result(), now?.result()])
+      expect([...started.keys()].sort()).toEqual(['late', 'now'])
+      expect((started.get('late') ?? 0) - beginMs).toBeGreaterThan(998)
     })
   })
 

@@ -1,21 +1,26 @@
-import type { ByteString } from '../../base/bytes.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
+import { withAnySignal } from '../../base/any-signal.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
-import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions, Compare, Operation, Store } from '../../contracts/store.ts'
 import { limitsOf } from '../../contracts/store.ts'
-import { pause } from '../../contracts/waiting.ts'
+import { isTraced } from '../../contracts/tracing.ts'
+import { abortedError, pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { StandardSchema } from '../../coordination/config/standard-schema.ts'
-import { durationMs, keySegment, wholeNumber } from '../../coordination/names.ts'
+import { deleteKey, isAbsent, isPresent, writtenAt } from '../../coordination/key-operations.ts'
+import { keySegment, shortText, wholeNumber } from '../../coordination/names.ts'
 import { dataText } from '../message.ts'
 import { checkedData } from '../types/checked-data.ts'
 import { declareType } from '../types/declared-types.ts'
 import type { MessageType } from '../types/message-type.ts'
 import type { NewJob } from './dispatcher.ts'
-import { headerFrom, type JobOptions } from './job-options.ts'
+import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
 import { assertFits, type DoneHeader, encodeRecord, headerOf } from './job-record.ts'
-import { JobResults } from './job-results.ts'
+import { EndWatch } from '../../coordination/end-watch.ts'
+import { resultIn } from './job-results.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import { QueueOverview, type ReplayOptions } from './queue-overview.ts'
 import type { QueueSettings, QueueSettingsOptions } from './queue-settings.ts'
@@ -73,11 +78,14 @@ export interface QueueParts {
   /** See {@link Dispatcher.follow}. */
   follow(write: Promise<number | undefined>): Promise<number | undefined>
   nowMs(): number
-  /** It was closed. */
-  leave(queue: object): void
+  /** Of the service. */
+  readonly closing: AbortSignal
   work<Payload>(handler: Handler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
 }
 
+/** Leaves room for `@TIME` in the id of each job. */
+const repeatIdCharsMax = 242
+const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results']
 const lookMs = 50
 /** Without counting again a tenth of the free places is filled, for a second at most. */
 const freeShare = 0.1
@@ -90,18 +98,23 @@ export class Queue<Payload = unknown> {
   #declared: Promise<void> | undefined
   readonly #jobsMax: number
   readonly #waitTimeoutMs: number
-  readonly #results: JobResults
+  readonly #results: EndWatch
   readonly #overview: QueueOverview
+  #waits = new AbortController()
   #receiver: Receiver<Payload> | undefined
   #room = { places: 0, untilMs: 0 }
 
   constructor(parts: QueueParts, options: QueueOptions<Payload>) {
+    warnOfUnknownOptions(options, [...settingNames, 'schema', 'type', 'jobsMax', 'waitTimeout'])
     const { jobsMax, waitTimeout } = withDefaults({ jobsMax: 10_000, waitTimeout: '5s' }, options)
     this.#parts = parts
     this.#options = options
     this.#jobsMax = wholeNumber('jobsMax', jobsMax, 1, 100_000_000)
-    this.#waitTimeoutMs = durationMs('waitTimeout', waitTimeout)
-    this.#results = new JobResults(parts.store, parts.world, parts.keys)
+    this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
+    this.#results = new EndWatch(parts.store, parts.world, {
+      open: parts.keys.of('jobs', ''),
+      ended: [parts.keys.of('done', ''), parts.keys.of('dead', '')],
+    })
     this.#overview = new QueueOverview(parts.store, parts.world)
   }
 
@@ -132,7 +145,8 @@ export class Queue<Payload = unknown> {
     { signal, timeoutMs }: CallOptions = {},
   ): Promise<readonly AddedJob[]> {
     const writes: JobWrites[] = []
-    for (const { data, ...options } of jobs) writes.push(await this.writes(data, options))
+    for (const { data, ...options } of jobs)
+      writes.push(await this.#writes(data, options, jobs.length > 1 && isTraced()))
     await this.#takePlaces(writes.length, signal)
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.#parts.store.capabilities)
     const added: AddedJob[] = []
@@ -149,10 +163,10 @@ export class Queue<Payload = unknown> {
         then: batch.flatMap(({ then }) => then),
       }
       const txn = this.#parts.store.txn(write, { signal, timeoutMs })
-      const writtenAt = await this.#parts.follow(
+      const addedAt = await this.#parts.follow(
         txn.then(({ succeeded, revision }) => (succeeded ? revision : undefined)),
       )
-      added.push(...batch.map(({ id }) => this.#added(id, writtenAt !== undefined)))
+      added.push(...batch.map(({ id }) => this.#added(id, addedAt !== undefined)))
     }
     return added
   }
@@ -162,7 +176,11 @@ export class Queue<Payload = unknown> {
    * not hold for it.
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
-    const job = await this.#prepared(data, options)
+    return await this.#writes(data, options, false)
+  }
+
+  async #writes(data: Payload, options: JobOptions, isOneOfMany: boolean): Promise<JobWrites> {
+    const job = await this.#prepared(data, options, isOneOfMany)
     const { id, compare, then } = options.id === undefined ? job : await this.#freed(job)
     return { id: decodeURIComponent(id), compare, then }
   }
@@ -173,7 +191,7 @@ export class Queue<Payload = unknown> {
     const [done] = (await store.range({ key: keys.of('done', job.id) })).kvs
     if (done === undefined || (headerOf<DoneHeader>(done.value).uniqueUntilMs ?? 0) > nowMs()) return job
     const [isFree] = job.compare
-    const isSame: Compare = { target: 'modRevision', key: done.key, op: '=', value: done.modRevision }
+    const isSame: Compare = writtenAt(done.key, done.modRevision)
     return {
       ...job,
       compare: isFree === undefined ? [isSame] : [isFree, isSame],
@@ -181,66 +199,82 @@ export class Queue<Payload = unknown> {
     }
   }
 
-  async #prepared(data: Payload, options: JobOptions): Promise<NewJob> {
+  async #prepared(data: Payload, options: JobOptions, isOneOfMany = false): Promise<NewJob> {
+    warnOfUnknownOptions(options, jobOptionNames)
     const { keys, nowMs } = this.#parts
     const atMs = nowMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
     const { text, typed } = await this.#encoded(data)
-    const header = headerFrom({ ...options, ...typed }, atMs)
+    const said = headerFrom({ ...options, ...typed }, atMs)
+    const header = isOneOfMany ? { ...said, isOneOfMany } : said
     const record = encodeRecord(header, text)
     assertFits('data', record.length, limitsOf(this.#parts.store.capabilities))
     const key = keys.of('jobs', id)
-    const isFree = (each: ByteString): Compare => ({ target: 'version', key: each, op: '=', value: 0 })
-    const compare = options.id === undefined ? [] : [isFree(key), isFree(keys.of('done', id))]
-    return { id, header, record, compare, then: [{ op: 'put', key, value: record }] }
+    const put: Operation = { op: 'put', key, value: record }
+    if (options.id === undefined) return { id, header, record, compare: [], then: [put] }
+    // An id names one job: a dead one would answer for the new one, and overwrite it when replayed.
+    const then = [put, deleteKey(keys.of('dead', id))]
+    return { id, header, record, compare: [isAbsent(key), isAbsent(keys.of('done', id))], then }
   }
 
   /** Has a job done again and again, at these times. Replaces what was repeated under this id. Each is a job of its own, with the id `ID@TIME`. */
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
+    this.#assertOpen()
+    warnOfUnknownOptions(options, ['cron', 'timeZone', 'every', ...jobOptionNames])
     const { keys, store, nowMs } = this.#parts
     const { text, typed } = await this.#encoded(data)
-    const header = headerFrom({ ...options, ...typed }, nowMs())
+    // Each begins a trace of its own: that of this call would never end.
+    const header = { ...headerFrom({ ...options, ...typed }, nowMs()), traceparent: options.traceparent }
+    shortText('id', id, repeatIdCharsMax)
+    assertFits('data', encodeRecord(header, text).length, limitsOf(store.capabilities))
     await setRepeat(store, keys.of('repeats', keySegment('id', id)), options, header, text, options)
   }
 
   /** False when there was none of this id. Jobs that it has added stay. */
   async stopRepeating(id: string, options?: CallOptions): Promise<boolean> {
+    this.#assertOpen()
     const { keys, store } = this.#parts
     const key = keys.of('repeats', keySegment('id', id))
-    const { succeeded } = await store.txn(
-      { compare: [{ target: 'version', key, op: '>', value: 0 }], then: [{ op: 'delete', key }] },
-      options,
-    )
-    return succeeded
+    return (await store.txn({ compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
   }
 
   async repeats(options?: CallOptions): Promise<readonly RepeatedJob[]> {
+    this.#assertOpen()
     return await listRepeats(this.#parts.store, this.#parts.keys, options)
   }
 
   /** Has `handler` do the jobs: one that returns has done its job, one that throws gets it again later. */
   process(handler: Handler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
+    this.#assertOpen()
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    warnOfUnknownOptions(options, ['concurrency', 'timeout'])
     const { concurrency, timeout } = withDefaults({ concurrency: 1 }, options)
     return this.#parts.work(handler, {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
-      timeoutMs: timeout === undefined ? undefined : durationMs('timeout', timeout),
+      timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),
       type: this.#options.type,
     })
   }
 
   /** The next job, to be ended by hand. Each call takes part in the sharing of the queue as a handler of {@link process} does. */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload> | undefined> {
-    this.#receiver ??= new Receiver(this.#parts.world, (handler) => this.process(handler))
-    return await this.#receiver.receive(options)
+    return await this.#whileOpen(options?.signal, (signal) => {
+      this.#receiver ??= new Receiver(this.#parts.world, (handler) => this.process(handler))
+      return this.#receiver.receive({ ...options, signal })
+    })
   }
 
   /** What the job's handler returned, once it has. */
   async result(id: string, options: { readonly signal?: AbortSignal } = {}): Promise<unknown> {
-    return await this.#results.of(keySegment('id', id), options.signal)
+    const end = await this.#whileOpen(options.signal, (signal) =>
+      this.#results.of(keySegment('id', id), signal),
+    )
+    return resultIn(id, this.#parts.keys, end)
   }
 
   /** True: the job will not be completed any more, and a handler at work on it is told by its signal. False: it has ended already. */
   async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
+    this.#assertOpen()
     try {
       return await this.#overview.cancel(this.name, id, options)
     } catch (error) {
@@ -252,10 +286,12 @@ export class Queue<Payload = unknown> {
 
   /** Starts no more jobs until {@link resume}; those at work go on. */
   async pause(options?: CallOptions): Promise<void> {
+    this.#assertOpen()
     await this.#overview.setPaused(this.name, true, options)
   }
 
   async resume(options?: CallOptions): Promise<void> {
+    this.#assertOpen()
     await this.#overview.setPaused(this.name, false, options)
   }
 
@@ -263,19 +299,43 @@ export class Queue<Payload = unknown> {
   async drained(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     const { store, world, keys } = this.#parts
     const range = { ...keys.range('jobs'), countOnly: true }
-    while ((await store.range(range, options)).count > 0) await pause(world, lookMs, options.signal)
+    await this.#whileOpen(options.signal, async (signal) => {
+      while ((await store.range(range, { signal })).count > 0) await pause(world, lookMs, signal)
+    })
   }
 
   /** Has dead jobs done again, each with all its attempts. Returns their ids. */
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
+    this.#assertOpen()
     return await this.#overview.replay(this.name, options)
   }
 
-  /** Ends what was begun by {@link receive} and {@link result}; workers go on. */
+  /** Ends the waits of {@link receive}, {@link result} and {@link drained} with `closed`. Workers go on, and may still add jobs. */
   async close(): Promise<void> {
-    this.#parts.leave(this)
-    this.#results.close()
+    this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
+    this.#waits = new AbortController()
     await this.#receiver?.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #assertOpen(): void {
+    this.#parts.closing.throwIfAborted()
+  }
+
+  async #whileOpen<T>(signal: AbortSignal | undefined, wait: (any: AbortSignal) => Promise<T>): Promise<T> {
+    this.#assertOpen()
+    if (signal?.aborted === true) throw abortedError(signal)
+    const waits = this.#waits.signal
+    try {
+      return await withAnySignal([signal, waits, this.#parts.closing], wait)
+    } catch (error) {
+      this.#assertOpen()
+      waits.throwIfAborted()
+      throw error
+    }
   }
 
   #added(segment: string, isNew: boolean): AddedJob {
@@ -300,6 +360,7 @@ export class Queue<Payload = unknown> {
     const { store, world, keys, name } = this.#parts
     const endMs = world.clock.monotonicMs() + this.#waitTimeoutMs
     for (;;) {
+      this.#assertOpen()
       const nowMs = world.clock.monotonicMs()
       if (this.#room.places >= count && nowMs < this.#room.untilMs) {
         this.#room.places -= count
@@ -315,15 +376,9 @@ export class Queue<Payload = unknown> {
         return
       }
       if (nowMs >= endMs)
-        throw new AlthingError(
-          'overloaded',
-          `queue ${name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`,
-          {
-            outcome: 'none',
-          },
-        )
+        throw refusal('overloaded', `queue ${name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`)
       await pause(world, lookMs, signal)
-      signal?.throwIfAborted()
+      if (signal?.aborted === true) throw abortedError(signal)
     }
   }
 }

@@ -1,9 +1,9 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import type { CallOptions } from '../../contracts/store.ts'
-import { pause, settledWithin, untilAborted } from '../../contracts/waiting.ts'
+import { abortedError, pause, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
-import { durationMs } from '../../coordination/names.ts'
 import type { Delivery } from './delivery.ts'
 import { reject, retryAfter } from './job-errors.ts'
 import type { Handler, JobWorker } from './worker.ts'
@@ -43,8 +43,7 @@ export class Receiver<Payload> {
   }
 
   async receive({ signal, timeout }: ReceiveOptions = {}): Promise<ReceivedJob<Payload> | undefined> {
-    signal?.throwIfAborted()
-    const timeoutMs = timeout === undefined ? undefined : durationMs('timeout', timeout)
+    const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
     const kept = this.#kept.shift()
     if (kept !== undefined) return kept
     const waiting = createDeferred<ReceivedJob<Payload>>()
@@ -55,7 +54,9 @@ export class Receiver<Payload> {
       const given = untilAborted(waiting.promise, signal)
       if (timeoutMs === undefined) return await given
       await settledWithin(this.#world, given, timeoutMs)
-      return this.#forget(waiting) ? undefined : await given
+      if (!this.#forget(waiting)) return await waiting.promise
+      if (signal?.aborted === true) throw abortedError(signal)
+      return undefined
     } finally {
       this.#forget(waiting)
     }

@@ -1,9 +1,13 @@
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../contracts/store.ts'
 import { type CronTimes, cronTimes, intervalTimes } from '../../coordination/cron/cron-times.ts'
-import { durationMs, keySegment, nameOfSegment } from '../../coordination/names.ts'
+import { writtenAt } from '../../coordination/key-operations.ts'
+import { nameOfSegment } from '../../coordination/names.ts'
+import { compareAndWrite } from '../../coordination/primitives/compare-and-write.ts'
+import { readWholeRange } from '../../coordination/range-pages.ts'
 import { bodyOf, encodeRecord, headerOf, type JobHeader } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 
@@ -55,27 +59,20 @@ export async function setRepeat(
   options?: CallOptions,
 ): Promise<void> {
   const times = repeatTimes(option)
-  for (;;) {
-    const [known] = (await store.range({ key }, options)).kvs
+  const replace = (known: KeyValue | undefined) => {
     const before = known && headerOf<RepeatHeader>(known.value)
     const isSame =
       before?.cron === times.cron && before?.timeZone === times.timeZone && before?.everyMs === times.everyMs
     const header: RepeatHeader = { ...times, lastMs: isSame && before ? before.lastMs : job.atMs, job }
-    const { succeeded } = await store.txn(
-      {
-        compare: [{ target: 'modRevision', key, op: '=', value: known?.modRevision ?? 0 }],
-        then: [{ op: 'put', key, value: encodeRecord(header, body) }],
-      },
-      options,
-    )
-    if (succeeded) return
+    return { write: { op: 'put', key, value: encodeRecord(header, body) }, result: undefined } as const
   }
+  await compareAndWrite(store, key, replace, options)
 }
 
 function repeatTimes({ cron, timeZone, every }: RepeatOption): Omit<RepeatHeader, 'lastMs' | 'job'> {
   if ((cron === undefined) === (every === undefined))
     throw invalidArgument('cron', cron, 'given, or `every`, and not both')
-  const everyMs = every === undefined ? undefined : Math.round(durationMs('every', every))
+  const everyMs = every === undefined ? undefined : Math.round(durationArgument('every', every))
   if (everyMs !== undefined && everyMs < 1) throw invalidArgument('every', every, "at least '1ms'")
   if (cron !== undefined) cronTimes(cron, timeZone ?? 'UTC')
   return { cron, timeZone, everyMs }
@@ -117,7 +114,7 @@ export class Repeats {
       const body = bodyOf(kv.value)
       const job = encodeRecord({ ...header.job, atMs: nowMs }, body)
       yield {
-        compare: [{ target: 'modRevision', key: kv.key, op: '=', value: kv.modRevision }],
+        compare: [writtenAt(kv.key, kv.modRevision)],
         then: [
           { op: 'put', key: this.#jobKey(id, atMs), value: job },
           { op: 'put', key: kv.key, value: encodeRecord({ ...header, lastMs: atMs }, body) },
@@ -127,7 +124,7 @@ export class Repeats {
   }
 
   #jobKey(id: string, atMs: number): ByteString {
-    return this.#keys.of('jobs', keySegment('id', `${nameOfSegment(id)}@${atMs}`))
+    return this.#keys.of('jobs', id + encodeURIComponent(`@${atMs}`))
   }
 }
 
@@ -136,7 +133,7 @@ export async function listRepeats(
   keys: QueueKeys,
   options?: CallOptions,
 ): Promise<readonly RepeatedJob[]> {
-  const { kvs } = await store.range(keys.range('repeats'), options)
+  const { kvs } = await readWholeRange(store, keys.range('repeats'), options)
   return kvs.map(({ key, value }) => {
     const header = headerOf<RepeatHeader>(value)
     const { cron, timeZone, everyMs, lastMs } = header

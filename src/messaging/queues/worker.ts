@@ -1,5 +1,8 @@
+import { withAnySignal } from '../../base/any-signal.ts'
+import { jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import {
+  type CallOptions,
   type Compare,
   type KeyValue,
   limitsOf,
@@ -7,19 +10,23 @@ import {
   type Store,
   type WatchEvent,
 } from '../../contracts/store.ts'
-import { pause, retry, settledWithin } from '../../contracts/waiting.ts'
+import { pause, retry, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
+import { deleteKey, isPresent } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
-import { randomId } from '../../coordination/names.ts'
+import { randomId, wholeNumber } from '../../coordination/names.ts'
 import { type Fence, fenceCompare, staleToken } from '../../coordination/fencing.ts'
+import { withinScope } from '../../resilience/call-scope.ts'
 import { ActiveDelivery, type Delivery } from './delivery.ts'
 import { dataText } from '../message.ts'
+import { type HandledMessage, handleTraced } from '../traced-handler.ts'
 import type { MessageType } from '../types/message-type.ts'
 import type { Dispatcher, NearWorker } from './dispatcher.ts'
 import type { WorkerRecord } from './dispatcher-term.ts'
 import { completion, type Ended, failure, stillThere } from './job-end.ts'
 import { expired, failureFrom, reject, retryAfter, wishOf } from './job-errors.ts'
+import { jobScope } from './job-scope.ts'
 import { type ActiveRecord, assertFits, bodyOf, headerOf, type JobHeader, jsonIn } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import type { QueueSettings } from './queue-settings.ts'
@@ -54,6 +61,7 @@ const retryMs = 500
 const readMax = 64
 const settleTimeoutMs = 60_000
 const newerAfterMs = 10_000
+const mistakes = new Set(['invalid-argument', 'too-large', 'permission-denied', 'lease-not-found'])
 
 /** Takes jobs of one queue and has a handler do them. It goes on through outages: a lease that is lost is followed by a new one, under a new name. */
 export class JobWorker<Payload = unknown> implements NearWorker {
@@ -70,6 +78,8 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   /** By their keys, jobs that were added for this worker: the watch is still to tell of them. */
   readonly #expected = new Map<string, 'pending' | KeyValue | number>()
   #isDraining = false
+  /** It begins nothing more. */
+  #isDrained = false
 
   constructor(parts: WorkerParts, handler: Handler<Payload>, options: WorkerOptions<Payload>) {
     this.#parts = parts
@@ -89,23 +99,35 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     return this.#deliveries.size
   }
 
-  /** Takes no more jobs, and resolves when those at work are done. */
-  async drain(): Promise<void> {
+  /** Takes no more jobs, and resolves when those at work are done or the worker is closed. The signal ends only the wait. */
+  async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
+    if (!this.#isDraining) void this.#drain()
+    await untilAborted(this.#running, signal)
+  }
+
+  async #drain(): Promise<void> {
+    const { store, keys } = this.#parts
     this.#isDraining = true
     this.#parts.dispatcher.leave(this.#name)
     await this.setConcurrency(0).catch(() => {})
     while (this.#atWork.size > 0) await Promise.allSettled([...this.#atWork])
+    this.#isDrained = true
+    if (this.#name !== '' && !this.#closing.signal.aborted) {
+      // Jobs may still be on their way here. Returned together with the worker's key, they lose no attempt.
+      const returned: Operation = { op: 'delete', ...keys.range(`active/${this.#name}`) }
+      await store.txn({ then: [returned, deleteKey(keys.of('workers', this.#name))] }).catch(() => {})
+    }
     await this.close()
   }
 
   /** Holds at once for what is begun from now on. */
   async setConcurrency(handlers: number): Promise<void> {
-    this.#concurrency = handlers
+    this.#concurrency = wholeNumber('concurrency', handlers, 0, 1_000_000)
     const { store, keys } = this.#parts
     if (this.#name === '') return
     await store.txn({
       then: [this.#announcement('keep')],
-      compare: [exists(keys.of('workers', this.#name))],
+      compare: [isPresent(keys.of('workers', this.#name))],
     })
   }
 
@@ -128,7 +150,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
       let lease: KeptLease | undefined
       try {
         lease = await keeper.keep(ttlMs, { signal })
-        await this.#serve(lease, AbortSignal.any([signal, lease.lost]))
+        await withAnySignal([signal, lease.lost], this.#serve.bind(this, lease))
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) break
         world.logger.log('debug', 'a worker of a queue begins anew', {
@@ -218,11 +240,13 @@ export class JobWorker<Payload = unknown> implements NearWorker {
 
   #take(all: readonly KeyValue[], lease: KeptLease): void {
     const given = all.filter((kv) => !this.#isExpected(kv))
-    for (let at = 0; at < given.length; at += readMax) {
-      const work = this.#read(given.slice(at, at + readMax), lease)
-      this.#atWork.add(work)
-      void work.finally(() => this.#atWork.delete(work))
-    }
+    for (let at = 0; at < given.length; at += readMax)
+      this.#track(this.#read(given.slice(at, at + readMax), lease))
+  }
+
+  #track(work: Promise<void>): void {
+    this.#atWork.add(work)
+    void work.finally(() => this.#atWork.delete(work))
   }
 
   /** Reads the jobs and begins them. */
@@ -238,7 +262,9 @@ export class JobWorker<Payload = unknown> implements NearWorker {
         const [job] = reply?.op === 'range' ? reply.kvs : []
         if (!lease.isValid || this.#deliveries.has(idOf(kv))) continue
         const fence = { key: kv.key, token: kv.createRevision }
-        if (job === undefined) void this.#giveUp(fence)
+        // Large jobs do not all fit into one reply.
+        if (job === undefined && reply?.op === 'range' && reply.more) this.#track(this.#read([kv], lease))
+        else if (job === undefined) void this.#giveUp(fence)
         else this.#begin(idOf(kv), fence, jsonIn(kv.value) as ActiveRecord, job.value)
       }
     } catch (error) {
@@ -255,6 +281,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   }
 
   #begin(id: string, fence: Fence, { attempt, isRetry = false }: ActiveRecord, record: Uint8Array): void {
+    if (this.#isDrained) return
     const { store, world, keys } = this.#parts
     const delivery = new ActiveDelivery<Payload>(
       { store, clock: world.clock },
@@ -270,40 +297,29 @@ export class JobWorker<Payload = unknown> implements NearWorker {
       },
     )
     this.#deliveries.set(id, delivery)
-    const work = this.#work(id, delivery)
-    this.#atWork.add(work)
-    void work.finally(() => this.#atWork.delete(work))
+    this.#track(this.#work(id, delivery))
   }
 
   async #work(id: string, delivery: ActiveDelivery<Payload>): Promise<void> {
-    const { nowMs } = this.#parts
-    let operations: (ended: Ended) => readonly Operation[]
+    const { store, keys, settings, nowMs } = this.#parts
+    let operations: readonly Operation[]
     try {
-      const result = await this.#handled(delivery)
-      const text = resultText(result, this.#parts.store)
-      operations = (ended) => [
-        ...completion(
-          this.#parts.keys,
-          this.#parts.settings,
-          { ...ended, token: delivery.fence.token },
-          text,
-        ),
-        ...delivery.operations,
-      ]
+      const text = resultText(await this.#handled(delivery), store)
+      const ended = { ...endedNow(id, delivery, nowMs()), token: delivery.fence.token }
+      operations = [...completion(keys, settings, ended, text), ...delivery.operations]
     } catch (error) {
-      const { keys, settings, world } = this.#parts
-      const { delayMs, isUncounted } = wishOf(error)
-      operations = (ended) =>
-        failure(
-          keys,
-          settings,
-          { ...ended, delayMs, isUncounted },
-          failureFrom(error, this.#name),
-          world.random,
-        )
-      delivery.compare.length = 1
+      operations = this.#failure(id, delivery, error)
     }
-    await this.#settle(id, delivery, operations(endedNow(id, delivery, nowMs())))
+    await this.#settle(id, delivery, operations)
+  }
+
+  /** The writes that end a failed attempt. The conditions of `atEnd` do not apply to them. */
+  #failure(id: string, delivery: ActiveDelivery<Payload>, error: unknown): readonly Operation[] {
+    const { keys, settings, world, nowMs } = this.#parts
+    const { delayMs, isUncounted } = wishOf(error)
+    const ended = { ...endedNow(id, delivery, nowMs()), delayMs, isUncounted }
+    delivery.compare.length = 1
+    return failure(keys, settings, ended, failureFrom(error, this.#name, world), world.random)
   }
 
   async #handled(delivery: ActiveDelivery<Payload>): Promise<unknown> {
@@ -312,10 +328,13 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     if (nowMs() > atMs + ttlMs) throw expired(ttlMs)
     const { timeoutMs, type } = this.#options
     if (type !== undefined) delivery.data = await dataIn(delivery, type)
-    if (timeoutMs === undefined) return await this.#handler(delivery)
     const beganMs = world.clock.monotonicMs()
-    delivery.endMs = beganMs + timeoutMs
-    const work = Promise.resolve(this.#handler(delivery))
+    if (timeoutMs !== undefined) delivery.endMs = beganMs + timeoutMs
+    const scope = jobScope(delivery, beganMs + atMs + ttlMs - nowMs())
+    const handled = (): unknown =>
+      handleTraced(this.#traced(delivery), () => withinScope(scope, () => this.#handler(delivery)))
+    if (timeoutMs === undefined) return await handled()
+    const work = Promise.resolve(handled())
     let isDone = false
     const done = (): void => {
       isDone = true
@@ -331,27 +350,32 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     throw late
   }
 
+  #traced({ id, header, attempt }: Delivery): HandledMessage {
+    const { atMs, notBeforeMs = 0, isOneOfMany } = header
+    // When a later attempt was due is not known here.
+    const waitedMs = attempt === 1 ? Math.max(0, this.#parts.nowMs() - Math.max(atMs, notBeforeMs)) : 0
+    return { id, header, destination: this.#parts.keys.name, waitedMs, isOneOfMany }
+  }
+
   /** Writes the end of the delivery, unless it has moved on. The place is free at once: the next job is given out by the same write to the disk. */
   async #settle(
     id: string,
     delivery: ActiveDelivery<Payload>,
     operations: readonly Operation[],
   ): Promise<void> {
-    const { keys, settings, dispatcher, world } = this.#parts
+    const { keys, dispatcher, world } = this.#parts
     const settling = this.#write(delivery, [...delivery.compare, stillThere(keys, id)], operations)
     this.#deliveries.delete(id)
     dispatcher.expectEnd(id)
     try {
-      if ((await settling) !== undefined) return delivery.end.resolve()
-      if (delivery.compare.length === 1) throw staleToken(delivery.fence)
-      const refused = refusal('conflict', 'a condition of what it wrote at its end did not hold')
-      const ended = endedNow(id, delivery, this.#parts.nowMs())
-      const writes = failure(keys, settings, ended, failureFrom(refused, this.#name), world.random)
+      const refused = await refusalOf(settling, delivery)
+      if (refused === undefined) return delivery.end.resolve()
+      const writes = this.#failure(id, delivery, refused)
       await this.#write(delivery, [fenceCompare(delivery.fence), stillThere(keys, id)], writes)
-      throw refused
+      delivery.end.reject(refused)
     } catch (error) {
       delivery.end.reject(error)
-      if (isAlthingError(error, 'stale-token') || isAlthingError(error, 'conflict')) return
+      if (isAlthingError(error, 'stale-token')) return
       world.logger.log('warn', 'the end of a job could not be written: it will be delivered again', {
         job: delivery.id,
         error: String(error),
@@ -380,13 +404,23 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     const { keys, program, settings } = this.#parts
     const capacity = this.#isDraining ? 0 : this.#concurrency
     const record: WorkerRecord = { capacity, program, settings }
-    return {
-      op: 'put',
-      key: keys.of('workers', this.#name),
-      value: Buffer.from(JSON.stringify(record)),
-      lease,
-    }
+    return { op: 'put', key: keys.of('workers', this.#name), value: jsonBytes(record), lease }
   }
+}
+
+/** Why the store did not take the writes of `atEnd`; `undefined` if it did. Throws what is no fault of the handler. */
+async function refusalOf(
+  write: Promise<number | undefined>,
+  delivery: ActiveDelivery<unknown>,
+): Promise<AlthingError | undefined> {
+  try {
+    if ((await write) !== undefined) return undefined
+  } catch (error) {
+    if (isAlthingError(error) && mistakes.has(error.code)) return error
+    throw error
+  }
+  if (delivery.compare.length === 1) throw staleToken(delivery.fence)
+  return refusal('conflict', 'a condition of what it wrote at its end did not hold')
 }
 
 /** A result that cannot be kept ends the job with the dead: another attempt could not help. */
@@ -414,8 +448,4 @@ async function dataIn<Payload>({ data, header }: Delivery, type: MessageType<Pay
 function endedNow(id: string, delivery: ActiveDelivery<unknown>, atMs: number): Ended {
   const { record, attempt: attempts, isRetry } = delivery
   return { id, record, attempts, isRetry, atMs }
-}
-
-function exists(key: string): Compare {
-  return { target: 'version', key, op: '>', value: 0 }
 }

@@ -320,6 +320,10 @@ export function keyValueBytes(kv: KeyValue): number {
   return kv.key.length + kv.value.byteLength + 32
 }
 
+export function eventRevision(event: WatchEvent): number {
+  return event.type === 'put' ? event.kv.modRevision : event.modRevision
+}
+
 export function eventKey(event: WatchEvent): ByteString {
   return event.type === 'put' ? event.kv.key : event.key
 }

@@ -18,6 +18,7 @@ export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
     ...serviceFindings(members, leader),
     quorumFinding(members),
     ...machineFinding(members),
+    ...rivalFindings(members),
     ...electionFinding(leader ?? members.find(({ status }) => status !== undefined)?.status),
     ...groupFindings(members),
     ...(leader === undefined ? [] : followerFindings(leader)),
@@ -113,6 +114,22 @@ function machineFinding(members: readonly MemberAnswer[]): Finding[] {
       about,
     ),
   ]
+}
+
+/** A term has one leader for ever, so this holds however long ago each member answered. */
+function rivalFindings(members: readonly MemberAnswer[]): Finding[] {
+  const leaders = new Map<number, Set<number>>()
+  for (const { status } of members) {
+    if (status === undefined || status.leader === 0) continue
+    leaders.set(status.term, (leaders.get(status.term) ?? new Set()).add(status.leader))
+  }
+  return [...leaders].flatMap(([term, ids]) => {
+    if (ids.size < 2) return []
+    const message = `nodes ${[...ids].toSorted((a, b) => a - b).join(' and ')} both lead in term ${term}`
+    const advice = 'this must never happen. Stop all writers, back up each copy, and compare them'
+    const about = { subject: 'rivals', command: 'althing check replicas' }
+    return [problem('elections', message, advice, about)]
+  })
 }
 
 function electionFinding(known: NodeStatus | undefined): Finding[] {

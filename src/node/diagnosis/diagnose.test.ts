@@ -69,6 +69,13 @@ describe('the doctor', () => {
     expect(messages([answer(1), { ...silent, id: 2 }, silent], 'problem')).toContain('there is no quorum')
   })
 
+  test('finds two leaders of one term, though only one of them still says so', () => {
+    const rival = answer(2, { leader: 2, term: 4 })
+    expect(messages([answer(1), rival, answer(3)], 'problem')).toEqual(['nodes 1 and 2 both lead in term 4'])
+    expect(messages([answer(1), answer(2, { leader: 2, term: 5 }), answer(3)], 'problem')).toEqual([])
+    expect(messages([answer(1), answer(2, { leader: 0 }), answer(3)], 'problem')).toEqual([])
+  })
+
   test('warns of clocks that disagree, but not of a machine whose own clock is off from all of them', () => {
     expect(messages([answer(1, {}, 5_000), answer(2, {}, 5_010), answer(3, {}, 5_000)], 'warning')).toEqual(
       [],

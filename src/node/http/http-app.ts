@@ -1,12 +1,14 @@
 import type { Socket } from 'node:net'
-import { type Context, Hono } from 'hono'
+import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { formatAddress, hostOf } from '../../contracts/address.ts'
 import { AlthingError, asAlthingError, withOutcome } from '../../contracts/errors.ts'
+import { beginServed, endHttp } from '../../contracts/http-tracing.ts'
+import { retryAfterMsOf } from '../../contracts/retry-after.ts'
 import { auditedOperation } from '../../engines/cluster/audited-operation.ts'
+import type { Plain } from '../../engines/cluster/operator-calls.ts'
 import type { Desk } from '../../coordination/operation.ts'
-import { NodeAesGcm } from '../../world/aes-gcm.ts'
 import { declaredOperations } from '../../declared-operations.ts'
-import { masterKeysOf } from '../config-keys.ts'
+import { nodeSecrets } from '../config-keys.ts'
 import { currentCaller, runFor } from './access/caller-context.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
@@ -15,6 +17,7 @@ import { type ErrorStatus, httpStatusOf } from './http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
 import { assertOwnPage } from './access/origin-guard.ts'
 import { operationRoutes } from './operation-routes.ts'
+import { otlpRoutes } from './observe/otlp-routes.ts'
 import { readInput } from './route-input.ts'
 import type { Route } from './route.ts'
 import { clusterRoutes } from './cluster/cluster-routes.ts'
@@ -54,6 +57,7 @@ export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
     ...localRoutes(http),
     ...systemRoutes(http),
     ...loginRoutes(http),
+    ...otlpRoutes(http),
     ...(await blockRoutes(http)),
   ]
 }
@@ -63,13 +67,14 @@ async function blockRoutes(http: HttpContext): Promise<readonly Route[]> {
   const desk: Desk = {
     store,
     world,
-    secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }),
+    secrets: nodeSecrets,
     // Nobody can write in another's name: who has signed in is named too.
     signer: (given) => {
       const { name } = access.control.principal(currentCaller().principal)
       if (name === '') return given
       return given === undefined || given === name ? name : `${given} (${name})`
     },
+    ask: (call, argument) => http.node.operate(call, argument as Plain),
   }
   const declared = await declaredOperations()
   return declared.flatMap(([block, operations]) => operationRoutes(block, operations, desk))
@@ -105,9 +110,10 @@ export async function createHttpApp(http: HttpContext, options: HttpAppOptions):
 
 function mount(app: App, route: Route, http: HttpContext): void {
   const changesState = route.method !== 'get' && route.isRead !== true
-  app.on(route.method.toUpperCase(), honoPath(route.path), async (context) => {
+  app.on(route.method.toUpperCase(), honoPath(route.path), traced(route), async (context) => {
     context.set('route', route.path)
-    if (route.path.startsWith('/api/')) assertOwnPage(context.req.raw, changesState, http.access.isProtected)
+    if (/^\/(api|v1)\//.test(route.path))
+      assertOwnPage(context.req.raw, changesState, http.access.isProtected)
     try {
       const value = await serve(route, context, http, changesState)
       if (value instanceof Response) return value
@@ -119,6 +125,17 @@ function mount(app: App, route: Route, http: HttpContext): void {
       throw failure
     }
   })
+}
+
+/** Errors have become answers by the time that this sees them. */
+function traced({ path, isQuiet = false }: Route): MiddlewareHandler {
+  return async (context, next) => {
+    const { method, path: target } = context.req
+    const operation = isQuiet ? undefined : beginServed({ method, target, headers: context.req.header() })
+    if (operation === undefined) return await next()
+    await operation.run(next)
+    endHttp(operation, context.res.status, { route: path })
+  }
 }
 
 /** Has the route handled in the name of its caller. */
@@ -172,9 +189,8 @@ function errorReply(context: Context, error: AlthingError): Response {
 }
 
 /** Whole seconds. */
-function retryAfterOf({ details }: AlthingError): string {
-  const ms = details?.['retryAfterMs']
-  return String(typeof ms === 'number' ? Math.max(1, Math.ceil(ms / 1_000)) : 1)
+function retryAfterOf(error: AlthingError): string {
+  return String(Math.max(1, Math.ceil(retryAfterMsOf(error) / 1_000)))
 }
 
 function noSuchRoute(method: string, path: string): AlthingError {

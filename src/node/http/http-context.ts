@@ -5,6 +5,7 @@ import type { NodeStatus } from '../../engines/cluster/node-status.ts'
 import type { Plain } from '../../engines/cluster/operator-calls.ts'
 import type { NodeServices } from '../node-services.ts'
 import type { HealthWatch } from '../diagnosis/health-watch.ts'
+import type { AlertWatch } from '../observe/alert-watch.ts'
 import type { HttpAccess } from './access/http-access.ts'
 import type { ControlClient } from './cluster/control-client.ts'
 import type { FiguresHistory } from './live/figures-history.ts'
@@ -40,10 +41,12 @@ export interface HttpContext {
   readonly control: ControlClient | undefined
   /** How well the node knows the services; absent: it does not follow them. */
   readonly services: NodeServices | undefined
+  /** Judges by the rules of alerts while this node leads. */
+  readonly alerts?: AlertWatch | undefined
   /** Closes what was opened for the callers, and for the node itself. */
   closeStores(): Promise<void>
-  /** Prometheus text, and its media type. */
-  metrics(): Promise<{ readonly text: string; readonly contentType: string }>
+  /** Metrics as text in a format that `accept` names, and its media type. */
+  metrics(accept?: string): Promise<{ readonly text: string; readonly contentType: string }>
 }
 
 /** Time for a call on the store that the caller gave no time. */

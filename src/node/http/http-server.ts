@@ -1,4 +1,9 @@
 import { acceptedWeaknesses } from '../../coordination/accepted-weaknesses.ts'
+import type { Sample } from '../../observe/alerts/alert-readings.ts'
+import { nodeSecrets } from '../config-keys.ts'
+import { AlertWatch } from '../observe/alert-watch.ts'
+import { sampleCalls, samplesOfAll } from '../observe/cluster-samples.ts'
+import { lastRefusedToken } from '../../coordination/refused-tokens.ts'
 import type { Credentials } from '../../access/access-control.ts'
 import { node as nodeRef } from '../../access/principal.ts'
 import type { RangeReply, RangeRequest, Store } from '../../contracts/store.ts'
@@ -8,14 +13,18 @@ import { type ClusterStore, openClusterStore } from '../../engines/cluster/clust
 import type { NodeSpeaker } from '../../engines/cluster/endpoint-pool.ts'
 import type { Finding } from '../diagnosis/finding.ts'
 import { HealthWatch } from '../diagnosis/health-watch.ts'
-import { gatewayService } from '../gateway-service.ts'
+import { gatewayService } from '../gateway/gateway-service.ts'
 import { isLoopback } from '../exposure.ts'
 import type { NodeServices } from '../node-services.ts'
 import { HttpListener, type HttpTls } from '../http-listener.ts'
 import { CurrentCallersStore, currentCaller } from './access/caller-context.ts'
 import { CacheOverview } from '../../cache/cache-overview.ts'
+import { PoolView } from '../../compute/pool-view.ts'
+import { readUnfinished } from '../../transactions/sagas/unfinished.ts'
+import { PolicyOverview } from '../../resilience/cluster/policy-overview.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
-import type { BlockGauges } from '../../observe/operation-metrics.ts'
+import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
+import type { BlockGauges } from '../../observe/block-metrics.ts'
 import { CallerStores } from './access/caller-stores.ts'
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
 import { ConsoleFiles } from './console-files.ts'
@@ -48,7 +57,11 @@ export interface HttpServerOptions {
   /** Serves other machines although access control may be off, and without TLS where `tls` is absent. */
   readonly isHttpInsecure?: boolean
   readonly services?: NodeServices
-  metrics(blocks: BlockGauges): ReturnType<HttpContext['metrics']>
+  metrics(blocks: BlockGauges, accept?: string): ReturnType<HttpContext['metrics']>
+  /** Present values of metrics of this node; absent: it judges by no rules of alerts. */
+  samples?(names: readonly string[], blocks: BlockGauges): Promise<readonly Sample[]>
+  /** Default 10 s. */
+  readonly alertsEveryMs?: number
   readonly onRequest?: NonNullable<HttpAppOptions['onRequest']>
 }
 
@@ -158,23 +171,60 @@ export function httpContext(options: HttpServerOptions): HttpContext {
     closeStores: async () => void (await Promise.all([own.close(), stores.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(streamsMax),
-    metrics: async () => options.metrics(await blocksAt(node, own, world)),
+    metrics: async (accept) => options.metrics(await blocksAt(node, own, world), accept),
+    alerts: watchAlerts(options, own, shared.members),
   }
+}
+
+function watchAlerts(
+  { world, node, clusterId, samples, alertsEveryMs }: HttpServerOptions,
+  own: Store,
+  members: MemberClients,
+): AlertWatch | undefined {
+  if (samples === undefined) return undefined
+  const here = async (names: readonly string[]) => await samples(names, await blocksAt(node, own, world))
+  node.operators.register(sampleCalls(here))
+  return new AlertWatch({
+    store: own,
+    world,
+    clusterId,
+    secrets: nodeSecrets,
+    node: node.id,
+    leader: () => node.status().leader,
+    everyMs: alertsEveryMs,
+    samples: (names) => samplesOfAll({ ownId: node.id, members, here }, names),
+  })
 }
 
 /** Only the leader tells of them, so that sums over all nodes are right. A scrape does not wait for a store that cannot answer. */
 async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<BlockGauges> {
-  if (node.status().role !== 'leader') return { queues: [], caches: [] }
-  const [queues, caches] = await Promise.all([
+  if (node.status().role !== 'leader') return { queues: [], caches: [], policies: [], sessions: [] }
+  const [queues, caches, { policies }, sessions, refused, compute, unfinished] = await Promise.all([
     new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
     new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+    new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
+    new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+    lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+    PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
+      .then((view) => view.status(0))
+      .catch(() => undefined),
+    readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
   ])
-  return { queues, caches }
+  return {
+    transactions: unfinished?.counts,
+    compute,
+    queues,
+    caches,
+    policies,
+    sessions,
+    tokenRefusedMs: refused?.atMs,
+  }
 }
 
 export async function closeContext(context: HttpContext): Promise<void> {
   context.live.close()
   context.health.close()
+  await context.alerts?.close()
   context.members.close()
   await context.closeStores()
 }

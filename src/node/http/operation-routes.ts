@@ -32,6 +32,7 @@ export function operationRoutes(
         : { query: others === undefined ? undefined : z.object(others) }),
       answer: { json: operation.answer },
       isRead: kind === 'read',
+      access: operation.access,
       isAudited: operation.isAudited ?? kind === 'change',
       handle: async ({ params, query, body, signal }) => {
         const given = { ...params, ...query, ...(body as object | undefined) }

@@ -2,7 +2,7 @@ import type { Context } from 'hono'
 import type { z } from 'zod'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError } from '../../contracts/errors.ts'
-import { checkedDocument } from '../checked-document.ts'
+import { checkedDocument } from '../../coordination/checked-document.ts'
 import { typedText } from '../typed-text.ts'
 import type { BodySpec, Fields, Route, RouteInput } from './route.ts'
 

@@ -9,7 +9,7 @@ import {
   hybridWallMs,
   parseHybrid,
 } from './hybrid-clock.ts'
-import { randomHistory } from './random-history.testkit.ts'
+import { randomHistory } from './random-history.test-support.ts'
 
 const at = (wallMs: number, counter = 0): HybridTimestamp => (BigInt(wallMs) << 16n) | BigInt(counter)
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
-import { randomHistory } from './random-history.testkit.ts'
+import { randomHistory } from './random-history.test-support.ts'
 import { compareLamport, LamportClock, lamportTimeMax, type LamportTimestamp } from './lamport-clock.ts'
 
 describe('Lamport clock (Lamport 1978)', () => {

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { Departures } from './departures.ts'
-import { randomHistory } from './random-history.testkit.ts'
+import { randomHistory } from './random-history.test-support.ts'
 import { type Causality, VectorClock } from './vector-clock.ts'
 
 type Stamped = ReturnType<typeof historyOf>[number]

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Driver, ofType, sent } from './raft-driver.testkit.ts'
+import { Driver, ofType, sent } from './raft-driver.test-support.ts'
 
 const options = { leaseDriftMax: 0.1 }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { RaftLog } from './log.ts'
-import { entry } from './raft-driver.testkit.ts'
+import { entry } from './raft-driver.test-support.ts'
 import type { Entry } from './types.ts'
 
 const voters = { voters: [1] }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { configurationEntry, Driver, ofType, sent } from './raft-driver.testkit.ts'
+import { configurationEntry, Driver, ofType, sent } from './raft-driver.test-support.ts'
 import type { Configuration } from './types.ts'
 
 /** A leader in term 1 that has committed its first entry, and whose followers have it. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { Raft } from './raft.ts'
-import { SeededRandom } from './raft-cluster.testkit.ts'
-import { Driver, entry, ofType, sent } from './raft-driver.testkit.ts'
+import { SeededRandom } from './raft-cluster.test-support.ts'
+import { Driver, entry, ofType, sent } from './raft-driver.test-support.ts'
 
 /** The claims of Ongaro and Ousterhout, extended version, 2014; the section is in the title. */
 describe('terms', () => {

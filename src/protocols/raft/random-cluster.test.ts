@@ -3,7 +3,7 @@ import { bytesFromText } from '../../base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createRaftInvariants } from '../../testing/invariants/raft-invariants.ts'
 import { decodeConfiguration, isJoint, membersOf } from './configuration.ts'
-import { describeEntry, SeededRandom, TestMember } from './raft-cluster.testkit.ts'
+import { describeEntry, SeededRandom, TestMember } from './raft-cluster.test-support.ts'
 import type { Configuration, Entry, Message, NodeId, RaftEffect, RaftEvent } from './types.ts'
 
 interface Play {

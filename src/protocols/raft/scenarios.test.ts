@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { assert } from '../../base/assert.ts'
 import { bytesFromText } from '../../base/bytes.ts'
-import { describeEntry, SeededRandom, TestMember } from './raft-cluster.testkit.ts'
+import { describeEntry, SeededRandom, TestMember } from './raft-cluster.test-support.ts'
 import type { Configuration, Entry, Message, RaftEffect } from './types.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Driver, ofType, sent } from './raft-driver.testkit.ts'
+import { Driver, ofType, sent } from './raft-driver.test-support.ts'
 
 /** A leader whose followers have everything, so that it replicates and has committed in its term. */
 function establishedLeader(start: ConstructorParameters<typeof Driver>[0] = {}): Driver {

@@ -1,3 +1,5 @@
+import { lateModule } from '../../base/late-module.ts'
+
 /** A text to an integer in 0..2^32-1, the same in every process and version. */
 export type KeyHash = (text: string) => number
 
@@ -16,8 +18,7 @@ const shortCharsMax = 96
  * compiled first; the function itself is synchronous.
  */
 export async function createKeyHash(): Promise<KeyHash> {
-  const { default: xxhash } = await import('xxhash-wasm')
-  const { h32 } = await xxhash()
+  const { h32 } = await lateModule(async () => (await import('xxhash-wasm')).default())
   return (text) => {
     if (text.length > shortCharsMax) return h32(text)
     const hash = shortHash(text)

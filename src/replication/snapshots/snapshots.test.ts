@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { openLoneGroup } from '../lone-group.testkit.ts'
+import { openLoneGroup } from '../lone-group.test-support.ts'
 import { MemoryStorage } from '../memory-storage.ts'
 import type { RaftStorage, SnapshotReader } from '../storage.ts'
-import { FaultDisk, worldWithDisk } from '../wal/fault-disk.testkit.ts'
+import { FaultDisk, worldWithDisk } from '../wal/fault-disk.test-support.ts'
 
 const identity = { clusterId: 'test', nodeId: 1 }
 const meta = { index: 5, term: 2, configuration: { voters: [1, 2, 3] } }

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { Entry, HardState, LogPosition, SnapshotMeta } from '../../protocols/raft/types.ts'
 import { type GroupId, type NodeStorage, openNodeStorage } from '../node-storage.ts'
 import type { RaftStorage } from '../storage.ts'
-import { FaultDisk, tearAfter, tearSectors, worldWithDisk } from './fault-disk.testkit.ts'
+import { FaultDisk, tearAfter, tearSectors, worldWithDisk } from './fault-disk.test-support.ts'
 
 /** What a restart must find, as one string. */
 interface State {

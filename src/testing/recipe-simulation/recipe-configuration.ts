@@ -106,5 +106,5 @@ export function drawRecipeConfiguration(
 
 /** Goes by the calendar, and so stands still for as long as the clocks of a majority go back. Clocks of a minority that are hours off: `cron-faults.test.ts`. */
 function isOfCalendar(recipe: RecipeName): boolean {
-  return recipe === 'cron' || recipe === 'queue'
+  return recipe === 'cron' || recipe === 'queue' || recipe === 'transactions'
 }

@@ -103,7 +103,14 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     phase,
   }
   const bed = configuration.engine === 'local' ? new LocalBed(bedOptions) : new ClusterBed(bedOptions)
-  const workload = createWorkload({ configuration, observations, log: bed.log, nowMs })
+  const workload = createWorkload({
+    configuration,
+    observations,
+    log: bed.log,
+    nowMs,
+    after: (delayMs, action) => simulation.after(delayMs, action),
+    random: (name) => simulation.random(name),
+  })
   return { simulation, configuration, bed, observations, workload, phase }
 }
 

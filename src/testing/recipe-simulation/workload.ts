@@ -1,5 +1,6 @@
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'
+import type { SeededRandom } from '../world/seeded-random.ts'
 import type { RecipeConfiguration } from './recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
@@ -11,6 +12,9 @@ export interface WorkloadStage {
   /** The truth: all that the store committed. */
   readonly log: CommittedLog
   nowMs(): number
+  /** For what is outside of all processes, and dies with none of them: the browsers of clients. */
+  after(delayMs: number, action: () => void): () => void
+  random(name: string): SeededRandom
 }
 
 /** One recipe at work: what its users do, what they record, and what must hold. */

@@ -204,6 +204,7 @@ export class SimulatedProcess {
       disk: new DiskPort(loop, this.disk, this.name),
       threads: this.#createThreads(incarnation, loop),
       logger: new SimulatedLogger(loop, this.log),
+      isSimulated: true,
     }
   }
 

@@ -1,5 +1,4 @@
 import { crc32 } from 'node:zlib'
-import { bytesFromText } from '../../../base/bytes.ts'
 
 /**
  * A backup: a stream of bytes, in a file or not, that states what it holds and can be checked by itself.
@@ -88,8 +87,4 @@ export function blockHead(kind: BlockKind, data: Uint8Array, checksum: number): 
   head.writeUInt8(kind, 4)
   head.writeUInt32LE(checksum, 5)
   return head
-}
-
-export function jsonBytes(value: object): Uint8Array {
-  return bytesFromText(JSON.stringify(value))
 }

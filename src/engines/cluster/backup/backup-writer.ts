@@ -1,4 +1,5 @@
 import { createHash, type Hash } from 'node:crypto'
+import { jsonBytes } from '../../../base/json-bytes.ts'
 import {
   type BackupEnd,
   type BackupGroup,
@@ -9,7 +10,6 @@ import {
   blockHead,
   type BlockKind,
   blockKinds,
-  jsonBytes,
 } from './backup-format.ts'
 
 /** Turns the parts of a backup, given in their order, into its bytes. */

@@ -125,7 +125,7 @@ export class MemberWatch {
     if (effect.type !== 'changed' || effect.member.state === effect.before) return
     const { id, state, degraded, suspectedBy } = effect.member
     const level = state === 'failed' || state === 'suspect' ? 'warn' : 'info'
-    this.#options.world.logger.log(level, 'a member is seen otherwise', {
+    this.#options.world.logger.log(level, 'the health of a member changed', {
       member: Number(id),
       state,
       before: effect.before,

@@ -73,6 +73,16 @@ const basic = (user: string, password: string): Record<string, string> => ({
 })
 
 describe('the HTTP API with access control on', () => {
+  test('takes traces from all who have signed in, and shows them to those who may read every key', async () => {
+    await using guarded = await openGuarded()
+    const { ask, root, app } = guarded
+    const sent = { method: 'POST', body: '{}', headers: { 'content-type': 'application/json' } }
+    expect(await ask('/v1/traces', undefined, sent)).toEqual([401, 'unauthenticated'])
+    expect(await ask('/v1/traces', app.token, sent)).toEqual([200])
+    expect(await ask('/api/v1/traces', app.token)).toEqual([403, 'permission-denied'])
+    expect(await ask('/api/v1/traces', root)).toEqual([200])
+  })
+
   test('is closed to who has not signed in, but for whether the node lives and is ready', async () => {
     await using guarded = await openGuarded()
     const { ask, bed } = guarded

@@ -8,6 +8,7 @@ export function systemRoutes(http: HttpContext): Route[] {
       at: 'GET /health',
       access: 'open',
       id: 'getHealth',
+      isQuiet: true,
       tag: 'system',
       summary: 'Whether the process serves: restart it when not',
       answer: { json: z.object({ ok: z.boolean(), problem: z.string().optional() }) },
@@ -22,6 +23,7 @@ export function systemRoutes(http: HttpContext): Route[] {
       at: 'GET /ready',
       access: 'open',
       id: 'getReady',
+      isQuiet: true,
       tag: 'system',
       summary: 'Whether the node knows a leader and has caught up: send it nothing when not',
       answer: { json: z.object({ ready: z.boolean(), problem: z.string().optional() }) },
@@ -35,11 +37,12 @@ export function systemRoutes(http: HttpContext): Route[] {
     plainRoute({
       at: 'GET /metrics',
       id: 'getMetrics',
+      isQuiet: true,
       tag: 'system',
-      summary: 'Metrics in the text format of Prometheus',
+      summary: 'Metrics in the text format of Prometheus, or of OpenMetrics where `Accept` asks for that',
       answer: { media: 'text/plain' },
-      handle: async () => {
-        const { text, contentType } = await http.metrics()
+      handle: async ({ context }) => {
+        const { text, contentType } = await http.metrics(context.req.header('accept'))
         return new Response(text, { headers: { 'Content-Type': contentType } })
       },
     }),

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { gatewayService } from '../../gateway-service.ts'
+import { gatewayService } from '../../gateway/gateway-service.ts'
 import * as answers from '../answers.ts'
 import { gatewayViews } from '../traffic/gateway-stats.ts'
 import { type EventMessage, eventStream } from './event-stream.ts'
@@ -12,6 +12,7 @@ export function liveRoutes(http: HttpContext): Route[] {
     plainRoute({
       at: 'GET /api/v1/gateway',
       id: 'listGateways',
+      isQuiet: true,
       tag: 'live',
       summary: 'Every gateway that has registered, with its own statistics',
       answer: { json: z.array(answers.gateway) },
@@ -24,6 +25,7 @@ export function liveRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/live/history',
       access: 'overview',
       id: 'liveHistory',
+      isQuiet: true,
       tag: 'live',
       summary: 'The figures of the last five minutes, oldest first, as this node has seen the cluster',
       description: 'Every five seconds, and every second while somebody follows `/api/v1/live`.',
@@ -34,6 +36,7 @@ export function liveRoutes(http: HttpContext): Route[] {
       at: 'GET /api/v1/live',
       access: 'overview',
       id: 'live',
+      isQuiet: true,
       tag: 'live',
       summary: 'All that the console shows, about once a second, as server-sent events `snapshot`',
       description:

@@ -7,7 +7,7 @@ import { SemaphoreOverview } from '../../../coordination/semaphores/semaphore-ov
 import type { SemaphoreExplanation } from '../../../coordination/semaphores/semaphore-types.ts'
 import type { Finding } from '../../diagnosis/finding.ts'
 import { servicesPrefix } from '../../../coordination/discovery/instance-entry.ts'
-import { gatewayService } from '../../gateway-service.ts'
+import { gatewayService } from '../../gateway/gateway-service.ts'
 import type { ProcessStatus } from '../../supervisor.ts'
 import { answersOf, type ClusterView, clusterView } from '../cluster/cluster-view.ts'
 import { type ElectionOverview, listElections } from '../../../coordination/election/election-overview.ts'

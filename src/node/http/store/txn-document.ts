@@ -9,7 +9,7 @@ import {
   type TxnReply,
   type TxnRequest,
 } from '../../../contracts/store.ts'
-import { checkedDocument } from '../../checked-document.ts'
+import { checkedDocument } from '../../../coordination/checked-document.ts'
 import { keyValueView, type KeyValueView } from './key-value-view.ts'
 
 const key = z.string().describe('text; its UTF-8 bytes are the key')

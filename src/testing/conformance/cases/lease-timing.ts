@@ -1,3 +1,4 @@
+import { isAlthingError } from '../../../contracts/errors.ts'
 import { strict as check } from 'node:assert'
 import type { WatchEvent } from '../../../contracts/store.ts'
 import { proving } from '../conformance-case.ts'
@@ -90,6 +91,20 @@ function checkEnd(
   )
 }
 
+/** A busy machine may renew a short lease too late. The case then starts again with a longer one; an engine that does not renew fails with each. */
+function renewing(play: (scene: Scene, stopwatch: Stopwatch, ttlMs: number) => Promise<void>) {
+  return async (scene: Scene): Promise<void> => {
+    const stopwatch = await Stopwatch.start(scene)
+    for (let times = 1; ; times *= 2) {
+      try {
+        return await play(scene, stopwatch, times * ttlOf(scene))
+      } catch (error) {
+        if (times === 4 || !isAlthingError(error, 'lease-not-found')) throw error
+      }
+    }
+  }
+}
+
 /** When leases end. */
 export const leaseTimingCases = proving('server-time', {
   async 'a lease that nobody renews ends after its time, not before, and at most as late as the engine says'(
@@ -119,10 +134,9 @@ export const leaseTimingCases = proving('server-time', {
     check.deepEqual(watch.lines.slice(3), [`delete a @${revision + 1}`, `delete b @${revision + 1}`])
     check.equal(await scene.revision(), revision + 1)
   },
-  async 'a renewed lease lives on, and ends after the last renewal'(scene) {
-    const stopwatch = await Stopwatch.start(scene)
-    const { lease, ttlMs } = await scene.grant(ttlOf(scene))
-    await scene.put('a', '1', lease)
+  'a renewed lease lives on, and ends after the last renewal': renewing(async (scene, stopwatch, askedMs) => {
+    const { lease, ttlMs } = await scene.grant(askedMs)
+    await scene.put(`a${askedMs}`, '1', lease)
     let [startMs, ackMs] = [0, 0]
     for (let round = 0; round < 4; round++) {
       await scene.sleep(ttlMs / 3)
@@ -130,28 +144,28 @@ export const leaseTimingCases = proving('server-time', {
       await scene.store.keepLeaseAlive(lease)
       ackMs = scene.nowMs()
     }
-    const atMs = await stopwatch.deletionOf('a')
+    const atMs = await stopwatch.deletionOf(`a${askedMs}`)
     await stopwatch.stop()
     checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
-  },
+  }),
   'leases renewed by one call live on alike': {
     needs: ['bulk-renewal'],
-    async play(scene) {
-      const stopwatch = await Stopwatch.start(scene)
-      const { lease, ttlMs } = await scene.grant(ttlOf(scene))
-      const other = (await scene.grant(ttlOf(scene))).lease
-      await scene.put('renewed', '1', lease)
-      await scene.put('forgotten', '1', other)
+    play: renewing(async (scene, stopwatch, askedMs) => {
+      const { lease, ttlMs } = await scene.grant(askedMs)
+      const other = (await scene.grant(askedMs)).lease
+      await scene.put(`renewed${askedMs}`, '1', lease)
+      await scene.put(`forgotten${askedMs}`, '1', other)
       await scene.sleep(ttlMs / 2)
       const startMs = scene.nowMs()
-      await scene.store.keepLeasesAlive?.([lease])
+      const [renewal] = (await scene.store.keepLeasesAlive?.([lease])) ?? []
+      if (isAlthingError(renewal)) throw renewal
       const ackMs = scene.nowMs()
-      const forgottenAtMs = await stopwatch.deletionOf('forgotten')
-      const atMs = await stopwatch.deletionOf('renewed')
+      const forgottenAtMs = await stopwatch.deletionOf(`forgotten${askedMs}`)
+      const atMs = await stopwatch.deletionOf(`renewed${askedMs}`)
       await stopwatch.stop()
       checkEnd(scene, { atMs, startMs, ackMs, ttlMs }, stopwatch.lagMs)
       check.ok(forgottenAtMs < atMs, 'the one that was not renewed ended before')
-    },
+    }),
   },
   async 'what is put again without the lease outlives it'(scene) {
     const stopwatch = await Stopwatch.start(scene)

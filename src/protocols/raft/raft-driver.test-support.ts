@@ -1,6 +1,6 @@
 import { bytesFromText } from '../../base/bytes.ts'
 import { Raft } from './raft.ts'
-import { SeededRandom } from './raft-cluster.testkit.ts'
+import { SeededRandom } from './raft-cluster.test-support.ts'
 import { encodeConfiguration, votersOf } from './configuration.ts'
 import type {
   Configuration,

@@ -1,5 +1,6 @@
-import { limitsOf, type LeaseId, type Store } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
+import { limitsOf, type LeaseId, type Store } from '../../contracts/store.ts'
+import type { World } from '../../contracts/world.ts'
 
 /** Stores bound the keys on one lease. */
 const keysMax = 4_000
@@ -25,7 +26,18 @@ export class EntryLeases {
     this.#world = world
   }
 
-  /** A lease for so many keys that are to last `keepMs`. */
+  /** Writes so many keys that are to last `keepMs`: twice where the lease turns out to be gone. */
+  async write<T>(keepMs: number, keys: number, write: (lease: LeaseId) => Promise<T>): Promise<T> {
+    try {
+      return await write(await this.leaseFor(keepMs, keys))
+    } catch (error) {
+      if (!isAlthingError(error, 'lease-not-found')) throw error
+      this.forget()
+      return await write(await this.leaseFor(keepMs, keys))
+    }
+  }
+
+  /** A lease for so many keys that are to last `keepMs`. Who writes them calls {@link forget} on `lease-not-found`. */
   async leaseFor(keepMs: number, keys: number): Promise<LeaseId> {
     const { leaseTtlMsMin, leaseTtlMsMax } = limitsOf(this.#store.capabilities)
     const classMs = 2 ** Math.ceil(Math.log2(Math.max(keepMs, leaseTtlMsMin, 1_000)))

@@ -1,0 +1,17 @@
+import { isAlthingError } from '../contracts/errors.ts'
+import { retry } from '../contracts/waiting.ts'
+import type { World } from '../contracts/world.ts'
+
+const backoff = { minMs: 50, maxMs: 1_000 }
+
+/** Repeats a call to the store while the store is away or full, until the signal fires. The call must be safe to apply twice. */
+export function insist<T>(world: World, signal: AbortSignal, call: () => Promise<T>): Promise<T> {
+  const mayRepeat = (error: unknown): boolean =>
+    isAlthingError(error) &&
+    error.code !== 'closed' &&
+    (error.retryable ||
+      error.outcome === 'unknown' ||
+      error.code === 'no-space' ||
+      error.code === 'session-expired')
+  return retry(world, call, { timeoutMs: Infinity, backoff, mayRepeat, signal })
+}

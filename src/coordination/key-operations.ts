@@ -1,0 +1,43 @@
+// Short forms for the parts of transactions on records that are JSON.
+import { type ByteString, textFromBytes } from '../base/bytes.ts'
+import { jsonBytes } from '../base/json-bytes.ts'
+import { refusal } from '../contracts/errors.ts'
+import type { CallOptions, Compare, KeyValue, LeaseId, Operation, Store } from '../contracts/store.ts'
+
+export function putJson(key: ByteString, value: unknown, lease?: LeaseId): Operation {
+  return { op: 'put', key, value: jsonBytes(value), lease }
+}
+
+export function deleteKey(key: ByteString): Operation {
+  return { op: 'delete', key }
+}
+
+/** The key was last written at this revision. 0: it does not exist. */
+export function writtenAt(key: ByteString, revision: number): Compare {
+  return { target: 'modRevision', key, op: '=', value: revision }
+}
+
+export function isAbsent(key: ByteString): Compare {
+  return writtenAt(key, 0)
+}
+
+export function isPresent(key: ByteString): Compare {
+  return { target: 'version', key, op: '>', value: 0 }
+}
+
+/** A record that the block itself wrote. */
+export function recordIn<T>({ value }: KeyValue): T {
+  return JSON.parse(textFromBytes(value)) as T
+}
+
+/** Several keys at one revision, in the order asked for. */
+export async function readKeys(
+  store: Pick<Store, 'txn'>,
+  keys: readonly ByteString[],
+  options?: CallOptions,
+): Promise<readonly (KeyValue | undefined)[]> {
+  const { replies } = await store.txn({ then: keys.map((key) => ({ op: 'range', key })) }, options)
+  if (replies.some((reply) => reply.op === 'range' && reply.more))
+    throw refusal('too-large', `the values of ${keys.length} keys do not fit one reply`)
+  return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+}

@@ -1,0 +1,14 @@
+import { bytesFromText } from '../base/bytes.ts'
+import { refusal } from '../contracts/errors.ts'
+import { dataText } from './message.ts'
+
+/** Leaves room for the record around it in a value of any engine. */
+const bytesMaxDefault = 512 * 1024
+
+/** A user's value as JSON; no bytes for `undefined`. Throws `invalid-argument` or `too-large`. */
+export function boundedJson(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
+  const bytes = bytesFromText(dataText(value, field))
+  if (bytes.length <= bytesMax) return bytes
+  const message = `${field} has ${bytes.length} bytes as JSON, but may have at most ${bytesMax}; store it elsewhere and pass its name`
+  throw refusal('too-large', message, { field, limit: bytesMax })
+}

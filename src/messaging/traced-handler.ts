@@ -1,0 +1,39 @@
+import { parseTraceparent } from '../contracts/trace-context.ts'
+import { isTraced, traceOperation } from '../contracts/tracing.ts'
+import type { MessageHeader } from './message.ts'
+
+export interface HandledMessage {
+  readonly id: string
+  readonly header: Pick<MessageHeader, 'traceparent'>
+  /** The queue, or the pattern of a subscription. */
+  readonly destination: string
+  /** It was due for so long, and nobody took it. */
+  readonly waitedMs?: number
+  /** One of very many that were sent together: it begins a trace of its own, with a link to theirs. */
+  readonly isOneOfMany?: boolean | undefined
+}
+
+/** Has a message or job handled as a part of the trace in which it was sent. */
+export function handleTraced<T>(message: HandledMessage, handle: () => T): T {
+  if (!isTraced()) return handle()
+  const { id, header, destination, waitedMs = 0, isOneOfMany = false } = message
+  const sender = header.traceparent === undefined ? undefined : parseTraceparent(header.traceparent)
+  return traceOperation(
+    {
+      name: `process ${destination}`,
+      subject: destination,
+      kind: 'consumer',
+      remote: isOneOfMany ? undefined : sender,
+      links: isOneOfMany && sender !== undefined ? [sender] : [],
+      earlierMs: waitedMs,
+      attributes: {
+        'messaging.system': 'althing',
+        'messaging.operation.type': 'process',
+        'messaging.destination.name': destination,
+        'messaging.message.id': id,
+        ...(waitedMs > 0 ? { 'althing.queue.waited_ms': waitedMs } : {}),
+      },
+    },
+    handle,
+  )
+}

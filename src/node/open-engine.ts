@@ -1,0 +1,185 @@
+import { isAbsolute, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Duration } from '../base/duration.ts'
+import { errorText } from '../base/error-text.ts'
+import { lateModule } from '../base/late-module.ts'
+import { withoutCredentials } from '../base/url-text.ts'
+import { parseHostPort } from '../contracts/address.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { type AlthingError, invalidArgument } from '../contracts/errors.ts'
+import type { Store } from '../contracts/store.ts'
+import type { World } from '../contracts/world.ts'
+import type { LocalStoreOptions } from '../engines/local/local-store.ts'
+import { expandHome } from '../world/home-folder.ts'
+import { NodeLogger } from '../world/logger.ts'
+import { createNodeWorld } from '../world/node-world.ts'
+import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
+import { etcdSecurityOf } from './etcd-security.ts'
+import { natsSecurityOf } from './nats-security.ts'
+
+export interface EngineOptions extends ClientSecurity {
+  /** Where it runs. Default: this machine. It also says how connections are secured: `secret` and `tls` are for the default world. */
+  readonly world?: World
+  /** `althing://` only: the cluster's id, to be sure not to talk to another. */
+  readonly clusterId?: string
+  /** `althing://` only. False: it opens though no node answers yet; calls then fail or wait as while a cluster is away. Default true. */
+  readonly awaitStore?: boolean
+  /** How long a call on a cluster waits when it does not say itself (default '5s'). */
+  readonly timeout?: Duration
+}
+
+interface Engine {
+  readonly store: Store
+  readonly world: World
+}
+
+interface EngineKind {
+  /** The first is its name in OpenTelemetry's conventions. */
+  readonly schemes: readonly [string, ...string[]]
+  open(url: string, options: EngineOptions): Promise<Engine>
+}
+
+/** An engine's module is loaded when it is first opened: a program uses one of them. */
+const kinds: readonly EngineKind[] = [
+  { schemes: ['memory'], open: openMemory },
+  { schemes: ['file'], open: openFolder },
+  { schemes: ['althing'], open: openCluster },
+  outside(['etcd'], async (world, { url, timeoutMs }, options) => {
+    const endpoints = endpointsIn(/^etcd:\/\/([^/?#]+)\/?$/.exec(url)?.[1])
+    if (endpoints === undefined)
+      throw invalidArgument('url', withoutCredentials(url), "'etcd://HOST:PORT,HOST:PORT'")
+    const { openEtcdStore } = await import('../engines/etcd/etcd-store.ts')
+    return await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs })
+  }),
+  outside(['postgresql', 'postgres'], async (world, server) =>
+    (await import('../engines/postgres/open-postgres-store.ts')).openPostgresStore(world, server),
+  ),
+  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server) =>
+    (await import('../engines/redis/open-redis-store.ts')).openRedisStore(world, server),
+  ),
+  outside(['nats'], async (world, server, options) => {
+    const { openNatsStore } = await import('../engines/nats/open-nats-store.ts')
+    return await openNatsStore(world, { ...server, connect: natsSecurityOf(server.url, options) })
+  }),
+]
+
+/** Throws `invalid-argument` unless the URL names an engine. */
+export function engineKindOf(url: string): EngineKind {
+  const kind = kinds.find(
+    ({ schemes }) => typeof url === 'string' && schemes.some((scheme) => url.startsWith(`${scheme}:`)),
+  )
+  if (kind === undefined) throw invalidUrl(url)
+  return kind
+}
+
+function outside(
+  schemes: EngineKind['schemes'],
+  openStore: (
+    world: World,
+    server: { url: string; timeoutMs?: number },
+    options: EngineOptions,
+  ) => Promise<Store>,
+): EngineKind {
+  return {
+    schemes,
+    async open(url, options) {
+      const world = options.world ?? quietWorld('.')
+      return { world, store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options) }
+    },
+  }
+}
+
+function openMemory(url: string, { world }: EngineOptions): Promise<Engine> {
+  if (url !== 'memory:') throw invalidUrl(url)
+  // Nothing is lost with the process: it need not live for a lease or a watch.
+  return openLocal({ world: world ?? quietWorld('.', false) })
+}
+
+function openFolder(url: string, { world }: EngineOptions): Promise<Engine> {
+  const folder = folderOf(url)
+  if (world === undefined) return openLocal({ world: quietWorld(folder), directory: 'store' })
+  return openLocal({ world, directory: join(folder, 'store') })
+}
+
+async function openLocal(place: LocalStoreOptions): Promise<Engine> {
+  const { openLocalStore } = await lateModule(() => import('../engines/local/local-store.ts'))
+  return { store: await openLocalStore(place), world: place.world }
+}
+
+async function openCluster(url: string, options: EngineOptions): Promise<Engine> {
+  const { endpoints, group } = placeOf(url)
+  const world = worldOf(options)
+  const credentials = credentialsOf(options)
+  const timeoutMs = timeoutMsOf(options)
+  const { openClusterStore } = await lateModule(() => import('../engines/cluster/cluster-store.ts'))
+  const store = openClusterStore(world, {
+    endpoints,
+    group,
+    clusterId: options.clusterId,
+    timeoutMs,
+    credentials,
+  })
+  try {
+    if (options.awaitStore !== false) await store.connect()
+  } catch (error) {
+    await store.close()
+    throw error
+  }
+  return { store, world }
+}
+
+function invalidUrl(url: unknown): AlthingError {
+  const engines =
+    "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT', 'etcd://HOST:PORT,HOST:PORT', 'postgres://USER@HOST:PORT/DATABASE', 'redis://HOST:PORT' or 'nats://HOST:PORT,HOST:PORT'"
+  return invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, engines)
+}
+
+function worldOf(options: EngineOptions): World {
+  const { world, secret, tls } = options
+  if (world === undefined) {
+    const secured = tlsOf(options)
+    const quiet = { dataFolder: '.', logger: new NodeLogger('warn') }
+    return createNodeWorld(secured === undefined ? quiet : { ...quiet, tls: secured })
+  }
+  if (secret === undefined && tls === undefined) return world
+  throw invalidArgument('world', 'given', 'absent where `secret` or `tls` is given: the world has its own')
+}
+
+/** An application's own world: only what is wrong is worth a line in its log. */
+function quietWorld(dataFolder: string, keepAlive = true): World {
+  return createNodeWorld({ dataFolder, keepAlive, logger: new NodeLogger('warn') })
+}
+
+function folderOf(url: string): string {
+  if (url.startsWith('file://')) {
+    try {
+      return fileURLToPath(url)
+    } catch (cause) {
+      throw invalidArgument('url', url, `'file:./FOLDER' or 'file:///FOLDER' (${errorText(cause)})`)
+    }
+  }
+  const path = expandHome(url.slice('file:'.length))
+  if (path === '') throw invalidArgument('url', url, "'file:' and a folder, such as 'file:./data'")
+  return isAbsolute(path) ? path : `./${path}`
+}
+
+/** The nodes to ask, and the group whose store is wanted. */
+function placeOf(url: string): { readonly endpoints: readonly string[]; readonly group?: string } {
+  const match = /^althing:\/\/([^/?#]+)(?:\/([^/?#]*))?$/.exec(url)
+  const endpoints = endpointsIn(match?.[1])
+  if (endpoints === undefined)
+    throw invalidArgument('url', url, "'althing://HOST:PORT,HOST:PORT' or 'althing://HOST:PORT/GROUP'")
+  const group = match?.[2]
+  return group === undefined || group === '' ? { endpoints } : { endpoints, group }
+}
+
+/** `undefined` where one is not of the form `host:port`. */
+function endpointsIn(list: string | undefined): readonly string[] | undefined {
+  const endpoints = list?.split(',') ?? []
+  const isEndpoint = (text: string): boolean => (parseHostPort(text)?.port ?? 0) > 0
+  return endpoints.length > 0 && endpoints.every(isEndpoint) ? endpoints : undefined
+}
+
+function timeoutMsOf({ timeout }: EngineOptions): number | undefined {
+  return timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
+}

@@ -1,0 +1,47 @@
+import { AlthingError } from '../../contracts/errors.ts'
+import type { Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
+import { pause } from '../../contracts/waiting.ts'
+import { StoreModel } from '../../models/store/store-model.ts'
+import type { User } from './user.ts'
+import type { WorkloadStage } from './workload.ts'
+
+/** Another store, outside all processes, behind a bad link: requests are lost or arrive seconds late, and replies are lost. */
+export class FarStore {
+  readonly model = new StoreModel()
+  readonly #stage: WorkloadStage
+
+  constructor(stage: WorkloadStage) {
+    this.#stage = stage
+  }
+
+  clientOf(user: User): Pick<Store, 'range' | 'txn'> {
+    return {
+      range: (request) => this.#call(user, () => this.model.range(request)),
+      txn: (request) => this.#call(user, () => this.#txn(request)),
+    }
+  }
+
+  async #call<T>({ world, random }: User, call: () => T): Promise<T> {
+    const stage = this.#stage
+    const isFaulty = stage.nowMs() < stage.configuration.seconds * 1_000 && random.chance(0.05)
+    const fault = isFaulty ? random.pick(['lost', 'slow', 'late', 'unanswered']) : undefined
+    await pause(world, fault === 'slow' ? 2_000 : random.exponential(10))
+    if (fault === undefined || fault === 'slow') return call()
+    if (fault !== 'lost') stage.after(fault === 'late' ? random.integer(1, 3_000) : 0, call)
+    throw new AlthingError('unavailable', 'the link broke', { outcome: 'unknown' })
+  }
+
+  #txn({ compare = [], then = [], else: otherwise = [] }: TxnRequest): TxnReply {
+    const reply = this.model.apply({
+      type: 'txn',
+      session: 0,
+      sequence: 0,
+      acknowledged: 0,
+      compare,
+      then,
+      else: otherwise,
+    })
+    if (reply.ok && reply.type === 'txn') return reply.reply
+    throw new AlthingError('internal', JSON.stringify(reply))
+  }
+}
