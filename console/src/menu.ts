@@ -1,22 +1,36 @@
 import type { ComponentType } from 'preact'
 import { gateways, health, isSupervised, locks, services, snapshot } from './live/live-state.ts'
 import { t } from './text/language.ts'
+import { AlertsView } from './views/alerts/alerts-view.tsx'
+import { t as alertText } from './views/alerts/text.ts'
 import { CachesView } from './views/caches/caches-view.tsx'
 import { t as cacheText } from './views/caches/text.ts'
+import { ComputeView } from './views/compute/compute-view.tsx'
+import { t as computeText } from './views/compute/text.ts'
 import { ConfigView } from './views/config/config-view.tsx'
 import { FaultsView } from './views/faults/faults-view.tsx'
 import { GroupsView } from './views/groups-view.tsx'
 import { HealthView } from './views/health-view.tsx'
 import { KeysView } from './views/keys/keys-view.tsx'
+import { LatencyView } from './views/latency/latency-view.tsx'
+import { t as latencyText } from './views/latency/text.ts'
 import { LocksView } from './views/locks/locks-view.tsx'
+import { LogsView } from './views/logs/logs-view.tsx'
+import { t as logText } from './views/logs/text.ts'
 import { MembersView } from './views/members/members-view.tsx'
 import { OverviewView } from './views/overview-view.tsx'
 import { QueuesView } from './views/queues/queues-view.tsx'
 import { t as queueText } from './views/queues/text.ts'
+import { ResilienceView } from './views/resilience/resilience-view.tsx'
+import { t as resilienceText } from './views/resilience/text.ts'
 import { SchedulesView } from './views/schedules/schedules-view.tsx'
 import { t as scheduleText } from './views/schedules/text.ts'
 import { ServicesView } from './views/services-view.tsx'
-import { TrafficView } from './views/traffic-view.tsx'
+import { t as traceText } from './views/traces/text.ts'
+import { TracesView } from './views/traces/traces-view.tsx'
+import { TrafficView } from './views/traffic/traffic-view.tsx'
+import { t as transactionText } from './views/transactions/text.ts'
+import { TransactionsView } from './views/transactions/transactions-view.tsx'
 
 interface MenuItem {
   readonly page: ComponentType
@@ -56,15 +70,22 @@ export const menu = {
   },
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
+  transactions: { page: TransactionsView, title: () => transactionText('title') },
+  compute: { page: ComputeView, title: () => computeText('title') },
   caches: { page: CachesView, title: () => cacheText('title') },
   schedules: { page: SchedulesView, title: () => scheduleText('title') },
   services: { page: ServicesView, title: () => t('nav.services'), tally: () => services.value.length },
   config: { page: ConfigView, title: () => t('nav.config') },
+  resilience: { page: ResilienceView, title: () => resilienceText('title') },
   traffic: {
     page: TrafficView,
     title: () => t('nav.traffic'),
     tally: () => gateways.value.reduce((sum, { stats }) => sum + (stats?.metrics.sessions ?? 0), 0),
   },
+  alerts: { page: AlertsView, title: () => alertText('title') },
+  traces: { page: TracesView, title: () => traceText('title') },
+  latency: { page: LatencyView, title: () => latencyText('title') },
+  logs: { page: LogsView, title: () => logText('title') },
   /** For clusters that a supervisor on this machine runs. */
   faults: { page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
 } satisfies Readonly<Record<string, MenuItem>>

@@ -1,11 +1,14 @@
 // The operations that the blocks declare, as functions: `blocks.cron.history({ name, limit: 20 })`.
 import type { ClientOf } from '../../../src/coordination/operation.ts'
 import type { blocks as list } from '../../../src/blocks.ts'
+import type { others } from '../../../src/declared-operations.ts'
 import type { Place } from '../../../src/node/http/operation-places.ts'
 import { call, callJson } from './client.ts'
 
+type Declaring = typeof list & typeof others
+
 type Blocks = {
-  readonly [Name in keyof typeof list]: (typeof list)[Name] extends {
+  readonly [Name in keyof Declaring]: Declaring[Name] extends {
     operations: () => Promise<{ operations: infer Operations }>
   }
     ? ClientOf<Operations>

@@ -1,6 +1,7 @@
 // What a node answers under /api/v1. Types that the node itself has are imported from it; nothing of it is in the bundle.
 import type { LiveSnapshot } from '../../../src/node/http/live/live-snapshot.ts'
 import type { KeyValueView } from '../../../src/node/http/store/key-value-view.ts'
+import type { GatewayServiceView } from '../../../src/traffic/gateway.ts'
 import type { GatewayMetrics } from '../../../src/traffic/gateway-metrics.ts'
 import type { InstanceView } from '../../../src/traffic/gateway-policy.ts'
 import type { RouteRecord } from '../../../src/traffic/recent-routes.ts'
@@ -15,6 +16,14 @@ export type {
 } from '../../../src/coordination/cron/cron-types.ts'
 export type { JobDetails, JobState, JobSummary } from '../../../src/messaging/queues/job-finder.ts'
 export type { QueueSummary } from '../../../src/messaging/queues/queue-overview.ts'
+export type { Explanation, Wait, WaitKind } from '../../../src/observe/analysis/bottleneck.ts'
+export type { LogLine } from '../../../src/observe/logs/log-line.ts'
+export type { RouteReport, ServiceLink } from '../../../src/observe/analysis/routes.ts'
+export type { FigureTotal } from '../../../src/observe/figures/figure-totals.ts'
+export type { Span } from '../../../src/observe/tracing/span.ts'
+export type { TraceSummary } from '../../../src/node/observe/trace-summary.ts'
+export type { PolicySummary } from '../../../src/resilience/cluster/policy-overview.ts'
+export type { SessionWorker } from '../../../src/traffic/sessions/session-overview.ts'
 export type { Figures } from '../../../src/node/http/live/figures.ts'
 export type { LockExplanation, LockParty } from '../../../src/coordination/locks/lock-types.ts'
 export type {
@@ -41,7 +50,7 @@ export type { KeyValueView as KeyItem } from '../../../src/node/http/store/key-v
 export type { ProcessState, ProcessStatus } from '../../../src/node/supervisor.ts'
 export type { GroupView } from '../../../src/node/http/cluster/group-overview.ts'
 export type { InstanceView } from '../../../src/traffic/gateway-policy.ts'
-export type { RouteRecord } from '../../../src/traffic/recent-routes.ts'
+export type { RouteAttempt, RouteRecord } from '../../../src/traffic/recent-routes.ts'
 
 export interface KeysReply {
   readonly items: readonly KeyValueView[]
@@ -63,9 +72,11 @@ export interface Login {
 
 export interface GatewayStats {
   readonly address: string
-  /** The service whose instances it sends to. */
+  /** What it stands before. */
   readonly service: string
   readonly metrics: GatewayMetrics
+  /** Absent: a gateway of an older version. */
+  readonly services?: readonly Pick<GatewayServiceView, 'service' | 'instances'>[]
   readonly instances: readonly InstanceView[]
   /** Newest first. */
   readonly recentRoutes: readonly RouteRecord[]

@@ -4,11 +4,14 @@ import { percentile, summarise } from './gateway-summary.ts'
 
 const metrics: GatewayStats['metrics'] = {
   requests: 100,
+  unrouted: 0,
   replies: { '1xx': 1, '2xx': 95, '3xx': 0, '4xx': 1, '5xx': 2 },
   refusals: { unavailable: 1 },
   failures: { refused: 0, timeout: 0, reset: 0, malformed: 0, 'too-large': 0 },
   retries: 0,
   retriesDenied: 0,
+  hedges: 0,
+  hedgesWon: 0,
   broken: 3,
   abandoned: 5,
   ejections: 0,
@@ -17,6 +20,7 @@ const metrics: GatewayStats['metrics'] = {
   requestsOpen: 0,
   tunnelsOpen: 4,
   sessions: 7,
+  replyTimes: { buckets: [], count: 0, secondsTotal: 0 },
 }
 
 function route(
@@ -25,9 +29,11 @@ function route(
   durationMs = 5,
   status = 200,
 ): RouteRecord {
-  const attempts = [{ instanceId: 'w1', reason }]
+  const attempts = [{ instanceId: 'w1', reason, startedMs: 0 }]
   return {
+    requestId: String(atMs),
     atMs,
+    host: 'localhost',
     method: 'GET',
     path: '/',
     client: 'user:1',

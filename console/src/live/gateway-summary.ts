@@ -11,9 +11,11 @@ export interface GatewaySummary {
   readonly latency: { readonly p50: number; readonly p99: number; readonly count: number } | undefined
   /** Newest first, of all gateways. */
   readonly routes: readonly RouteRecord[]
-  /** By instance, over all gateways. */
-  readonly upstreams: readonly InstanceView[]
+  /** By service and instance, over all gateways. */
+  readonly upstreams: readonly Upstream[]
 }
+
+export type Upstream = InstanceView & { readonly service: string }
 
 const routesMax = 50
 
@@ -55,12 +57,20 @@ export function percentile(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0
 }
 
-function mergedUpstreams(stats: readonly GatewayStats[]): InstanceView[] {
-  const merged = new Map<string, InstanceView>()
-  for (const view of stats.flatMap(({ instances }) => instances)) {
-    const before = merged.get(view.id)
+/** Gateways of an older version stand before one service, and tell of its instances alone. */
+function upstreamsOf({ services, service, instances }: GatewayStats): Upstream[] {
+  return (services ?? [{ service, instances }]).flatMap((each) =>
+    each.instances.map((view) => ({ ...view, service: each.service })),
+  )
+}
+
+function mergedUpstreams(stats: readonly GatewayStats[]): Upstream[] {
+  const merged = new Map<string, Upstream>()
+  for (const view of stats.flatMap(upstreamsOf)) {
+    const key = `${view.service} ${view.id}`
+    const before = merged.get(key)
     merged.set(
-      view.id,
+      key,
       before === undefined
         ? view
         : {
@@ -72,5 +82,7 @@ function mergedUpstreams(stats: readonly GatewayStats[]): InstanceView[] {
           },
     )
   }
-  return [...merged.values()].toSorted((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }))
+  return [...merged.values()].toSorted(
+    (a, b) => a.service.localeCompare(b.service, 'en') || a.id.localeCompare(b.id, 'en', { numeric: true }),
+  )
 }

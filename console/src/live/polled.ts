@@ -10,10 +10,10 @@ export interface Polled<T> {
   refresh(): void
 }
 
-const everyMs = 2_000
+const everyMsDefault = 2_000
 
 /** `ask` must be the same function at every call. */
-export function usePolled<T>(ask: () => Promise<T>): Polled<T> {
+export function usePolled<T>(ask: () => Promise<T>, everyMs = everyMsDefault): Polled<T> {
   const [value, setValue] = useState<T>()
   const [problem, setProblem] = useState<string>()
   const [round, setRound] = useState(0)
@@ -37,6 +37,6 @@ export function usePolled<T>(ask: () => Promise<T>): Polled<T> {
       isOver = true
       clearTimeout(timer)
     }
-  }, [ask, round])
+  }, [ask, round, everyMs])
   return { value, problem, refresh: () => setRound((before) => before + 1) }
 }

@@ -1,32 +1,38 @@
 import type { ComponentChildren } from 'preact'
-import type { TextKey } from '../text/fill-in.ts'
-import { t } from '../text/language.ts'
 
-/** The head of a column: its text, after `number` for one of numbers and `wide` for one of bars. */
-type Head = TextKey | `${'number' | 'wide'} ${TextKey}` | ''
+interface Column {
+  readonly text: string
+  readonly kind?: string | undefined
+  /** Shown when the pointer rests on the head. */
+  readonly meaning?: string | undefined
+}
+
+/** The head of a column of numbers. */
+export const numbers = (text: string, meaning?: string): Column => ({ text, kind: 'number', meaning })
+/** The head of a column of bars. */
+export const bars = (text: string): Column => ({ text, kind: 'wide' })
 
 interface TableProps {
-  readonly heads: readonly Head[]
+  readonly heads: readonly (string | Column)[]
   readonly test?: string
+  /** On a narrow screen each row becomes a card, with the `data-head` of each cell as its label. Otherwise the table scrolls. */
+  readonly hasCards?: boolean
   /** The rows. */
   readonly children: ComponentChildren
 }
 
-/** A table that scrolls sideways where the screen is narrow. */
-export function Table({ heads, test, children }: TableProps) {
+export function Table({ heads, test, hasCards = false, children }: TableProps) {
+  const columns = heads.map((head): Column => (typeof head === 'string' ? { text: head } : head))
   return (
     <div class="table-scroll">
-      <table data-test={test}>
+      <table class={hasCards ? 'cards-on-phone' : undefined} data-test={test}>
         <thead>
           <tr>
-            {heads.map((head) => {
-              const [key = '', kind] = head.split(' ').toReversed()
-              return (
-                <th key={head} class={kind}>
-                  {key === '' ? null : t(key as TextKey)}
-                </th>
-              )
-            })}
+            {columns.map(({ text, kind, meaning }, place) => (
+              <th key={place} class={kind} title={meaning}>
+                {text}
+              </th>
+            ))}
           </tr>
         </thead>
         <tbody>{children}</tbody>

@@ -1,14 +1,12 @@
-import type { TextKey } from '../text/fill-in.ts'
-import { t } from '../text/language.ts'
 import { PartProblem } from './part-problem.tsx'
 
 interface ViewHeadProps {
-  readonly title: TextKey
-  readonly about?: TextKey
+  readonly title: string
+  readonly about?: string
   /** Why what the view shows cannot be read now. */
   readonly problem?: string | undefined
   /** The text of its main button. */
-  readonly action?: TextKey
+  readonly action?: string
   readonly onAction?: () => void
 }
 
@@ -16,15 +14,15 @@ export function ViewHead({ title, about, problem, action, onAction }: ViewHeadPr
   return (
     <>
       <div class="view-head">
-        <h1>{t(title)}</h1>
+        <h1>{title}</h1>
         {action === undefined ? null : (
           <span class="actions">
             <button class="button primary" type="button" onClick={onAction}>
-              {t(action)}
+              {action}
             </button>
           </span>
         )}
-        {about === undefined ? null : <p>{t(about)}</p>}
+        {about === undefined ? null : <p>{about}</p>}
       </div>
       <PartProblem problem={problem} />
     </>

@@ -411,6 +411,7 @@ export const en = {
   'traffic.sample':
     'Latency and kept share cover the {count} most recent requests, without connections that stay open.',
   'traffic.upstreams': 'Instances behind the gateway',
+  'traffic.service': 'Service',
   'traffic.open': 'Requests open',
   'traffic.routes': 'Recent routes',
   'traffic.routesNote': 'where each request went, and why',
@@ -429,10 +430,13 @@ export const en = {
   'upstream.standby': 'Standby',
 
   'route.session': 'its session is there',
+  'route.cookie': 'its cookie names this instance',
+  'route.shared': 'another gateway sent it here',
   'route.balanced': 'chosen for a new session',
   'route.moved': 'session moved',
-  'route.panic': 'all instances are ejected, so one was chosen anyway',
+  'route.panic': 'all instances are ejected or unhealthy, so one was chosen anyway',
   'route.retry': 'retried here',
+  'route.hedge': 'sent here too, as the first took long',
   'route.nowhere': 'nowhere',
   'route.left': 'left',
   'route.from.gone': 'from {from}, which is gone',

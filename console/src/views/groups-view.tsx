@@ -8,7 +8,7 @@ import { Field } from '../parts/field.tsx'
 import { Panel } from '../parts/panel.tsx'
 import { QuotaBar } from '../parts/quota-bar.tsx'
 import { attempt } from '../parts/toasts.tsx'
-import { Table } from '../parts/table.tsx'
+import { bars, numbers, Table } from '../parts/table.tsx'
 import { ViewHead } from '../parts/view-head.tsx'
 import { formatBytes, formatCount, none } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
@@ -21,23 +21,23 @@ export function GroupsView() {
   return (
     <>
       <ViewHead
-        title="nav.groups"
-        about="groups.about"
+        title={t('nav.groups')}
+        about={t('groups.about')}
         problem={problem}
-        action="groups.create"
+        action={t('groups.create')}
         onAction={() => setCreating(true)}
       />
       <Panel title={t('groups.title')}>
         <Table
           test="groups"
           heads={[
-            'groups.name',
-            'groups.leader',
-            'groups.copies',
-            'number members.term',
-            'number tile.keys',
-            'number groups.size',
-            'wide groups.quota',
+            t('groups.name'),
+            t('groups.leader'),
+            t('groups.copies'),
+            numbers(t('members.term')),
+            numbers(t('tile.keys')),
+            numbers(t('groups.size')),
+            bars(t('groups.quota')),
             '',
           ]}
         >

@@ -22,7 +22,7 @@ export function HealthView() {
   const well = findings.filter(({ severity }) => severity === 'ok')
   return (
     <>
-      <ViewHead title="nav.health" about="doctor.about" problem={problem} />
+      <ViewHead title={t('nav.health')} about={t('doctor.about')} problem={problem} />
       <Panel title={t('doctor.wrong')} note={t('doctor.wrongCount', { count: wrong.length })}>
         {wrong.length === 0 ? (
           <p class="panel-body dim" data-test="all-well">

@@ -3,7 +3,7 @@ import { clusterNowMs, elections, problemOfParts, services, staleServices } from
 import type { Staleness } from '../live/staleness.ts'
 import { Badge, Label } from '../parts/badge.tsx'
 import { Empty, Panel } from '../parts/panel.tsx'
-import { Table } from '../parts/table.tsx'
+import { numbers, Table } from '../parts/table.tsx'
 import { ViewHead } from '../parts/view-head.tsx'
 import { formatCount, formatDuration, formatMoment, none } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
@@ -13,8 +13,8 @@ export function ServicesView() {
   return (
     <>
       <ViewHead
-        title="nav.services"
-        about="services.about"
+        title={t('nav.services')}
+        about={t('services.about')}
         problem={problemOfParts('elections', 'services')}
       />
       <Elections entries={elections.value} />
@@ -53,11 +53,11 @@ function Elections({ entries }: { readonly entries: readonly ElectionEntry[] }) 
       ) : (
         <Table
           heads={[
-            'elections.name',
-            'elections.leader',
-            'number elections.term',
-            'elections.since',
-            'elections.candidates',
+            t('elections.name'),
+            t('elections.leader'),
+            numbers(t('elections.term')),
+            t('elections.since'),
+            t('elections.candidates'),
           ]}
         >
           {entries.map((entry) => (
@@ -104,15 +104,15 @@ function ServicePanel({ service, isStale }: { readonly service: ServiceEntry; re
     >
       <Table
         heads={[
-          'services.instance',
-          'services.health',
-          'services.address',
-          'services.zone',
-          'services.version',
-          'number services.weight',
-          'services.since',
-          'services.check',
-          'services.metadata',
+          t('services.instance'),
+          t('services.health'),
+          t('services.address'),
+          t('services.zone'),
+          t('services.version'),
+          numbers(t('services.weight')),
+          t('services.since'),
+          t('services.check'),
+          t('services.metadata'),
         ]}
       >
         {instances.map((instance) => (

@@ -3,7 +3,8 @@ import type { CacheSummary } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
 import { Empty } from '../../parts/panel.tsx'
-import { PartProblem } from '../../parts/part-problem.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
 import { formatCount, formatDuration, none } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { shareOf } from './hit-rate.ts'
@@ -13,39 +14,27 @@ export function CacheList() {
   const { value, problem } = usePolled(blocks.caches.list)
   return (
     <>
-      <div class="view-head">
-        <h1>{t('title')}</h1>
-        <p>{t('about')}</p>
-      </div>
-      <PartProblem problem={problem} />
+      <ViewHead title={t('title')} about={t('about')} problem={problem} />
       <section class="panel">
         {value?.length === 0 ? (
           <Empty text={t('none')} command="await althing.caches.open('users').set('ada', { age: 36 })" />
         ) : (
-          <div class="table-scroll">
-            <table data-test="caches">
-              <thead>
-                <tr>
-                  <th>{t('cache')}</th>
-                  <th class="number" title={t('hitRateMeaning')}>
-                    {t('hitRate')}
-                  </th>
-                  <th class="number">{t('entries')}</th>
-                  <th class="number">{t('loads')}</th>
-                  <th class="number">{t('loadsFailed')}</th>
-                  <th class="number" title={t('stalenessMeaning')}>
-                    {t('staleness')}
-                  </th>
-                  <th>{t('hottest')}</th>
-                </tr>
-              </thead>
-              <tbody>
-                {(value ?? []).map((cache) => (
-                  <CacheRow key={cache.name} cache={cache} />
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            test="caches"
+            heads={[
+              t('cache'),
+              numbers(t('hitRate'), t('hitRateMeaning')),
+              numbers(t('entries')),
+              numbers(t('loads')),
+              numbers(t('loadsFailed')),
+              numbers(t('staleness'), t('stalenessMeaning')),
+              t('hottest'),
+            ]}
+          >
+            {(value ?? []).map((cache) => (
+              <CacheRow key={cache.name} cache={cache} />
+            ))}
+          </Table>
         )}
       </section>
     </>

@@ -4,6 +4,7 @@ import type { CacheSummary } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
 import { formatCount, formatDuration, formatRate } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { CacheDialog, type CacheOrder } from './cache-dialog.tsx'
@@ -130,26 +131,18 @@ function HotKeys({
       {hotKeys.length === 0 ? (
         <p class="panel-body dim">{t('noHotKeys')}</p>
       ) : (
-        <table data-test="hot-keys">
-          <thead>
-            <tr>
-              <th>{t('key')}</th>
-              <th class="number">{t('rate')}</th>
+        <Table test="hot-keys" heads={[t('key'), numbers(t('rate'))]}>
+          {hotKeys.map(({ key, perSecond }) => (
+            <tr key={key}>
+              <td class="break">
+                <button class="quiet mono" type="button" onClick={() => onChoose(key)}>
+                  {key}
+                </button>
+              </td>
+              <td class="number nowrap">{t('perSecond', { rate: formatRate(perSecond, locale.value) })}</td>
             </tr>
-          </thead>
-          <tbody>
-            {hotKeys.map(({ key, perSecond }) => (
-              <tr key={key}>
-                <td class="break">
-                  <button class="quiet mono" type="button" onClick={() => onChoose(key)}>
-                    {key}
-                  </button>
-                </td>
-                <td class="number nowrap">{t('perSecond', { rate: formatRate(perSecond, locale.value) })}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       )}
     </Panel>
   )

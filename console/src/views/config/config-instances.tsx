@@ -2,7 +2,7 @@ import type { ConfigDocument, ConfigInstance } from '../../api/config-types.ts'
 import { clusterNowMs } from '../../live/live-state.ts'
 import { Badge, Label } from '../../parts/badge.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
-import { Table } from '../../parts/table.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
 import { formatCount, formatDuration, formatMoment } from '../../text/format.ts'
 import { locale, t } from '../../text/language.ts'
 
@@ -27,12 +27,12 @@ export function ConfigInstances({ document, instances }: ConfigInstancesProps) {
         <Table
           test="config-instances"
           heads={[
-            'services.instance',
-            'number config.version',
-            'number config.place',
-            'config.labels',
-            'config.state',
-            'config.since',
+            t('services.instance'),
+            numbers(t('config.version')),
+            numbers(t('config.place')),
+            t('config.labels'),
+            t('config.state'),
+            t('config.since'),
           ]}
         >
           {instances.map((each) => (

@@ -88,7 +88,7 @@ interface ValuesTableProps {
 
 function ValuesTable({ effective, own, isLocked, onEdit, onUnset }: ValuesTableProps) {
   return (
-    <Table test="config-values" heads={['config.key', 'config.value', 'config.from', '']}>
+    <Table test="config-values" heads={[t('config.key'), t('config.value'), t('config.from'), '']}>
       {Object.entries(effective.values).map(([key, value]) => (
         <ValueRow
           key={key}

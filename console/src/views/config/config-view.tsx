@@ -7,7 +7,7 @@ import { Field } from '../../parts/field.tsx'
 import { Dialog } from '../../parts/dialog.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
 import { subject } from '../../route.ts'
-import { Table } from '../../parts/table.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
 import { ViewHead } from '../../parts/view-head.tsx'
 import { formatCount, formatMoment, none } from '../../text/format.ts'
 import { locale, t } from '../../text/language.ts'
@@ -28,10 +28,10 @@ function ConfigScopes() {
   return (
     <>
       <ViewHead
-        title="nav.config"
-        about="config.about"
+        title={t('nav.config')}
+        about={t('config.about')}
         problem={problem}
-        action="config.new"
+        action={t('config.new')}
         onAction={() => setOpening(true)}
       />
       <Panel title={t('config.title')}>
@@ -41,12 +41,12 @@ function ConfigScopes() {
           <Table
             test="configs"
             heads={[
-              'config.scope',
-              'number config.version',
-              'config.release',
-              'number tile.keys',
-              'config.schema',
-              'config.lastChange',
+              t('config.scope'),
+              numbers(t('config.version')),
+              t('config.release'),
+              numbers(t('tile.keys')),
+              t('config.schema'),
+              t('config.lastChange'),
             ]}
           >
             {(value ?? []).map((scope) => (

@@ -30,7 +30,7 @@ export function FaultsView() {
   }
   return (
     <>
-      <ViewHead title="nav.faults" about="faults.about" problem={problemOfParts('processes')} />
+      <ViewHead title={t('nav.faults')} about={t('faults.about')} problem={problemOfParts('processes')} />
       {kinds.map((kind) => (
         <Processes key={kind} kind={kind} onFault={ask} />
       ))}

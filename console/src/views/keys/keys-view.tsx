@@ -1,9 +1,9 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { ViewHead } from '../../parts/view-head.tsx'
 import { t } from '../../text/language.ts'
 import { KeyDetail } from './key-detail.tsx'
 import { KeyList } from './key-list.tsx'
 import { PutDialog } from './put-dialog.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
 import {
   failure,
   followStore,
@@ -23,7 +23,7 @@ export function KeysView() {
   useEffect(followStore, [])
   return (
     <>
-      <ViewHead title="nav.keys" action="keys.put" onAction={() => setPutting(true)} />
+      <ViewHead title={t('nav.keys')} action={t('keys.put')} onAction={() => setPutting(true)} />
       <KeyTools />
       {failure.value === undefined ? null : (
         <div class="notice bad" role="alert">

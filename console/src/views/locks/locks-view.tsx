@@ -3,6 +3,7 @@ import type { LockExplanation, LockParty, PermitParty, SemaphoreExplanation } fr
 import { locks, problemOfParts, semaphores } from '../../live/live-state.ts'
 import { Label } from '../../parts/badge.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
+import { TraceLink } from '../../parts/trace-link.tsx'
 import { ViewHead } from '../../parts/view-head.tsx'
 import { t } from '../../text/language.ts'
 import { type Forced, ForceReleaseDialog } from './force-release-dialog.tsx'
@@ -15,7 +16,11 @@ export function LocksView() {
   const [limited, setLimited] = useState<SemaphoreExplanation>()
   return (
     <>
-      <ViewHead title="nav.locks" about="locks.about" problem={problemOfParts('locks', 'semaphores')} />
+      <ViewHead
+        title={t('nav.locks')}
+        about={t('locks.about')}
+        problem={problemOfParts('locks', 'semaphores')}
+      />
       {locks.value.length === 0 ? (
         <section class="panel">
           <Empty text={t('locks.none')} command="npx althing lock nightly -- node job.js" />
@@ -69,7 +74,12 @@ function LockPanel({
     )
   }
   return (
-    <Panel title={<span class="mono break">{name}</span>} note={lineNote(waiters.length)} isPadded>
+    <Panel
+      title={<span class="mono break">{name}</span>}
+      note={lineNote(waiters.length)}
+      end={<TraceLink search={{ operation: name }} />}
+      isPadded
+    >
       <ol class="queue" data-lock={name}>
         {holders.map((holder) => {
           const together = namesHeldTogether(locks.value, name, holder)
@@ -109,9 +119,12 @@ function SemaphorePanel({
       title={<span class="mono break">{name}</span>}
       note={`${out}${by} · ${lineNote(waiters.length)}`}
       end={
-        <button class="button small" type="button" onClick={onLimit}>
-          {t('semaphores.setLimit')}
-        </button>
+        <span class="button-row">
+          <TraceLink search={{ operation: name }} />
+          <button class="button small" type="button" onClick={onLimit}>
+            {t('semaphores.setLimit')}
+          </button>
+        </span>
       }
       isPadded
     >

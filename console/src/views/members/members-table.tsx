@@ -4,7 +4,7 @@ import { httpAddresses, selfId } from '../../live/live-state.ts'
 import { Badge, Label, type Tone } from '../../parts/badge.tsx'
 import { LagBar } from '../../parts/lag-bar.tsx'
 import { Panel } from '../../parts/panel.tsx'
-import { Table } from '../../parts/table.tsx'
+import { bars, numbers, Table } from '../../parts/table.tsx'
 import { formatCount, formatDuration, none } from '../../text/format.ts'
 import { locale, t } from '../../text/language.ts'
 
@@ -15,15 +15,15 @@ export function MembersTable({ cluster }: { readonly cluster: ClusterReply }) {
       <Table
         test="members"
         heads={[
-          'members.node',
-          'members.state',
-          'members.role',
-          'number members.term',
-          'number members.commit',
-          'number members.applied',
-          'wide members.lag',
-          'number members.uptime',
-          'members.address',
+          t('members.node'),
+          t('members.state'),
+          t('members.role'),
+          numbers(t('members.term')),
+          numbers(t('members.commit')),
+          numbers(t('members.applied')),
+          bars(t('members.lag')),
+          numbers(t('members.uptime')),
+          t('members.address'),
         ]}
       >
         {cluster.members.map((member) => (

@@ -29,10 +29,10 @@ export function MembersView() {
   return (
     <>
       <ViewHead
-        title="nav.members"
-        about="membership.about"
+        title={t('nav.members')}
+        about={t('membership.about')}
         problem={problem}
-        action="membership.add"
+        action={t('membership.add')}
         onAction={() => setQuestion({ what: 'add' })}
       />
       {invitation === undefined ? null : (

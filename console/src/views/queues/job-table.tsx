@@ -5,6 +5,7 @@ import { clusterNowMs } from '../../live/live-state.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Label } from '../../parts/badge.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
 import { formatDuration } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { StateBadge } from './queue-badges.tsx'
@@ -73,24 +74,11 @@ function Pager({
 
 function Rows({ queue, jobs }: { readonly queue: string; readonly jobs: readonly JobSummary[] }) {
   return (
-    <div class="table-scroll">
-      <table data-test="jobs">
-        <thead>
-          <tr>
-            <th>{t('job')}</th>
-            <th>{t('state')}</th>
-            <th class="number">{t('attempts')}</th>
-            <th>{t('when')}</th>
-            <th>{t('said')}</th>
-          </tr>
-        </thead>
-        <tbody>
-          {jobs.map((job) => (
-            <JobRow key={job.id} queue={queue} job={job} />
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table test="jobs" heads={[t('job'), t('state'), numbers(t('attempts')), t('when'), t('said')]}>
+      {jobs.map((job) => (
+        <JobRow key={job.id} queue={queue} job={job} />
+      ))}
+    </Table>
   )
 }
 

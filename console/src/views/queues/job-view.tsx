@@ -5,6 +5,7 @@ import type { JobDetails } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
+import { TraceLink } from '../../parts/trace-link.tsx'
 import { formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { StateBadge } from './queue-badges.tsx'
@@ -88,7 +89,11 @@ function JobPanels({ job }: { readonly job: JobDetails }) {
   ] as const
   return (
     <div class="job" data-test="job">
-      <Panel title={t('job')} isPadded>
+      <Panel
+        title={t('job')}
+        end={<TraceLink search={{ attribute: `messaging.message.id=${job.id}` }} />}
+        isPadded
+      >
         <dl class="facts">
           {facts.map(([name, value]) =>
             value === undefined ? null : (

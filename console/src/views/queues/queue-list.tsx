@@ -4,7 +4,8 @@ import { clusterNowMs } from '../../live/live-state.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'
 import { Empty } from '../../parts/panel.tsx'
-import { PartProblem } from '../../parts/part-problem.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
 import { formatCount, formatDuration, formatRate, none } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { QueueMarks } from './queue-badges.tsx'
@@ -19,42 +20,24 @@ export function QueueList() {
   const { value, problem } = usePolled(blocks.queues.list)
   return (
     <>
-      <div class="view-head">
-        <h1>{t('title')}</h1>
-        <p>{t('about')}</p>
-      </div>
-      <PartProblem problem={problem} />
+      <ViewHead title={t('title')} about={t('about')} problem={problem} />
       <section class="panel">
         {value?.length === 0 ? (
           <Empty text={t('none')} command="await althing.queues.open('mails').add({ to: 'ada' })" />
         ) : (
-          <div class="table-scroll">
-            <table data-test="queues">
-              <thead>
-                <tr>
-                  <th>{t('queue')}</th>
-                  {counted.map((state) => (
-                    <th key={state} class="number">
-                      {t(`state.${state}`)}
-                    </th>
-                  ))}
-                  <th class="number" title={t('oldestMeaning')}>
-                    {t('oldest')}
-                  </th>
-                  {rates.map((rate) => (
-                    <th key={rate} class="number">
-                      {t(rate)}
-                    </th>
-                  ))}
-                </tr>
-              </thead>
-              <tbody>
-                {(value ?? []).map((queue) => (
-                  <QueueRow key={queue.name} queue={queue} />
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            test="queues"
+            heads={[
+              t('queue'),
+              ...counted.map((state) => numbers(t(`state.${state}`))),
+              numbers(t('oldest'), t('oldestMeaning')),
+              ...rates.map((rate) => numbers(t(rate))),
+            ]}
+          >
+            {(value ?? []).map((queue) => (
+              <QueueRow key={queue.name} queue={queue} />
+            ))}
+          </Table>
         )}
       </section>
     </>

@@ -1,5 +1,6 @@
 import type { CronOutcome, CronRecord } from '../../api/types.ts'
 import { Badge, Label, type Tone } from '../../parts/badge.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
 import { formatDuration, formatLatency, formatMoment, none } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
@@ -17,24 +18,11 @@ const tones: Readonly<Record<CronOutcome, Tone>> = {
 export function ScheduleHistory({ records }: { readonly records: readonly CronRecord[] }) {
   if (records.length === 0) return <p class="panel-body dim">{t('historyNone')}</p>
   return (
-    <div class="table-scroll">
-      <table>
-        <thead>
-          <tr>
-            <th>{t('occurrence')}</th>
-            <th>{t('outcome')}</th>
-            <th class="number">{t('took')}</th>
-            <th>{t('on')}</th>
-            <th>{t('said')}</th>
-          </tr>
-        </thead>
-        <tbody>
-          {records.map((record) => (
-            <RecordRow key={`${record.id} ${record.outcome} ${record.attempt ?? 0}`} record={record} />
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table heads={[t('occurrence'), t('outcome'), numbers(t('took')), t('on'), t('said')]}>
+      {records.map((record) => (
+        <RecordRow key={`${record.id} ${record.outcome} ${record.attempt ?? 0}`} record={record} />
+      ))}
+    </Table>
   )
 }
 

@@ -5,7 +5,7 @@ import { clusterNowMs } from '../../live/live-state.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge, Label } from '../../parts/badge.tsx'
 import { Empty, Panel } from '../../parts/panel.tsx'
-import { PartProblem } from '../../parts/part-problem.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
 import { formatDuration, formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { t } from './text.ts'
@@ -22,11 +22,7 @@ export function SchedulesView() {
   const [order, setOrder] = useState<ScheduleOrder>()
   return (
     <>
-      <div class="view-head">
-        <h1>{t('title')}</h1>
-        <p>{t('about')}</p>
-      </div>
-      <PartProblem problem={problem} />
+      <ViewHead title={t('title')} about={t('about')} problem={problem} />
       {value?.length === 0 ? (
         <section class="panel">
           <Empty

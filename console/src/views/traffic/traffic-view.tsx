@@ -1,22 +1,33 @@
-import type { GatewayEntry, InstanceView, RouteRecord } from '../api/types.ts'
-import { type GatewaySummary, summarise } from '../live/gateway-summary.ts'
-import { gateways, history, problemOfParts, snapshot } from '../live/live-state.ts'
-import { latestOf } from '../live/rate-history.ts'
-import { Badge, type Tone } from '../parts/badge.tsx'
-import { Empty, Panel } from '../parts/panel.tsx'
-import { RateChart } from '../parts/rate-chart.tsx'
-import { ShareBar } from '../parts/share-bar.tsx'
-import { Table } from '../parts/table.tsx'
-import { ViewHead } from '../parts/view-head.tsx'
-import { formatClock, formatCount, formatLatency, formatPercent, formatRate, none } from '../text/format.ts'
-import { locale, t } from '../text/language.ts'
+import type { GatewayEntry, InstanceView, RouteRecord } from '../../api/types.ts'
+import { type GatewaySummary, summarise, type Upstream } from '../../live/gateway-summary.ts'
+import { gateways, history, problemOfParts, snapshot } from '../../live/live-state.ts'
+import { latestOf } from '../../live/rate-history.ts'
+import { Badge, type Tone } from '../../parts/badge.tsx'
+import { Empty, Panel } from '../../parts/panel.tsx'
+import { RateChart } from '../../parts/rate-chart.tsx'
+import { ShareBar } from '../../parts/share-bar.tsx'
+import { bars, numbers, Table } from '../../parts/table.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
+import {
+  formatClock,
+  formatCount,
+  formatLatency,
+  formatPercent,
+  formatRate,
+  none,
+} from '../../text/format.ts'
+import { locale, t } from '../../text/language.ts'
+import { explainRequest, RequestSearch } from './request-search.tsx'
+import { RouteAttempts } from './route-attempts.tsx'
+import { t as explained } from './text.ts'
+import { WebSocketSessions } from './web-socket-sessions.tsx'
 
 export function TrafficView() {
   const entries = gateways.value
   const summary = summarise(entries)
   return (
     <>
-      <ViewHead title="nav.traffic" about="traffic.about" problem={problemOfParts('services')} />
+      <ViewHead title={t('nav.traffic')} about={t('traffic.about')} problem={problemOfParts('services')} />
       {entries
         .filter(({ stats }) => stats === null)
         .map((entry) => (
@@ -29,6 +40,7 @@ export function TrafficView() {
       ) : (
         <Traffic summary={summary} />
       )}
+      <WebSocketSessions />
     </>
   )
 }
@@ -55,6 +67,7 @@ function Traffic({ summary }: { readonly summary: GatewaySummary }) {
         figures={history.value}
       />
       <Upstreams upstreams={summary.upstreams} />
+      <RequestSearch />
       <Routes routes={summary.routes} />
     </>
   )
@@ -99,23 +112,25 @@ const stateTones: Readonly<Record<InstanceView['state'], Tone>> = {
   standby: 'plain',
 }
 
-function Upstreams({ upstreams }: { readonly upstreams: readonly InstanceView[] }) {
+function Upstreams({ upstreams }: { readonly upstreams: readonly Upstream[] }) {
   const max = Math.max(0, ...upstreams.map(({ sessions }) => sessions))
   return (
     <Panel title={t('traffic.upstreams')}>
       <Table
         heads={[
-          'services.instance',
-          'members.state',
-          'wide traffic.sessions',
-          'number traffic.open',
-          'number traffic.tunnels',
-          'services.address',
+          t('services.instance'),
+          t('traffic.service'),
+          t('members.state'),
+          bars(t('traffic.sessions')),
+          numbers(t('traffic.open')),
+          numbers(t('traffic.tunnels')),
+          t('services.address'),
         ]}
       >
         {upstreams.map((each) => (
-          <tr key={each.id}>
+          <tr key={`${each.service} ${each.id}`}>
             <td class="member-name">{each.id}</td>
+            <td class="mono">{each.service}</td>
             <td title={each.ejectionCause}>
               <Badge tone={stateTones[each.state]}>{t(`upstream.${each.state}`)}</Badge>
             </td>
@@ -138,24 +153,21 @@ function Routes({ routes }: { readonly routes: readonly RouteRecord[] }) {
       {routes.length === 0 ? (
         <Empty text={t('traffic.noRoutes')} />
       ) : (
-        <div class="table-scroll routes">
-          <table>
-            <thead>
-              <tr>
-                <th>{t('traffic.time')}</th>
-                <th>{t('traffic.client')}</th>
-                <th>{t('traffic.request')}</th>
-                <th>{t('traffic.route')}</th>
-                <th class="number">{t('traffic.status')}</th>
-                <th class="number">{t('traffic.duration')}</th>
-              </tr>
-            </thead>
-            <tbody>
-              {routes.map((route, i) => (
-                <RouteRow key={`${route.atMs} ${i}`} route={route} />
-              ))}
-            </tbody>
-          </table>
+        <div class="routes">
+          <Table
+            heads={[
+              t('traffic.time'),
+              t('traffic.client'),
+              t('traffic.request'),
+              t('traffic.route'),
+              numbers(t('traffic.status')),
+              numbers(t('traffic.duration')),
+            ]}
+          >
+            {routes.map((route, i) => (
+              <RouteRow key={`${route.atMs} ${i}`} route={route} />
+            ))}
+          </Table>
         </div>
       )}
     </Panel>
@@ -163,28 +175,30 @@ function Routes({ routes }: { readonly routes: readonly RouteRecord[] }) {
 }
 
 function RouteRow({ route }: { readonly route: RouteRecord }) {
-  const { atMs, client, method, path, attempts, status, durationMs } = route
+  const { requestId, atMs, client, method, path, rule, service, attempts, refusal, status, durationMs } =
+    route
   return (
     <tr>
       <td class="nowrap dim">{formatClock(atMs, locale.value)}</td>
       <td class="mono nowrap">{client}</td>
       <td class="mono break">
-        {method} {path}
+        <button
+          class="plain"
+          type="button"
+          title={explained('explain')}
+          onClick={() => void explainRequest(requestId)}
+        >
+          {method} {path}
+        </button>
       </td>
       <td>
-        {attempts.length === 0 ? <span class="dim">{t('route.nowhere')}</span> : null}
-        {attempts.map((attempt, i) => (
-          <div key={i}>
-            <span class="mono">{attempt.instanceId}</span>{' '}
-            <span class="dim">
-              {t(`route.${attempt.reason}`)}
-              {attempt.movedFrom === undefined
-                ? ''
-                : ` ${t(`route.from.${attempt.movedFrom.cause}`, { from: attempt.movedFrom.instanceId })}`}
-              {attempt.failure === undefined ? '' : ` · ${attempt.failure}`}
-            </span>
+        {service === undefined ? null : (
+          <div class="dim break">
+            {service} · {rule}
           </div>
-        ))}
+        )}
+        <RouteAttempts attempts={attempts} />
+        {refusal === undefined ? null : <div class="dim break">{refusal}</div>}
       </td>
       <td class="number">
         {status >= 500 ? <Badge tone="bad">{status}</Badge> : status === 0 ? t('route.left') : status}

@@ -1,0 +1,19 @@
+/** Names with their values. Those without a value are left out. */
+export function Facts({
+  of,
+}: {
+  readonly of: readonly (readonly [name: string, value: string | undefined])[]
+}) {
+  return (
+    <dl class="facts">
+      {of
+        .filter(([, value = '']) => value !== '')
+        .map(([name, value]) => (
+          <>
+            <dt>{name}</dt>
+            <dd class="break">{value}</dd>
+          </>
+        ))}
+    </dl>
+  )
+}

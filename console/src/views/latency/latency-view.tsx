@@ -1,0 +1,135 @@
+import { useCallback } from 'preact/hooks'
+import { blocks } from '../../api/blocks.ts'
+import type { FigureTotal, RouteReport, ServiceLink } from '../../api/types.ts'
+import { usePolled } from '../../live/polled.ts'
+import { Badge } from '../../parts/badge.tsx'
+import { Empty, Panel } from '../../parts/panel.tsx'
+import { PartProblem } from '../../parts/part-problem.tsx'
+import { SearchFields } from '../../parts/search-fields.tsx'
+import { numbers, Table } from '../../parts/table.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
+import { search, subject } from '../../route.ts'
+import { formatCount, formatLatency, formatPercent } from '../../text/format.ts'
+import { locale } from '../../text/language.ts'
+import { waitText } from '../traces/wait-text.ts'
+import { Figures } from './figures.tsx'
+import { ServiceMap } from './service-map.tsx'
+import { t } from './text.ts'
+
+interface Reports {
+  readonly routes: readonly RouteReport[]
+  readonly links: readonly ServiceLink[]
+  readonly figures: readonly FigureTotal[]
+}
+
+/** A node reads hundreds of traces for an answer. */
+const everyMs = 10_000
+
+async function ask(): Promise<Reports> {
+  const { service } = search.value
+  const [routes, links, figures] = await Promise.all([
+    blocks.traces.latency({ service }),
+    blocks.traces.serviceMap({ service }),
+    blocks.figures.list(),
+  ])
+  const isMeant = (figure: FigureTotal): boolean => (service ?? '') === '' || figure.service === service
+  return { routes, links, figures: figures.filter(isMeant) }
+}
+
+export function LatencyView() {
+  const asked = subject.value
+  const { value, problem } = usePolled(useCallback(ask, [asked]), everyMs)
+  return (
+    <>
+      <ViewHead title={t('title')} about={t('about')} />
+      <SearchFields fields={[{ name: 'service', label: t('service') }]} />
+      <PartProblem problem={problem} />
+      {value === undefined ? null : <Answer reports={value} isSearch={asked !== ''} />}
+      <Figures figures={value?.figures ?? []} />
+    </>
+  )
+}
+
+function Answer({ reports, isSearch }: { readonly reports: Reports; readonly isSearch: boolean }) {
+  const { routes, links } = reports
+  if (routes.length === 0)
+    return (
+      <section class="panel">
+        {isSearch ? (
+          <Empty text={t('noneMatches')} />
+        ) : (
+          <Empty text={t('none')} command="await open('althing://…', { traces: true })" />
+        )}
+      </section>
+    )
+  return (
+    <>
+      <Panel title={t('routes')}>
+        <Table
+          hasCards
+          test="routes"
+          heads={[
+            t('route'),
+            numbers(t('requests')),
+            numbers(t('failed')),
+            numbers(t('p50')),
+            numbers(t('p99')),
+            t('waits'),
+            t('slowest'),
+          ]}
+        >
+          {routes.map((report) => (
+            <RouteRow key={`${report.service} ${report.route}`} report={report} />
+          ))}
+        </Table>
+      </Panel>
+      <ServiceMap links={links} />
+    </>
+  )
+}
+
+const waitsShown = 2
+const slowestShown = 3
+
+function RouteRow({ report }: { readonly report: RouteReport }) {
+  const { service, route, requests, failed, p50Ms, p99Ms, waits, slowest } = report
+  const count = (value: number): string => formatCount(value, locale.value)
+  const time = (ms: number): string => formatLatency(ms, locale.value)
+  const waitedMs = waits.reduce((sum, { ms }) => sum + ms, 0)
+  return (
+    <tr data-route={route}>
+      <td class="break">
+        <span class="mono">{route}</span>
+        <div class="dim">{service}</div>
+      </td>
+      <td class="number" data-head={t('requests')}>
+        {count(requests)}
+      </td>
+      <td class="number" data-head={t('failed')}>
+        {failed > 0 ? <Badge tone="bad">{count(failed)}</Badge> : 0}
+      </td>
+      <td class="number nowrap" data-head={t('p50')}>
+        {time(p50Ms)}
+      </td>
+      <td class="number nowrap" data-head={t('p99')}>
+        {time(p99Ms)}
+      </td>
+      <td class="break" data-head={t('waits')}>
+        {waits.slice(0, waitsShown).map((wait) => (
+          <div key={`${wait.kind} ${wait.spanId}`}>
+            <span class="dim">{formatPercent(wait.ms / waitedMs, locale.value)}</span> {waitText(wait)}
+          </div>
+        ))}
+      </td>
+      <td class="break" data-head={t('slowest')}>
+        {slowest.slice(0, slowestShown).map(({ traceId, totalMs, sentence }) => (
+          <div key={traceId}>
+            <a class="nowrap" href={`#/traces/${traceId}`} title={sentence}>
+              {time(totalMs)}
+            </a>
+          </div>
+        ))}
+      </td>
+    </tr>
+  )
+}

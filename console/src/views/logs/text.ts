@@ -1,0 +1,36 @@
+import { textsOf } from '../../text/language.ts'
+
+export const t = textsOf(
+  {
+    title: 'Logs',
+    about: 'What all nodes and programs have written, the newest first.',
+    text: 'Text',
+    textHint: 'part of the message or of a field',
+    service: 'Service',
+    trace: 'Trace',
+    level: 'Level',
+    debug: 'All',
+    info: 'Info and worse',
+    warn: 'Warnings and errors',
+    error: 'Errors',
+    none: 'No line matches.',
+    more: 'These are the newest {count}. Search for more, or choose a time.',
+    toTrace: 'Trace',
+  },
+  {
+    title: '日志',
+    about: '所有节点和程序写下的日志，最新的在前。',
+    text: '文本',
+    textHint: '消息或字段的一部分',
+    service: '服务',
+    trace: '链路',
+    level: '级别',
+    debug: '全部',
+    info: '信息及以上',
+    warn: '警告和错误',
+    error: '错误',
+    none: '没有匹配的日志。',
+    more: '仅显示最新的 {count} 行。请缩小搜索范围或选择时间。',
+    toTrace: '链路',
+  },
+)

@@ -1,0 +1,58 @@
+import { useState } from 'preact/hooks'
+import { blocks } from '../../api/blocks.ts'
+import type { PolicySummary } from '../../api/types.ts'
+import { usePolled } from '../../live/polled.ts'
+import { Empty } from '../../parts/panel.tsx'
+import { PartProblem } from '../../parts/part-problem.tsx'
+import { type Order, OrderDialog } from './order-dialog.tsx'
+import { PolicyPanel } from './policy-panel.tsx'
+import { t } from './text.ts'
+
+/** What is refused now, since when, why, by whom, and what an operator can do. */
+export function ResilienceView() {
+  const { value, problem, refresh } = usePolled(blocks.resilience.list)
+  const [order, setOrder] = useState<Order>()
+  return (
+    <>
+      <div class="view-head">
+        <h1>{t('title')}</h1>
+        <p>{t('about')}</p>
+        {value === undefined ? null : (
+          <span class="actions button-row">
+            <span data-test="level">{t('level', { level: value.level })}</span>
+            <button
+              class="button"
+              type="button"
+              onClick={() => setOrder({ kind: 'changeLevel', name: '', value: String(value.level) })}
+            >
+              {t('changeLevel')}
+            </button>
+          </span>
+        )}
+      </div>
+      <PartProblem problem={problem} />
+      {value?.policies.length === 0 ? (
+        <section class="panel">
+          <Empty
+            text={t('none')}
+            command="althing.resilience.policy('orders', { breaker: { shared: true } })"
+          />
+        </section>
+      ) : (
+        byTrouble(value?.policies ?? []).map((policy) => (
+          <PolicyPanel key={policy.name} policy={policy} onOrder={setOrder} />
+        ))
+      )}
+      {order === undefined ? null : (
+        <OrderDialog order={order} onClose={() => setOrder(undefined)} onDone={refresh} />
+      )}
+    </>
+  )
+}
+
+/** What needs a look comes first. */
+function byTrouble(policies: readonly PolicySummary[]): readonly PolicySummary[] {
+  const trouble = ({ open, refusing, forced }: PolicySummary): number =>
+    Number(open > 0 || refusing.length > 0 || forced !== undefined)
+  return policies.toSorted((a, b) => trouble(b) - trouble(a))
+}
