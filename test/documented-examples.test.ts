@@ -3,12 +3,14 @@ import path from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { readText, root } from './architecture/source-tree.ts'
 
-/** What each program in docs/examples prints, by the page of docs/blocks that shows it. The README's is in readme.test.ts. */
+/** What each program in docs/examples prints, by the name of its file: the page of docs/blocks that shows it. The README's is in readme.test.ts. */
 const printed: Readonly<Record<string, readonly unknown[][]>> = {
+  alerts: [[['rules', 'webhook']]],
   barrier: [['all 3 are there'], ['all have left'], ['open']],
   bullmq: [['blue car']],
   bus: [['orders.eu.placed', 7], [3]],
   cache: [[{ id: 'ada', name: 'ADA' }], [{ id: 'ada', name: 'ADA' }], [1]],
+  calls: [['order 42 has 2 items']],
   checker: [['violation'], [true]],
   chord: [['stored:', true], ['Sumer is icumen in']],
   conformance: [
@@ -27,6 +29,12 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
   ],
   'counters-crdt': [[7n, 7n]],
   cron: [['manual run succeeded: {"sent":42}'], [true]],
+  'deployed-services': [['sent to ada']],
+  'map-reduce': [[{ be: 2, not: 1, or: 1, to: 2 }]],
+  scheduler: [['It needs more than any worker has: too little memory on 1 worker.']],
+  saga: [['reserved a lamp'], ['released a lamp'], ['order 7 was rolled back: charge: card declined']],
+  transactions: [[3]],
+  idempotency: [[[1, 1]]],
   discovery: [[['api-1 at 10.0.0.3:80']], ['ask api-1'], ['nobody is left']],
   election: [['node-2 leads: 10.0.0.2:80, term grew: true']],
   'election-protocols': [
@@ -37,31 +45,48 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
     [false, true],
     [false, true],
   ],
-  gateway: [[503]],
+  figures: [['two orders, 24.9 euros']],
+  gateway: [['orders got /7'], ['/orders']],
+  'gateway-tls': [['https'], ['h2']],
   'http-cache': [['make', '/news'], ['althing; hit']],
   ids: [[true, true, 19], ['billing-1'], ['1,2,3'], [true, 'uuid']],
   fencing: [[204], [204], [412, 'sent'], ['stale-token']],
   lock: [[null], [2]],
+  'load-balancing': [['worker-1', true]],
   local: [[{ text: 'hello' }]],
+  logs: [['info and worse are sent']],
   'memory-cache': [['<h1>Hello</h1>', undefined], [{ hits: 1, misses: 1, deleted: 1 }], [true, false]],
   'message-types': [[{ total: 7, currency: 'EUR' }]],
+  'middleware-express': [['Hello!', '"default";q=100;w=60'], [503]],
+  'middleware-fastify': [['Hello!']],
+  'middleware-hono': [[200], [429]],
+  'middleware-nest': [['visit 1']],
   migrate: [[1, 3]],
   'multi-lock': [[['accounts/42', 'accounts/7'], null]],
   queue: [['sent to ada@example.com']],
   'read-write-lock': [[true], [null], ['write']],
   'replicated-cache': [[['apples', 'pears']]],
+  'shared-resilience': [['order 42']],
+  resilience: [['order 42, not cancelled: true'], ['none'], [3]],
   semaphore: [
     [1, null],
     [10, 10],
   ],
   'logical-clocks': [[-1], ['concurrent', 'before', 'after'], ['concurrent', 1], [true, 10_000_000]],
   membership: [[['b alive', 'a alive']]],
+  sessions: [['1: hello']],
   'simulate-your-code': [['failing seeds:', []]],
+  tracing: [['ada has ordered, 6 are left']],
   tree: [['/workers/w-0000000000'], [1, 'children-changed'], [['w-0000000001']]],
   store: [
     [true, ['stock/apples 2', 'stock/pears 5']],
     ['stock/figs', 7],
   ],
+}
+
+/** The files of pages that show several programs. Others show the one of their name. */
+const several: Readonly<Record<string, readonly string[]>> = {
+  middleware: ['middleware-express', 'middleware-fastify', 'middleware-hono', 'middleware-nest'],
 }
 
 /** Without the old names of pages, which only lead on to the new ones. */
@@ -78,9 +103,13 @@ function programs(page: string): string[] {
 
 test('what a page shows as a program is the file of docs/examples that is run here', () => {
   const shown = pages.filter((page) => programs(page).length > 0)
-  expect(shown.toSorted()).toEqual(Object.keys(printed).toSorted())
+  const files = (page: string): readonly string[] => several[page] ?? [page]
+  expect(shown.flatMap(files).toSorted()).toEqual(Object.keys(printed).toSorted())
   for (const page of shown)
-    expect([page, ...programs(page)]).toEqual([page, readText(`docs/examples/${page}.ts`)])
+    expect([page, ...programs(page)]).toEqual([
+      page,
+      ...files(page).map((file) => readText(`docs/examples/${file}.ts`)),
+    ])
 })
 
 test.each(Object.entries(printed))('the example of %s runs and prints what it says', async (page, lines) => {

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
+import { recipeNames } from '../src/testing/recipe-simulation/recipe-names.ts'
 import { mutations } from './mutations/mutations.ts'
 
 const sourceUrl = (file: string): URL => new URL(`../src/${file}`, import.meta.url)
@@ -10,6 +11,10 @@ describe('the known mistakes', () => {
     expect(new Set(mutations.map(({ name }) => name)).size).toBe(mutations.length)
     for (const { name, expected = [], test: file } of mutations)
       expect(file === undefined ? expected.length > 0 : existsSync(sourceUrl(file)), name).toBe(true)
+  })
+
+  test('include one for each simulation, so that none passes only because it cannot fail', () => {
+    expect(recipeNames.filter((name) => !mutations.some(({ recipe }) => recipe === name))).toEqual([])
   })
 
   test.each(mutations)('$name changes one place of the sources', ({ file, find, replace }) => {

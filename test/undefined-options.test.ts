@@ -3,6 +3,8 @@ import type { AddressInfo } from 'node:net'
 import path from 'node:path'
 import ts from 'typescript-5'
 import { describe, expect, test } from 'vitest'
+import { SessionSocket } from '../src/client/session-socket.ts'
+import { SessionService } from '../src/traffic/sessions/session-service.ts'
 import { AlthingError, open } from 'althing'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
 import { Queue, QueueEvents, Worker } from 'althing/bullmq'
@@ -24,10 +26,16 @@ import {
   Tree,
 } from 'althing/coordination'
 import { openClusterNode, openClusterStore, openLocalStore } from 'althing/engines'
+import { createMiddleware } from 'althing/express'
+import { createSessionStore } from 'althing/fastify'
+import { ComputeService } from 'althing/compute'
+import { createIdempotency } from 'althing/hono'
+import { TransactionService } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
 import { createFailureDetector, Membership, openDatagramTransport } from 'althing/membership'
 import { BusService, messageType, QueueService, rabbit } from 'althing/messaging'
 import { Migration } from 'althing/migration'
+import { ResilienceService } from 'althing/resilience'
 import { HybridClock } from 'althing/protocols/clocks'
 import {
   checkBank,
@@ -93,6 +101,40 @@ describe('an option that is `undefined` counts as not given, by', () => {
     await changes.return?.()
     await store.delete('a', none('DeleteOptions'))
     expect((await raw.leases(none('CallOptions'))).length).toBe(0)
+    await using traced = await open('memory:', { logs: true, traces: none('TraceOptions') })
+    await traced.store.put('a', 1)
+  })
+
+  test('tasks, services and map-reduce', async () => {
+    await simulated(async (world, store) => {
+      await using compute = new ComputeService({ store, world, ...none('ComputeOptions') })
+      await compute.configure(none('SchedulerOptions'))
+      await compute.work({ ...none('ComputeWorkerOptions'), tasks: { one: () => 1, job: { map: () => {} } } })
+      for (const type of ['SubmitOptions', 'TaskOptions', 'ResourceOptions'])
+        expect(await compute.run('one', 0, none(type))).toBe(1)
+      await compute.deploy('web', 'one', none('DeployOptions'))
+      await compute.mapReduce('job', { ...none('MapReduceOptions'), input: [1] })
+    })
+  })
+
+  test('sagas, coordinators and idempotency', async () => {
+    await simulated(async (world, store) => {
+      await using transactions = new TransactionService({ store, world })
+      const saga = transactions.saga(
+        'a',
+        (run) => run.step('one', () => 1, none('StepOptions')),
+        none('SagaOptions'),
+      )
+      expect(await saga.run(0, none('StartOptions'))).toBe(1)
+      const party = transactions.storeParticipant({ commit: () => {} })
+      await transactions.coordinator('b', { party }, none('CoordinatorOptions')).run({ party: 1 })
+      expect(await transactions.once('c', { ...none('OnceOptions'), key: 'k' }, () => 1)).toBe(1)
+      createIdempotency({
+        ...none('IdempotencyOptions'),
+        althing: { world, transactions },
+        caller: () => 'ada',
+      })
+    })
   })
 
   test('locks, semaphores, elections and what they keep leases with', async () => {
@@ -234,11 +276,14 @@ describe('an option that is `undefined` counts as not given, by', () => {
     const gateway = await createGateway(
       { world, http: new NodeHttpProxyHost(), directory: althing.discovery },
       {
+        ...none('GatewayOptions'),
+        ...none('RoutedGatewayOptions'),
+        ...none('RoutingOptions'),
         service: 'shop',
         listen: '127.0.0.1:0',
-        ...none('GatewayOptions'),
-        ...none('RoutingOptions'),
         limits: none('GatewayOptions.limits'),
+        cookie: { ...none('StickyCookieOptions'), secrets: ['sixteen bytes or more'] },
+        token: { ...none('TokenOptions'), secrets: ['sixteen bytes or more'] },
       },
     )
     const reply = await fetch(`http://${gateway.address}/`, { method: 'POST', body: 'hello' })
@@ -304,11 +349,65 @@ describe('an option that is `undefined` counts as not given, by', () => {
     })
   })
 
+  test('middleware and its sessions', async () => {
+    await using althing = await open('memory:')
+    const server = createServer((request, response) =>
+      createMiddleware({ althing, ...none('MiddlewareOptions') })(request, response, () =>
+        response.end('in'),
+      ),
+    )
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const reply = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}/livez`)
+    expect([reply.status, await reply.text()]).toEqual([200, 'in'])
+    server.close()
+    const sessions = createSessionStore({ althing, ...none('SessionStoreOptions') })
+    await new Promise((resolve) => sessions.set('a', { one: 1 }, resolve))
+    expect(await new Promise((resolve) => sessions.length((_, length) => resolve(length)))).toBe(1)
+  })
+
+  test('sessions and their client', async () => {
+    await simulated(async (world, store) => {
+      const service = new SessionService({ store, world })
+      const receive = (): void => {}
+      const sessions = service.open('a', { ...none('SessionsOptions'), state: () => 0, receive })
+      const socket = { send: receive, close: receive, addEventListener: receive }
+      sessions.accept(socket, none('AcceptOptions'))
+      expect(await sessions.drain(none('DrainOptions'))).toEqual({ moved: 0, lost: 0 })
+      await service.close()
+      const WebSocket = class {
+        send = receive
+        close = receive
+        addEventListener = receive
+      }
+      const client = new SessionSocket('ws://app', { ...none('SessionSocketOptions'), WebSocket }, world)
+      expect(client.readyState).toBe(0)
+      client.close()
+    })
+  })
+
   test('clocks, errors and UUIDs', () => {
     const { clock, random } = createNodeWorld({ dataFolder: '.' })
     expect(new HybridClock(none('HybridClockOptions')).now(1_000)).toBe(new HybridClock().now(1_000))
     expect(new AlthingError('timeout', 'late', none('AlthingErrorOptions')).retryable).toBe(true)
     expect(isUuid(new Uuids({ clock, random }, none('UuidOptions')).v7())).toBe(true)
+  })
+
+  test('policies for calls', async () => {
+    await using althing = await open('memory:')
+    const world = createNodeWorld({ dataFolder: '.' })
+    await using resilience = new ResilienceService({
+      ...none('ResilienceServiceOptions'),
+      store: althing.raw,
+      world,
+    })
+    const policy = resilience.policy(
+      'orders',
+      {},
+      { ...none('SharedPolicyOptions'), ...none('PolicyOptions') },
+    )
+    expect(await policy.run(() => 'done', none('RunOptions'))).toBe('done')
+    const orders = althing.calls.to('orders', none('ServiceClientOptions'))
+    expect(althing.calls.to('orders', { rules: undefined, balancer: undefined } as never)).toBe(orders)
   })
 
   test('checkers and histories', async () => {
@@ -344,7 +443,9 @@ const notTried = [
   'EtcdStoreOptions',
   'ExplainOptions',
   'FaultInjectorOptions',
+  'InboxOptions',
   'RecipeSimulationOptions',
+  'RelayOptions',
   'SnowflakeTimeOptions',
   'StoreSimulationOptions',
 ]

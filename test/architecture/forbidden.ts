@@ -18,6 +18,7 @@ const globals: Readonly<Record<string, string>> = {
 const members: Readonly<Record<string, string>> = {
   'Math.random': 'world.random.float()',
   'process.hrtime': 'world.clock.monotonicMs()',
+  'AbortSignal.any': 'withAnySignal or anySignal of base/any-signal.ts',
   'AbortSignal.timeout': 'an AbortController aborted by world.timers.after(...)',
 }
 

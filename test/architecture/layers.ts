@@ -3,7 +3,8 @@ import { isTest } from './source-tree.ts'
 
 /** The blocks in their order: each may use those of the rows above it. */
 const blockRows = [
-  ['coordination', 'resilience'],
+  ['coordination'],
+  ['resilience'],
   ['ids', 'membership', 'migration', 'traffic'],
   ['messaging'],
   ['cache', 'transactions', 'files', 'shards'],
@@ -22,6 +23,7 @@ const library = [
   ...blocks,
   'observe',
   'world',
+  'client',
 ]
 
 /** Which folders of `src` each folder may import from, besides itself. The picture is in `docs/architecture.md`. */
@@ -41,11 +43,18 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   ),
   observe: foundation,
   world: foundation,
+  // Runs in browsers too: takes what imports nothing of Node.js.
+  client: [...foundation, 'traffic', 'world'],
   // The folder '' has the list of the blocks (src/blocks.ts) and the package's main entry.
   testing: [...library, ''],
   node: [...library, ''],
   // Opens stores as programs do.
   bullmq: [...library, 'node'],
+  // Middleware, with one public folder for each framework. Nothing in src uses them.
+  frameworks: [...library, 'node'],
+  ...Object.fromEntries(
+    ['express', 'fastify', 'hono', 'nest'].map((framework) => [framework, [...library, 'frameworks']]),
+  ),
   cli: [...library, 'testing', 'node', 'bullmq', ''],
   '': [...library, 'node', 'testing'],
 }
@@ -74,6 +83,8 @@ function layerViolation(file: string, { target, line }: Import): string[] {
   }
   const to = folderOf(target)
   if (to === from || allowed.includes(to)) return []
+  // A public folder may give programs the real world. The files behind it are told which one they are in.
+  if (to === 'world' && file === `src/${from}/index.ts`) return []
   return [
     `${file}:${line} imports src/${to}, which stands above or beside src/${from}. ${from} may import: ` +
       `${allowed.join(', ') || 'nothing'}. Take what is needed as a parameter (an interface in src/contracts), or move the ` +

@@ -43,7 +43,7 @@ export function filesBelow(folder: string): string[] {
 }
 
 export function isTest(file: string): boolean {
-  return /\.(test|testkit|test-support)\.tsx?$/.test(file)
+  return /\.(test|test-support)\.tsx?$/.test(file)
 }
 
 /** Parses every TypeScript file below the folders. */

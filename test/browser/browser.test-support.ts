@@ -25,13 +25,13 @@ export class TestBrowser {
   readonly #context: BrowserContext
   readonly #profile: string
 
-  static async start(): Promise<TestBrowser> {
+  static async start(...moreFlags: readonly string[]): Promise<TestBrowser> {
     const executablePath = places.find((place) => existsSync(place))
     if (executablePath === undefined) throw new Error(`no browser at ${places.join(', ')}: install chromium`)
     const profile = mkdtempSync(join(tmpdir(), 'althing-browser-'))
     const context = await chromium.launchPersistentContext(profile, {
       executablePath,
-      args: flags,
+      args: [...flags, ...moreFlags],
       locale: 'en-GB',
       viewport: { width: 1280, height: 900 },
     })

@@ -217,7 +217,7 @@ test('on a phone the menu says where you are, and a wide table scrolls in itself
   await menu.click()
   const names = await page.getByRole('navigation').getByRole('link').allTextContents()
   const views = names.map((name) => name.replace(/\d[\d,]*$/, '')).filter((name) => name !== 'API reference')
-  expect(views.length).toBe(13)
+  expect(views.length).toBe(18)
   await menu.click()
   for (const view of views) {
     await menu.click()
@@ -303,6 +303,35 @@ test('a cache shows where its answers come from; an entry is looked up and delet
   await page.getByText('Deleted entries: 2.').waitFor()
   expect(await page.locator('main b, main i').count()).toBe(0)
   await users.close()
+})
+
+test('a policy shows what it refuses and why, and an operator stops its calls and lets them go on', async () => {
+  const { page } = browser
+  await page.getByRole('link', { name: 'Resilience' }).click()
+  await page.getByText('No program has a policy').waitFor()
+  const orders = althing.resilience.policy('orders', {
+    breaker: { failures: 2, openFor: '1m' },
+    limit: { calls: 100, shared: true },
+  })
+  for (let i = 0; i < 4; i++)
+    await orders.run(() => Promise.reject(new Error('<b>refused</b>'))).catch(() => {})
+  const panel = page.locator('[data-policy=orders]')
+  await panel.getByText(/^The breaker refuses calls on 1 instances/).waitFor()
+  await panel.getByText('The last failure said: <b>refused</b>').waitFor()
+
+  const dialog = page.getByRole('dialog')
+  await panel.getByRole('button', { name: 'Allow all calls' }).click()
+  await dialog.getByLabel('Your name').fill('ada')
+  await dialog.getByRole('button', { name: 'Allow all calls' }).click()
+  await panel.getByText(/^ada has all calls made/).waitFor()
+  await expect.poll(() => orders.run(() => 'done').catch(() => 'refused')).toBe('done')
+  await panel.getByRole('button', { name: 'Let breakers decide' }).click()
+  await dialog.getByRole('button', { name: 'Let breakers decide' }).click()
+  await expect.poll(() => orders.run(() => 'done').catch(() => 'refused')).toBe('refused')
+  await page.getByRole('button', { name: 'Change level' }).click()
+  await dialog.getByLabel('Level').fill('3')
+  await dialog.getByRole('button', { name: 'Change level' }).click()
+  await page.locator('[data-test=level]', { hasText: '3' }).waitFor()
 })
 
 test('a queue shows what becomes of its jobs; dead ones are looked into, replayed with other data and deleted', async () => {

@@ -36,6 +36,7 @@ const harmless: readonly (readonly [before: string, now: string])[] = [
   ["type Code = 'x' | 'y'", "type Code = 'x' | 'y' | 'z'"],
   ['function f<T>(a: T): Promise<T>', 'function f<U>(a: U): Promise<U>'],
   ['class C { m(): C }', 'class C { m(): C; n(): void }'],
+  ["const names: readonly ['x', 'y']", "const names: readonly ['x', 'y', 'z']"],
 ]
 
 const cases = [...breaking, ...harmless]

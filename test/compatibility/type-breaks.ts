@@ -157,7 +157,9 @@ export class TypeComparison {
 
   /** By name; a symbol's is `[name]`. */
   #membersOf(type: ts.Type): ReadonlyMap<string, ts.Symbol> {
-    const members = this.#checker.getPropertiesOfType(type)
+    // A list of fixed length may grow. Items that it lost are missed by their index.
+    const isList = this.#checker.isTupleType(type)
+    const members = this.#checker.getPropertiesOfType(type).filter(({ name }) => !isList || name !== 'length')
     return new Map(members.map((member) => [member.name.replace(/^__@(\w+)@\d+$/, '[$1]'), member]))
   }
 

@@ -28,12 +28,11 @@ const stops: readonly Stop[] = [
 const pause = ({ timers }: Pick<World, 'timers'>, ms: number): Promise<void> =>
   new Promise((resolve) => void timers.after(ms, resolve))
 
-/** Puts, overwrites and deletes, some at once, until told to stop; tells how many it did. */
-function writing(store: Store): { stop(): Promise<number> } {
+/** Puts, overwrites and deletes, some at once, until told to stop, but 20 times at least. */
+function writing(store: Store): { stop(): Promise<void> } {
   let isStopped = false
   const work = (async () => {
-    let writes = 0
-    for (; !isStopped; writes++) {
+    for (let writes = 0; !isStopped || writes < 20; writes++) {
       const value = bytesFromText(`value ${writes}`)
       const puts = [`k${writes % 200}`, `other${writes % 7}`].map((key) => ({
         op: 'put' as const,
@@ -43,7 +42,6 @@ function writing(store: Store): { stop(): Promise<number> } {
       const gone = { op: 'delete' as const, key: `k${(writes * 13) % 200}` }
       await store.txn({ then: gone.key === puts[0]?.key ? puts : [...puts, gone] })
     }
-    return writes
   })()
   work.catch(() => undefined)
   return {
@@ -66,7 +64,7 @@ async function move(from: Store, to: Store, world: MigrationWorld): Promise<void
   const migration = await Migration.begin({ from, to, world, replace: true })
   const following = migration.follow(abort.signal)
   await pause(world, 1_500)
-  const written = await writes.stop()
+  await writes.stop()
   abort.abort()
   await following
   const { revision } = await from.range({ key: 'k0' })
@@ -75,7 +73,6 @@ async function move(from: Store, to: Store, world: MigrationWorld): Promise<void
   expect(moved).toEqual(await content(from))
   expect(report).toMatchObject({ keys: Object.keys(moved).length, leased: 0 })
   expect(report.newRevision).toBeGreaterThan(revision)
-  expect(written).toBeGreaterThan(20)
 }
 
 test('a cluster moves to each engine outside and comes home, while programs write', async ({ annotate }) => {

@@ -47,7 +47,7 @@ describe('packed in a fresh clone', () => {
     expect(files.length).toBeGreaterThan(0)
     expect(
       files.filter((file) =>
-        /\.(map|tsbuildinfo)$|\.test|testkit|package\/(dist\/)?(test|bench|node_modules)\//.test(file),
+        /\.(map|tsbuildinfo)$|\.test|package\/(dist\/)?(test|bench|node_modules)\//.test(file),
       ),
     ).toEqual([])
   })

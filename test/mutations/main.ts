@@ -6,7 +6,8 @@ import { killAllChildren } from '../processes/support/child.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { type Hunt, hunt } from './hunt.ts'
-import { type Mutation, mutations } from './mutations.ts'
+import type { Mutation } from './mutation.ts'
+import { mutations } from './mutations.ts'
 import { isFound, table, verdictOf } from './verdict.ts'
 
 const usage = `npm run mutations [-- OPTIONS]

@@ -2,7 +2,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
-import type { Mutation } from './mutations.ts'
+import type { Mutation } from './mutation.ts'
 
 const inPackage = (...parts: string[]): string => join(packageFolder, ...parts)
 

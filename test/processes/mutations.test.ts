@@ -1,7 +1,7 @@
 // The tests of the tests: a few known mistakes, planted in a copy of the build and of the sources. `npm run mutations` plants them all.
 import { afterAll, describe, expect, test } from 'vitest'
 import { hunt } from '../mutations/hunt.ts'
-import type { Mutation } from '../mutations/mutations.ts'
+import type { Mutation } from '../mutations/mutation.ts'
 import { mutated } from '../mutations/plant.ts'
 import { isFound, verdictOf } from '../mutations/verdict.ts'
 import { built, Child, killAllChildren } from './support/child.ts'

@@ -52,8 +52,12 @@ export async function describeRecipes(name: string, start: (world: World) => Pro
     await import('../../src/messaging/bus/exchange.test.ts')
     await import('../../src/messaging/queues/queue.test.ts')
     await import('../../src/messaging/queues/queue-overview.test.ts')
+    await import('../../src/transactions/transactions.test.ts')
+    await import('../../src/coordination/shared-reads.test.ts')
+    await import('../../src/compute/compute.test.ts')
     await import('../../src/cache/cache.test.ts')
     await import('../../src/cache/cache-operations.test.ts')
+    await import('../../src/frameworks/sessions/session-store.test.ts')
   })
 }
 

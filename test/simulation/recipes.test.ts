@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import {
   type RecipeEngine,
   type RecipeName,
@@ -29,6 +29,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'barriers', engine: 'cluster', seed: 64 },
     // A dispatcher heard of a retry before it knew that its key has one job at a time.
     { recipe: 'queue', engine: 'cluster', seed: 19 },
+    // A session that was lost while it was held never let go of the loop.
+    { recipe: 'sessions', engine: 'cluster', seed: 80 },
   ]
 
 async function run(
@@ -59,6 +61,16 @@ describe('the recipes in the simulator', () => {
 
   test.each(kept)('$recipe keeps it on engine $engine from seed $seed, too', async (each) => {
     expect(problemOf(await run(each.recipe, each.engine, each.seed))).toEqual([])
+  })
+
+  test.each(recipeNames)('%s takes the same course whatever its stack traces say', async (recipe) => {
+    const first = await run(recipe, 'cluster', 1)
+    const { stackTraceLimit } = Error
+    onTestFinished(() => {
+      Error.stackTraceLimit = stackTraceLimit
+    })
+    Error.stackTraceLimit = 0
+    expect((await run(recipe, 'cluster', 1)).logHash).toBe(first.logHash)
   })
 
   test.each(engines)('take the same course twice from the same seed on engine %s', async (engine) => {

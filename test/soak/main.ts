@@ -2,15 +2,20 @@
 import { parseArgs } from 'node:util'
 import { formatReport, isPassed } from './report.ts'
 import { formatJobStorm, isSound, jobStorm } from '../processes/fire/job-storm.ts'
+import { wholeNumber } from '../../src/cli/arguments.ts'
+import { transactionStorm } from '../processes/fire/transaction-storm.ts'
 import { killAllChildren } from '../processes/support/child.ts'
 import { NodeCluster } from '../processes/support/node-cluster.ts'
+import { shopSoak } from './shop/shop-soak.ts'
 import { Soak } from './soak.ts'
 
 const usage = `npm run soak [-- OPTIONS]
 
   --minutes M      for so long (default 10)
   --seed S         which faults in which order (default: drawn); when each one comes depends on the machine
+  --all-blocks     instead: a shop that uses every block, with nodes and instances killed; judges memory from 45 minutes on
   --jobs N         instead: N jobs of a queue, through processes that are killed at each step of a job's life
+  --transactions N instead: N transfers over a cluster, PostgreSQL and HTTP, with kills before and after each kind of call
   --json           the summary as one JSON object on the last line
 
 Exit code 1 when a promise was broken or the memory of a node grew.
@@ -20,11 +25,15 @@ const { values: options } = parseArgs({
   options: {
     minutes: { type: 'string', default: '10' },
     seed: { type: 'string' },
+    'all-blocks': { type: 'boolean', default: false },
     jobs: { type: 'string' },
+    transactions: { type: 'string' },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
+
+const tell = (line: string): void => void process.stderr.write(`${line}\n`)
 
 function minutesFrom(text: string): number {
   const minutes = Number(text)
@@ -41,10 +50,15 @@ async function soakJobs(text: string): Promise<void> {
     jobs,
     kills: Math.ceil(jobs / 20_000),
     places: 4,
-    report: (line) => void process.stderr.write(`${line}\n`),
+    report: tell,
   })
   process.stdout.write(options.json ? `${JSON.stringify(report)}\n` : formatJobStorm(report))
   process.exitCode = isSound(report) ? 0 : 1
+}
+
+function conclude(report: { readonly problems: readonly string[] }): void {
+  process.stdout.write(`${JSON.stringify(report, undefined, options.json ? 0 : 2)}\n`)
+  process.exitCode = report.problems.length === 0 ? 0 : 1
 }
 
 async function main(): Promise<void> {
@@ -52,7 +66,7 @@ async function main(): Promise<void> {
   const soak = new Soak({
     minutes: minutesFrom(options.minutes),
     seed,
-    report: (text) => void process.stderr.write(`${text}\n`),
+    report: tell,
   })
   const report = await soak.run()
   process.stdout.write(formatReport(report))
@@ -67,7 +81,11 @@ process.once('SIGTERM', () => process.exit(143))
 if (options.help) process.stdout.write(usage)
 else {
   try {
-    await (options.jobs === undefined ? main() : soakJobs(options.jobs))
+    if (options.transactions !== undefined)
+      conclude(await transactionStorm(wholeNumber('--transactions', options.transactions)))
+    else if (options['all-blocks'])
+      conclude(await shopSoak({ minutes: minutesFrom(options.minutes), calmMs: 25_000, report: tell }))
+    else await (options.jobs === undefined ? main() : soakJobs(options.jobs))
   } catch (error) {
     process.stderr.write(`${(error as Error).stack}\n`)
     process.exitCode = 1

@@ -80,6 +80,6 @@ function within(samples: readonly MemorySample[], totalMs: number, from: number,
   return samples.filter(({ atMs }) => atMs >= from * totalMs && atMs <= to * totalMs)
 }
 
-function median(values: readonly number[]): number | undefined {
+export function median(values: readonly number[]): number | undefined {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)]
 }

@@ -65,8 +65,8 @@ export class Child {
         living.delete(this)
         this.#isOver = true
         resolve({ code, signal })
-        // Listeners that pile up: nobody catches it, so it fails the run.
-        if (this.#errors.includes('MaxListenersExceededWarning')) throw new Error(this.#errors)
+        // Listeners that pile up, or an unknown option: nobody catches it, so it fails the run.
+        if (/MaxListenersExceededWarning|AlthingWarning/.test(this.#errors)) throw new Error(this.#errors)
       })
     })
     this.ended.catch(() => {})
@@ -79,6 +79,11 @@ export class Child {
   /** Whole lines of its standard output so far. */
   get lines(): readonly string[] {
     return this.#lines
+  }
+
+  /** Those of these lines that are JSON objects. */
+  get events(): readonly Record<string, unknown>[] {
+    return this.#lines.map(parsed).filter((entry) => entry !== undefined)
   }
 
   /** Its standard error so far: of a node, its log. */
@@ -99,7 +104,7 @@ export class Child {
     const wanted = JSON.stringify(expected)
     return await eventually(`${wanted} of process ${this.pid}`, () => {
       const isOver = this.#isOver
-      const entry = this.#lines.map(parsed).find((each) => hasMembers(each, expected))
+      const entry = this.events.find((each) => hasMembers(each, expected))
       if (entry === undefined && isOver) {
         throw new Hopeless(`it ended without ${wanted}:\n${this.#lines.join('\n')}\n${this.#errors}`)
       }

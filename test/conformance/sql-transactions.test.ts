@@ -1,0 +1,77 @@
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { openShop } from '../../docs/examples/outbox-postgres.ts'
+import type { Booking } from '../../src/testing/recipe-simulation/bank.ts'
+import { expectContract } from '../../src/transactions/commit/participant-contract.test-support.ts'
+import { mysql, postgres } from '../../src/transactions/index.ts'
+import { booksIn, opened, testSql } from '../../src/transactions/sql/sql-cases.test-support.ts'
+import { readText } from '../architecture/source-tree.ts'
+import { isOnPath } from '../engines/servers/is-on-path.ts'
+import { startMariadb } from '../engines/servers/mariadb-server.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+
+describe.skipIf(!isOnPath('mariadbd'))('transactions in MariaDB', () => {
+  let server: Awaited<ReturnType<typeof startMariadb>>
+  beforeAll(async () => {
+    server = await startMariadb()
+  })
+  afterAll(() => server.stop())
+  testSql(() => mysql(server.pool))
+})
+
+describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL', () => {
+  let server: PostgresServer
+  let pool: pg.Pool
+  beforeAll(async () => {
+    server = await PostgresServer.start({ max_prepared_transactions: '10' })
+    pool = new pg.Pool({ connectionString: server.url }).on('error', () => {})
+  })
+  afterAll(() => pool.end().then(() => server.stop()))
+  testSql(() => postgres(pool))
+
+  test('a prepared transaction bears repeated, late and racing calls', async () => {
+    const { transactions } = await opened()
+    const { add, read } = await booksIn(postgres(pool))
+    const party = await transactions.preparedParticipant(
+      postgres(pool),
+      async (db, { account, amount, isRefused }: Booking) => {
+        await add(db, account, { balance: amount })
+        if (isRefused === true) throw new Error('the account is closed')
+      },
+    )
+    await expectContract(party, read, 'prepared')
+    expect(await server.query('select gid from pg_prepared_xacts')).toEqual([])
+    expect(() => transactions.coordinator('a', { party }, { protocol: '3pc' })).toThrow(
+      'participants.party.precommit',
+    )
+  })
+
+  test('work that swallows a failed statement does not vote yes', async () => {
+    const { transactions } = await opened()
+    const party = await transactions.preparedParticipant(postgres(pool), (db) =>
+      db.query('select 1 / 0').catch(() => {}),
+    )
+    await expect(party.prepare({ id: 'swallowed', attempt: 1 }, null)).rejects.toThrow('rolled back')
+  })
+
+  test('a message whose transaction commits late is not passed over', async () => {
+    const outbox = await (await opened()).transactions.outbox('late', postgres(pool), { table: 'late' })
+    const got: unknown[] = []
+    outbox.relay({ to: { send: ({ data }) => got.push(data) } })
+    await expect(outbox.add(pool, { topic: 't', data: 'outside' })).rejects.toThrow('not the pool')
+    await postgres(pool).transaction(async (slow) => {
+      await outbox.add(slow, { topic: 't', data: 'slow' })
+      await postgres(pool).transaction((quick) => outbox.add(quick, { topic: 't', data: 'quick' }))
+      await expect.poll(() => got).toEqual(['quick'])
+    })
+    await expect.poll(() => got).toEqual(['quick', 'slow'])
+  })
+
+  test('the program on the page of the outbox makes an invoice of an order', async () => {
+    await pool.query('create table orders (id text); create table invoices (id text)')
+    const order = await openShop(await opened(), pool)
+    await order('7')
+    await expect.poll(() => server.query('select id from invoices')).toEqual([{ id: '7' }])
+    expect(readText('docs/blocks/outbox.md')).toContain(readText('docs/examples/outbox-postgres.ts'))
+  })
+})

@@ -1,0 +1,24 @@
+import type { RecipeName } from '../../src/testing/recipe-simulation/recipe-names.ts'
+
+/**
+ * A known mistake in the making of such a system, as a change of a line or two. The simulator and the tests are trusted only as far as they find them.
+ * What is expected of each: either the invariants that may be the first to break, or a test that fails.
+ */
+export interface Mutation {
+  readonly name: string
+  /** Below `src`. */
+  readonly file: string
+  /** Occurs once in the file. */
+  readonly find: string
+  readonly replace: string
+  /** Who made the mistake, or who warned of it. */
+  readonly source: string
+  /** Invariants that may be the first to break. */
+  readonly expected?: readonly string[]
+  /** The recipe at whose simulation on three nodes it is hunted. Default: the store's. */
+  readonly recipe?: RecipeName
+  /** Tests, below `src`, that fail: where the simulator cannot see the mistake, or would take long to. */
+  readonly test?: string
+  /** The short run tries it. */
+  readonly quick?: boolean
+}

@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict'
+import type { Althing } from 'althing'
+import type { BlockName } from '../../../src/blocks.ts'
+
+/** The blocks that a customer's order or chat passes through. */
+type Serving =
+  | 'caches'
+  | 'calls'
+  | 'discovery'
+  | 'ids'
+  | 'locks'
+  | 'queues'
+  | 'resilience'
+  | 'semaphores'
+  | 'sessions'
+  | 'transactions'
+
+/** `name` is new each time. */
+type Chore = (althing: Althing, name: string, signal: AbortSignal) => Promise<unknown>
+
+/** What each instance does in turn with every other block. A new block does not compile until it has a place in the shop. */
+export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
+  async atomics({ atomics }) {
+    const visits = atomics.value<number>('visits')
+    const before = (await visits.get()) ?? 0
+    await visits.update((now = 0) => now + 1)
+    assert.ok(((await visits.get()) ?? 0) > before)
+  },
+  async barriers({ barriers }, name, signal) {
+    const passed = await Promise.all([1, 2].map(() => barriers.wait(name, { parties: 2, signal })))
+    assert.equal(new Set(passed.map(({ index }) => index)).size, 2)
+  },
+  bus: async ({ bus }, name, signal) => assert.equal(await bus.request('echo', name, { signal }), name),
+  async compute({ compute }, _name, signal) {
+    await using counts = await compute.mapReduce('countWords', { input: ['a', 'b', 'a'], signal })
+    assert.deepEqual(Object.fromEntries(await counts.toArray()), { a: 2, b: 1 })
+  },
+  config: ({ config }, name) => config.set('shop', { motto: name }, { author: 'shop' }),
+  counters: async ({ counters }) => assert.ok((await counters.get('turns')) < (await counters.add('turns'))),
+  cron: ({ cron }) => cron.runNow('report'),
+  async elections({ elections }, name, signal) {
+    const leadership = await elections.campaign('manager', { candidate: name, signal })
+    await leadership.resign()
+  },
+  async latches({ latches }, name, signal) {
+    await latches.create(name, 1, { keepFor: '5m' })
+    await Promise.all([latches.wait(name, { signal }), latches.countDown(name)])
+  },
+  async tree({ tree }, name) {
+    await using session = await tree.session({ ttl: '10s' })
+    await tree.create(`/${name}`, undefined, { kind: 'ephemeral', session })
+  },
+}

@@ -1,0 +1,35 @@
+import { type Althing, open } from 'althing'
+import { createMemoryCache } from 'althing/cache'
+import { expect, onTestFinished, test, vi } from 'vitest'
+
+/** By the name that another product has for an option. */
+const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
+  retryCount: ({ locks }, wrong) => locks.acquire('a', wrong),
+  id: ({ elections }, wrong) => elections.campaign('a', wrong),
+  checks: ({ discovery }, wrong) => discovery.register({ service: 'a', address: '127.0.0.1:1', ...wrong }),
+  cacheDir: ({ config }, wrong) => config.open('a', wrong).ready,
+  secrets: ({ config }, wrong) => config.set('a', { pool: 1 }, { author: 'ada', ...wrong }),
+  // node-cron issue 107.
+  timezone: ({ cron }, wrong) => cron.schedule({ name: 'a', schedule: '0 3 * * *', run() {}, ...wrong }),
+  datacenter: ({ ids }, wrong) => ids.snowflake('a', wrong),
+  maxStep: ({ ids }, wrong) => ids.segment('a', wrong),
+  grace: ({ caches }, wrong) => caches.open('a', wrong),
+  max: ({ world }, wrong) => createMemoryCache({ world, entriesMax: 5, ...wrong }),
+  jobId: ({ queues }, wrong) => queues.open('a').add(1, wrong),
+  tz: ({ queues }, wrong) => queues.open('a').repeat('a', 1, { cron: '0 8 * * *', ...wrong }),
+  limiter: ({ queues }, wrong) => queues.open('a', wrong),
+  queue: ({ bus }, wrong) => bus.subscribe('a', () => {}, wrong),
+  ttl: ({ store }, wrong) => store.put('a', 1, wrong),
+  'a bare number': ({ locks }) => locks.acquire('a', 5_000 as never),
+}
+
+test.each(Object.entries(calls))('a call with %s still works, and warns once', async (field, call) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  for (const value of ['hunter2', 'again']) {
+    await using althing = await open('memory:', { accept: ['durable'] })
+    await call(althing, { [field]: value })
+  }
+  const texts = warn.mock.calls.map(([text]) => text)
+  expect(texts).toEqual([expect.stringMatching(`^${field} is not an option; the options are [a-zA-Z, ]+$`)])
+})
