@@ -8,17 +8,22 @@ import { benchElectionStability } from './areas/election-stability.ts'
 import { benchElections } from './areas/elections.ts'
 import { benchEngines } from './areas/engines.ts'
 import { benchFailover } from './areas/failover.ts'
+import { benchGateway } from './areas/gateway.ts'
 import { benchIds } from './areas/ids.ts'
+import { benchResilience } from './areas/resilience.ts'
+import { benchRetryStorm } from './areas/retry-storm.ts'
 import { benchRing } from './areas/ring.ts'
 import { benchIdleGroups } from './areas/idle-groups.ts'
 import { benchLock } from './areas/lock.ts'
 import { benchLeases } from './areas/leases.ts'
+import { benchMapReduce } from './areas/map-reduce.ts'
 import { benchMembership } from './areas/membership.ts'
 import { benchMemory } from './areas/memory.ts'
 import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
 import { benchScale } from './areas/scale.ts'
 import { benchStore } from './areas/store.ts'
+import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
 import { type BenchOptions, parseOptions, usage } from './options.ts'
 import { ourCluster } from './our-cluster.ts'
@@ -48,10 +53,15 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'cache') return benchCache(ourCluster, options, print)
   if (area === 'cache-size') return benchCacheSize(print)
   if (area === 'queue-size') return benchQueueSize(print)
+  if (area === 'map-reduce') return benchMapReduce(print)
+  if (area === 'transactions') return benchTransactions(options, print)
   if (area === 'chord') return benchChord(print)
+  if (area === 'gateway') return benchGateway(options, print)
   if (area === 'membership') return Promise.resolve(benchMembership(print))
   if (area === 'elections') return benchElections(print)
   if (area === 'ids') return benchIds(options, print)
+  if (area === 'resilience') return benchResilience(options, print)
+  if (area === 'retry-storm') return benchRetryStorm(print)
   if (area === 'ring') return benchRing(options, print)
   return peerAreas[area](ourCluster, peers[peer], options, print)
 }

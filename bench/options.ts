@@ -16,6 +16,8 @@ export const areas = [
   'queue-size',
   'cache',
   'cache-size',
+  'resilience',
+  'retry-storm',
   'elections',
   'ids',
   'ring',
@@ -23,6 +25,9 @@ export const areas = [
   'discovery',
   'membership',
   'config-push',
+  'gateway',
+  'map-reduce',
+  'transactions',
 ] as const
 export type Area = (typeof areas)[number]
 
@@ -64,6 +69,8 @@ export const usage = `npm run bench -- <area> [options]
 Areas
   store               speed of a three-member cluster on this machine, 256-byte values, every write on the disks of a quorum
   failover            time from kill -9 of the leader to the first write that succeeds
+  map-reduce          word count over $ALTHING_BENCH_TEXT and a join, beside a script, awk and sort
+  transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
   election-stability  elections without a cause while writes and busy loops keep every core busy
   watchers            10,000 watchers on one prefix of one node: time to the last of them, CPU, memory (ours only, as all that follow)
   leases              100,000 leases: granted, renewed, listed, expired at once
@@ -76,19 +83,22 @@ Areas
   queue-size          the cost of a job while 1,000, 100,000 and 1,000,000 wait
   cache               get, set and read-through hits beside lru-cache, bentocache and cacheable; loads of a hot key in 8 processes
   cache-size          memory and time of an entry in a cache of 1,000, 100,000 and 1,000,000, beside lru-cache
+  resilience          what a policy adds to a call that succeeds, beside cockatiel
+  retry-storm         three layers retry on a dependency at its limit, with and without budgets, in the simulator
   elections           messages and time of elections by bully, ring, raft and lock, in the simulator
   ids                 snowflakes at their ceiling, segments, UUIDs: speed, and who repeats ids in a tight loop
   discovery           10,000 instances: clients that watch beside clients that read the whole list each second
   ring                lookups, largest share and movement on a ring of 100 members, beside npm's consistent-hash
   chord               lookups of 1,000 Chord nodes in the simulator, 0 to 50 % of them failed
   membership          failure detection in the simulator: time, messages, wrong failures with slow members
+  gateway             requests and WebSocket echoes per CPU second, beside nginx, HAProxy and four proxies for Node.js
   config-push         a configuration written: time until 1 and 1,000 readers have it (ours only)
 
 Options
   --peer NAME        what to measure beside: ${peers.join(', ')} (default ${peers[0]}; NATS takes puts only)
   --operation NAME[,NAME]  of area store: ${measurements.join(', ')} (default all)
                      of area engines: ${engineMeasurements.join(', ')} (default all)
-  --engine NAME[,NAME]  of area engines: ${engineNames.join(', ')} (default all)
+  --engine NAME[,NAME]  of areas engines and transactions: ${engineNames.join(', ')} (default all)
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256), and of get in area engines and of
                      lock (default 1,16,64); all else is measured with 64
   --seconds N        length of one measurement (default 3; area engines 1)

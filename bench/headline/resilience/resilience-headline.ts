@@ -1,0 +1,175 @@
+import { pause, pollUntil } from '../../../src/contracts/waiting.ts'
+import { createNodeWorld } from '../../../src/world/node-world.ts'
+import { ourCluster } from '../../our-cluster.ts'
+import { formatTable } from '../../report.ts'
+import { BenchProcess } from '../../scale/bench-process.ts'
+import { type Condition, Dependency } from './dependency.ts'
+import {
+  areCalm,
+  type Changes,
+  type Kind,
+  kinds,
+  limitPerSecond,
+  msUntilAll,
+  openedBetween,
+  overshoot,
+} from './resilience-judge.ts'
+import type { MemberCalls } from './resilience-member.ts'
+
+/** Pauses between the calls of each process: some are busy, some are not. */
+const everyMs = [100, 100, 100, 200, 200, 200, 500, 500, 1_000, 1_000] as const
+const wellMs = 5_000
+const outageMs = 12_000
+const recoveryMs = 15_000
+const brokenMs = 8_000
+const limitMs = 10_000
+
+const world = createNodeWorld({ dataFolder: 'unused' })
+const { clock } = world
+
+interface Outage {
+  readonly startMs: number
+  readonly endMs: number
+  readonly wasted: ReadonlyMap<string, number>
+}
+
+interface Record {
+  readonly outages: Readonly<{ [Each in Exclude<Condition, 'well'>]: Outage }>
+  /** When the network of the first process is cut. */
+  readonly brokenFromMs: number
+  readonly brokenToMs: number
+  readonly changes: Readonly<{ [Each in Kind]: Changes }>
+  readonly allowed: Readonly<{ [Each in Kind]: readonly number[] }>
+}
+
+type Members = readonly BenchProcess<MemberCalls>[]
+
+/** Ten processes whose dependency fails and slows down; each calls it under a breaker of its own and under a shared one. Returns the table. */
+export async function measureResilience(): Promise<string> {
+  const cluster = await ourCluster.start()
+  const dependency = await Dependency.start()
+  const members = everyMs.map(
+    () => new BenchProcess<MemberCalls>(new URL('./resilience-member.js', import.meta.url)),
+  )
+  try {
+    const { addresses } = await cluster.target()
+    const options = { store: `althing://${addresses.join(',')}`, dependency: dependency.urls.good }
+    await Promise.all(
+      members.map((member, index) => member.ask('start', { ...options, everyMs: everyMs[index] as number })),
+    )
+    return `${tableOf(await measure(members, dependency))}\n${method}`
+  } finally {
+    for (const member of members) member.kill()
+    dependency.close()
+    await cluster.stop()
+  }
+}
+
+async function measure(members: Members, dependency: Dependency): Promise<Record> {
+  process.stderr.write('  all start\n')
+  const isCalm = async (): Promise<boolean> => {
+    const changes = await changesOf(members)
+    return kinds.every((kind) => areCalm(changes[kind], wellMs, clock.monotonicMs()))
+  }
+  await pause(world, wellMs)
+  if (!(await pollUntil(world, isCalm, { everyMs: 500, timeoutMs: 60_000 })))
+    throw new Error('calls fail although all is well: the machine does too much else')
+  const failing = await outage(dependency, 'failing')
+  const slow = await outage(dependency, 'slow')
+  const brokenFromMs = clock.monotonicMs()
+  await members[0]?.ask('moveTo', dependency.urls.cut)
+  await step('the network of one process is cut', brokenMs)
+  const brokenToMs = clock.monotonicMs()
+  const changes = await changesOf(members)
+  process.stderr.write('  all ask for more calls than the limit allows\n')
+  const allowed = await Promise.all(members.map((member) => member.ask('useLimits', { forMs: limitMs })))
+  return {
+    outages: { failing, slow },
+    brokenFromMs,
+    brokenToMs,
+    changes,
+    allowed: forEach((kind) => allowed.flatMap((each) => each[kind])),
+  }
+}
+
+function forEach<T>(of: (kind: Kind) => T): { readonly [Each in Kind]: T } {
+  return { separate: of('separate'), shared: of('shared') }
+}
+
+async function changesOf(members: Members): Promise<Record['changes']> {
+  const changes = await Promise.all(members.map((member) => member.ask('changes', null)))
+  return forEach((kind) => changes.map((each) => each[kind]))
+}
+
+async function outage(dependency: Dependency, condition: Condition): Promise<Outage> {
+  dependency.wasted.clear()
+  const startMs = clock.monotonicMs()
+  dependency.condition = condition
+  await step(`the dependency is ${condition}`, outageMs)
+  dependency.condition = 'well'
+  const endMs = clock.monotonicMs()
+  const wasted = new Map(dependency.wasted)
+  await step('it is well again', recoveryMs)
+  return { startMs, endMs, wasted }
+}
+
+async function step(what: string, forMs: number): Promise<void> {
+  process.stderr.write(`  ${what}\n`)
+  await pause(world, forMs)
+}
+
+function tableOf({ outages, changes, allowed, brokenFromMs, brokenToMs }: Record): string {
+  const row = (name: string, of: (kind: Kind) => string, goal = '', isMet = true): string[] => [
+    name,
+    ...kinds.map(of),
+    goal,
+    goal === '' ? '' : isMet ? 'yes' : 'NO',
+  ]
+  const seconds = (ms: number | undefined): string =>
+    ms === undefined ? 'never' : `${(ms / 1_000).toFixed(1)} s`
+  const ofOutage = (name: string, { startMs, endMs, wasted }: Outage): string[][] => {
+    const opened = (kind: Kind) => msUntilAll(changes[kind], 'open', startMs, endMs)
+    const back = (kind: Kind) => msUntilAll(changes[kind], 'closed', endMs, endMs + recoveryMs)
+    const calls = (kind: Kind) => wasted.get(`/${kind}`) ?? 0
+    const isSooner = (opened('shared') ?? Infinity) < (opened('separate') ?? Infinity)
+    return [
+      row(`${name}: until all protect themselves`, (kind) => seconds(opened(kind)), 'sooner', isSooner),
+      row(
+        '  calls made in vain',
+        (kind) => String(calls(kind)),
+        'fewer',
+        calls('shared') < calls('separate'),
+      ),
+      row('  well again: until all are back', (kind) => seconds(back(kind))),
+    ]
+  }
+  const others = (kind: Kind) => openedBetween(changes[kind].slice(1), brokenFromMs, brokenToMs)
+  const over = (kind: Kind) => overshoot(allowed[kind], limitPerSecond)
+  const perSecond = (kind: Kind) => (allowed[kind].length * 1_000) / limitMs
+  return formatTable(
+    ['', 'each by itself', 'shared', 'goal', 'met'],
+    [
+      ...ofOutage('fails', outages.failing),
+      ...ofOutage('slow', outages.slow),
+      row(
+        'one process is cut off: others that open',
+        (kind) => String(others(kind)),
+        '0',
+        others('shared') === 0,
+      ),
+      row(`calls/s under a limit of ${limitPerSecond}`, (kind) => perSecond(kind).toFixed(0)),
+      row(
+        '  most beyond it',
+        (kind) => `${(100 * over(kind)).toFixed(0)} %`,
+        'at most 20 %',
+        over('shared') <= 0.2,
+      ),
+    ],
+  )
+}
+
+const method = `
+Ten real processes on a cluster of three call one HTTP service, three each 10 and 5 times a second, two each 2 and 1 times. Each makes every call twice, at the same time: under a breaker of its own, and under one that all share. Both open after 5 failures in a row, for 2 s at first. Calls time out after 1 s.
+The service answers 500 for ${outageMs / 1_000} s, and later answers too late for as long. A process is back when its breaker closes; a shared one then lets a growing share of the calls through for 2 s. Then the first process alone loses its network for ${brokenMs / 1_000} s. Last, all ask for as many calls as a limit allows, for ${limitMs / 1_000} s.
+Beyond the limit are calls that one token bucket for all would not have allowed.
+`

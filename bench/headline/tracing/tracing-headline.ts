@@ -1,0 +1,372 @@
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import path from 'node:path'
+import { parseArgs } from 'node:util'
+import { SeededRandom } from '../../../apps/agora/src/seeded-random.ts'
+import { pause } from '../../../src/contracts/waiting.ts'
+import { freePorts } from '../../../src/node/free-ports.ts'
+import type { RouteReport } from '../../../src/observe/analysis/routes.ts'
+import type { Span } from '../../../src/observe/tracing/span.ts'
+import { createNodeWorld } from '../../../src/world/node-world.ts'
+import { temporaryFolder } from '../../../test/engines/servers/server-process.ts'
+import { agoraScript, Child } from '../../../test/processes/support/child.ts'
+import { ourCluster } from '../../our-cluster.ts'
+import { formatTable } from '../../report.ts'
+import { BenchProcess } from '../../scale/bench-process.ts'
+import { Link } from '../partition/link.ts'
+import type { Window } from './request-times.ts'
+import type { TracedGatewayCalls } from './traced-gateway.ts'
+import {
+  byAverages,
+  byLogs,
+  type Cause,
+  causes,
+  type Fault,
+  type Figures,
+  isComplete,
+  isNamed,
+} from './tracing-judge.ts'
+import { measureOverhead } from './tracing-overhead.ts'
+import { lockName, type WorkerCalls } from './troubled-worker.ts'
+
+const workerNames = ['worker-1', 'worker-2', 'worker-3'] as const
+const agents = 12
+const times = { calmMs: 5_000, faultMs: 2_000, betweenMs: 1_000, arriveMs: 4_000, askEveryMs: 1_000 } as const
+
+const world = createNodeWorld({ dataFolder: 'unused' })
+
+/** Of the packets on a lossy link. */
+const lostShare = 0.7
+
+interface Worker {
+  readonly id: string
+  readonly process: BenchProcess<WorkerCalls>
+  readonly link: Link
+}
+
+interface Trial {
+  readonly fault: Fault
+  readonly isRight: boolean
+  readonly answer: string
+  readonly byAverages: boolean
+  readonly byLogs: boolean
+  /** From the fault to the first right answer. */
+  readonly answerMs: number | undefined
+  readonly window: Window
+}
+
+interface Run {
+  readonly trials: readonly Trial[]
+  /** Whether each that was kept is complete. */
+  readonly traces: readonly boolean[]
+}
+
+interface Planted extends Fault {
+  plant(): Promise<void>
+  lift(): Promise<void>
+}
+
+/** Plants one fault after the other in Agora under load, and asks each time why it is slow; returns the table. */
+export async function measureTracing(args: readonly string[]): Promise<string> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      trials: { type: 'string', default: '200' },
+      seed: { type: 'string', default: '1' },
+      overhead: { type: 'boolean', default: false },
+    },
+  })
+  if (values.overhead) return await measureOverhead()
+  const count = Number(values.trials)
+  if (!Number.isInteger(count) || count < 1)
+    throw new Error(`--trials ${values.trials} is no number of trials`)
+  const field = await Field.open()
+  try {
+    return tableOf(await field.run(count, new SeededRandom(Number(values.seed))))
+  } finally {
+    await field.close()
+  }
+}
+
+/** Agora with its load, on a cluster, behind a gateway. */
+class Field {
+  readonly #closing: (() => unknown)[] = []
+  #http = ''
+  #gateway!: BenchProcess<TracedGatewayCalls>
+  readonly #workers: Worker[] = []
+  #advertisementMs = 0
+  #advertisements = ''
+  #diskFile = ''
+  #disk = { sum: 0, count: 0 }
+
+  static async open(): Promise<Field> {
+    const field = new Field()
+    try {
+      await field.#start()
+      return field
+    } catch (error) {
+      await field.close()
+      throw error
+    }
+  }
+
+  async #start(): Promise<void> {
+    const folder = temporaryFolder('tracing')
+    this.#closing.push(folder.remove)
+    this.#diskFile = path.join(folder.path, 'slow-disk')
+    this.#slowDisks(0)
+    const url = await this.#startCluster()
+    this.#advertisements = await this.#startAdvertisements()
+    for (const id of workerNames) this.#workers.push(await this.#startWorker(id, url))
+    this.#gateway = new BenchProcess(new URL('./traced-gateway.js', import.meta.url))
+    this.#closing.push(() => this.#gateway.kill())
+    const address = await this.#gateway.ask('open', { url })
+    const load = Child.script(agoraScript('load'), [
+      ...['--url', `http://${address}`, '--agents', String(agents)],
+      ...['--seconds', '0', '--pause', '500', '--join-rate', '60'],
+    ])
+    this.#closing.push(() => load.kill())
+  }
+
+  async #startCluster(): Promise<string> {
+    const { NODE_OPTIONS: before } = process.env
+    Object.assign(process.env, {
+      NODE_OPTIONS: `--import ${new URL('./slow-disk.js', import.meta.url).href}`,
+      SLOW_DISK: this.#diskFile,
+    })
+    const cluster = await ourCluster.start()
+    if (before === undefined) delete process.env['NODE_OPTIONS']
+    else process.env['NODE_OPTIONS'] = before
+    this.#closing.push(() => cluster.stop())
+    this.#http = `http://${await cluster.httpAddress?.()}`
+    return `althing://${(await cluster.target()).addresses.join(',')}`
+  }
+
+  /** A service of others, which sends no traces. */
+  async #startAdvertisements(): Promise<string> {
+    const server = createServer((_, response) => {
+      setTimeout(() => response.end('Buy now!'), this.#advertisementMs)
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    this.#closing.push(() => server.close())
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}/advertisement`
+  }
+
+  async #startWorker(id: string, url: string): Promise<Worker> {
+    const worker = new BenchProcess<WorkerCalls>(new URL('./troubled-worker.js', import.meta.url))
+    this.#closing.push(() => worker.kill())
+    const port = await worker.ask('open', { url, id, advertisements: this.#advertisements })
+    const [free = 0] = await freePorts(1)
+    const link = await Link.open(port, free)
+    this.#closing.push(() => link.close())
+    await worker.ask('register', `127.0.0.1:${link.port}`)
+    return { id, process: worker, link }
+  }
+
+  async close(): Promise<void> {
+    for (const close of this.#closing.splice(0).reverse()) await close()
+  }
+
+  async run(count: number, random: SeededRandom): Promise<Run> {
+    await pause(world, times.calmMs)
+    await this.#diskMs()
+    const sinceMs = world.clock.wallMs()
+    await pause(world, times.calmMs)
+    const calm = await this.#figures({ sinceMs, untilMs: sinceMs + times.calmMs }, await this.#diskMs())
+    const trials: Promise<Trial>[] = []
+    for (let item = 0; item < count; item++) {
+      const cause = random.pick(Object.keys(causes) as Cause[]) as Cause
+      const { judged } = await this.#try(this.#faultOf(cause, random), calm)
+      trials.push(judged)
+      void judged.then(({ isRight, fault, answer }) => {
+        const names = fault.names.join(', ')
+        process.stderr.write(
+          `${item + 1} ${causes[cause]} (${names}): ${isRight ? '' : 'NOT '}named: ${answer}\n`,
+        )
+      })
+      await pause(world, times.betweenMs)
+    }
+    const ended = await Promise.all(trials)
+    const traces: boolean[] = []
+    for (const { window } of ended)
+      for (const spans of await this.#tracesOf(window)) {
+        traces.push(isComplete(spans))
+        if (!isComplete(spans)) process.stderr.write(`incomplete: ${JSON.stringify(spans)}\n`)
+      }
+    return { trials: ended, traces }
+  }
+
+  #faultOf(cause: Cause, random: SeededRandom): Planted {
+    const { id, process: worker, link } = random.pick(this.#workers) as Worker
+    const ms = 1_000 + random.below(500)
+    const switched = (names: readonly string[], set: (ms: number) => unknown): Planted => {
+      return { cause, names, plant: async () => void (await set(ms)), lift: async () => void (await set(0)) }
+    }
+    switch (cause) {
+      case 'work':
+        return switched([id], (by) => worker.ask('slowDown', by))
+      case 'loop':
+        return switched([id], (by) => worker.ask('block', by))
+      case 'disk':
+        return switched([], (by) => this.#slowDisks(by / 2))
+      case 'query':
+        return switched([new URL(this.#advertisements).host], (by) => {
+          this.#advertisementMs = by
+        })
+      case 'network':
+        return switched(['gateway', id], (by) => link.lose(() => by > 0 && random.float() < lostShare))
+      case 'lock':
+        return {
+          cause,
+          names: [lockName, id],
+          plant: () => worker.ask('holdLock', times.faultMs - 300),
+          lift: async () => {},
+        }
+    }
+  }
+
+  /** Resolves when the fault is gone. The spans of its last requests are still on their way then. */
+  async #try(planted: Planted, calm: Figures): Promise<{ readonly judged: Promise<Trial> }> {
+    await this.#diskMs()
+    const sinceMs = world.clock.wallMs()
+    const untilMs = sinceMs + times.faultMs
+    const answered = this.#answerMs(planted, { sinceMs, untilMs })
+    void planted.plant()
+    await pause(world, times.faultMs)
+    const diskMs = await this.#diskMs()
+    await planted.lift()
+    return { judged: this.#judge(planted, { sinceMs, untilMs }, answered, diskMs, calm) }
+  }
+
+  /** Asks again and again, as somebody does who sees that something is slow. */
+  async #answerMs(fault: Fault, window: Window): Promise<number | undefined> {
+    while (world.clock.wallMs() < window.untilMs + times.arriveMs) {
+      await pause(world, times.askEveryMs)
+      const answer = await this.#answer(window)
+      if (isNamed(fault, answer?.waits[0])) return world.clock.wallMs() - window.sinceMs
+    }
+    return undefined
+  }
+
+  /** The operator opens the slowest route. */
+  async #answer(window: Window): Promise<RouteReport | undefined> {
+    const reports = await this.#ask<readonly RouteReport[]>(`latency?${questionOf(window)}`)
+    return reports.filter(({ service }) => service === 'gateway').sort((a, b) => b.p99Ms - a.p99Ms)[0]
+  }
+
+  async #judge(
+    fault: Fault,
+    window: Window,
+    answered: Promise<number | undefined>,
+    diskMs: number,
+    calm: Figures,
+  ): Promise<Trial> {
+    const answerMs = await answered
+    await pause(world, Math.max(0, window.untilMs + times.arriveMs - world.clock.wallMs()))
+    const answer = await this.#answer(window)
+    const figures = await this.#figures(window, diskMs)
+    return {
+      fault,
+      isRight: isNamed(fault, answer?.waits[0]),
+      answer: `${answer?.route} ${JSON.stringify(answer?.waits.slice(0, 2))} ${answer?.slowest[0]?.sentence}`,
+      byAverages: isNamed(fault, byAverages(figures, calm)),
+      byLogs: isNamed(fault, byLogs(figures)),
+      answerMs,
+      window,
+    }
+  }
+
+  async #tracesOf(window: Window): Promise<readonly (readonly Span[])[]> {
+    const found = await this.#ask<readonly { readonly traceId: string }[]>(
+      `traces?${questionOf(window)}&service=gateway&limit=50`,
+    )
+    return await Promise.all(
+      found.map(
+        async ({ traceId }) =>
+          (await this.#ask<{ readonly spans: readonly Span[] }>(`traces/${traceId}`)).spans,
+      ),
+    )
+  }
+
+  async #ask<T>(path: string): Promise<T> {
+    const reply = await fetch(`${this.#http}/api/v1/${path}`)
+    if (!reply.ok) throw new Error(`${path}: ${reply.status} ${await reply.text()}`)
+    return (await reply.json()) as T
+  }
+
+  #slowDisks(ms: number): void {
+    writeFileSync(this.#diskFile, String(ms))
+  }
+
+  async #figures(window: Window, diskMs: number): Promise<Figures> {
+    const all = await Promise.all(
+      this.#workers.map(async ({ id, process: own }) => [id, await own.ask('figures', window)] as const),
+    )
+    const gateway = await this.#gateway.ask('figures', window)
+    return { gateway, workers: Object.fromEntries(all), diskMs }
+  }
+
+  /** Mean since it was asked last. */
+  async #diskMs(): Promise<number> {
+    const text = await (await fetch(`${this.#http}/metrics`)).text()
+    const [sum = 0, count = 0] = ['sum', 'count'].map((part) =>
+      Number(new RegExp(`^althing_disk_sync_seconds_${part}\\S* (\\S+)`, 'm').exec(text)?.[1]),
+    )
+    const before = this.#disk
+    this.#disk = { sum, count }
+    return count === before.count ? 0 : (1_000 * (sum - before.sum)) / (count - before.count)
+  }
+}
+
+function questionOf({ sinceMs, untilMs }: Window): string {
+  return `sinceMs=${sinceMs}&untilMs=${untilMs}`
+}
+
+function tableOf({ trials, traces }: Run): string {
+  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
+  const share = (of: readonly Trial[], is: (trial: Trial) => boolean): number =>
+    of.filter(is).length / of.length
+  const right = share(trials, ({ isRight }) => isRight)
+  const complete = traces.filter(Boolean).length
+  const waits = trials.flatMap(({ answerMs }) => answerMs ?? []).sort((a, b) => a - b)
+  const seconds = (q: number): string =>
+    `${((waits[Math.floor(q * (waits.length - 1))] ?? Number.NaN) / 1_000).toFixed(1)} s`
+  const rows = (Object.keys(causes) as Cause[]).flatMap((cause) => {
+    const own = trials.filter(({ fault }) => fault.cause === cause)
+    if (own.length === 0) return []
+    const cells = [
+      share(own, (each) => each.byAverages),
+      share(own, (each) => each.byLogs),
+      share(own, (each) => each.isRight),
+    ]
+    return [[`  ${causes[cause]}, ${own.length} times`, ...cells.map(percent), '', '']]
+  })
+  const met = (is: boolean): string => (is ? 'yes' : 'NO')
+  const all = [share(trials, (each) => each.byAverages), share(trials, (each) => each.byLogs), right]
+  const table = formatTable(
+    ['', 'averages', 'logs', 'althing', 'goal', 'met'],
+    [
+      ['named the planted cause', ...all.map(percent), '98.0 %', met(right >= 0.98)],
+      ...rows,
+      [
+        'complete paths',
+        '',
+        '',
+        percent(complete / traces.length),
+        '100.0 %',
+        met(complete === traces.length),
+      ],
+      ['  of', '', '', String(traces.length), '', ''],
+      ['time to the right answer, median', '', '', seconds(0.5), '', ''],
+      ['time to the right answer, p95', '', '', seconds(0.95), '', ''],
+    ],
+  )
+  return `${table}\n${method}`
+}
+
+const method = `
+Agora's three workers serve ${agents} agents through a gateway, from a cluster of three nodes: real processes, traced as by \`npm start\`. Its posts take a lock, and its timelines ask a service that sends no traces. One fault at a time is planted for ${times.faultMs / 1_000} s.
+Althing's answer is the first cause that the report shows for the slowest route. It must name the kind of the fault and its place: the worker, the lock with its holder, the service, or both ends of the link.
+Averages are those of each worker's requests (timed there and at the gateway), of its event loop, and of a disk, beside a calm time. Logs list requests over 100 ms. Both cover the same time as the report. Neither times single steps, so neither can name a lock or a query.
+`

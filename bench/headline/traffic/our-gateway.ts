@@ -1,0 +1,20 @@
+import { startGatewayServer } from '../../../src/node/gateway-server.ts'
+import { answerParent } from '../../scale/bench-process.ts'
+
+export interface GatewayCalls {
+  /** Resolves to its address. */
+  open(options: { readonly url: string }): Promise<string>
+}
+
+answerParent<GatewayCalls>({
+  open: async ({ url }) => {
+    const { gateway } = await startGatewayServer({
+      url,
+      service: 'shop',
+      listen: '127.0.0.1:0',
+      hangAfter: '2s',
+      hedgeAfter: '1s',
+    })
+    return gateway.address
+  },
+})
