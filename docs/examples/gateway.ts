@@ -1,17 +1,30 @@
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { open } from 'althing'
 import { createGateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
 
 const althing = await open('memory:')
+const { world, discovery: directory, raw: store } = althing
+
+const orders = createServer((request, response) => response.end(`orders got ${request.url}`))
+await new Promise<void>((resolve) => orders.listen(0, '127.0.0.1', resolve))
+const { port } = orders.address() as AddressInfo
+await directory.register({ service: 'orders', address: `127.0.0.1:${port}` })
+
 const gateway = await createGateway(
-  { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },
-  { service: 'agora', listen: '127.0.0.1:0', trustedProxies: ['10.0.0.0/8'], routeHeaders: 'route' },
+  { world, http: new NodeHttpProxyHost(), directory, store },
+  {
+    listen: '127.0.0.1:0',
+    routes: [{ service: 'shop' }, { service: 'orders', path: '/orders', stripPrefix: true }],
+  },
 )
 
-const reply = await fetch(`http://${gateway.address}/timeline`, { headers: { 'x-user-id': '42' } })
-console.log(reply.status) // 503: no instance of the service is registered yet
-gateway.why({ userId: '42' }) // where the next request of this user goes, and the reason
-gateway.recentRoutes() // the routes that the last requests took
+const reply = await fetch(`http://${gateway.address}/orders/7`)
+console.log(await reply.text()) // orders got /7
+const requestId = reply.headers.get('x-request-id') ?? ''
+console.log(gateway.why({ requestId })?.rule) // /orders
 
 await gateway.drain({ within: '1s' })
 await althing.close()
+orders.close()
