@@ -1,6 +1,16 @@
 import { type Althing, open } from 'althing'
 import { createMemoryCache } from 'althing/cache'
+import { createGateway } from 'althing/traffic'
+import { NodeHttpProxyHost } from 'althing/world'
 import { expect, onTestFinished, test, vi } from 'vitest'
+
+async function openAndCloseGateway({ world, discovery }: Althing, options: object): Promise<void> {
+  const gateway = await createGateway(
+    { world, http: new NodeHttpProxyHost(), directory: discovery },
+    { service: 'a', listen: '127.0.0.1:0', ...options },
+  )
+  await gateway.close()
+}
 
 /** By the name that another product has for an option. */
 const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
@@ -19,6 +29,8 @@ const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   tz: ({ queues }, wrong) => queues.open('a').repeat('a', 1, { cron: '0 8 * * *', ...wrong }),
   limiter: ({ queues }, wrong) => queues.open('a', wrong),
   queue: ({ bus }, wrong) => bus.subscribe('a', () => {}, wrong),
+  changeOrigin: (althing, wrong) => openAndCloseGateway(althing, wrong),
+  proxyTimeout: (althing, wrong) => openAndCloseGateway(althing, { limits: wrong }),
   ttl: ({ store }, wrong) => store.put('a', 1, wrong),
   'a bare number': ({ locks }) => locks.acquire('a', 5_000 as never),
 }

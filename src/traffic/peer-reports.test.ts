@@ -189,8 +189,6 @@ test('a connection serves further requests after a large upload', async () => {
 })
 
 test.each([
-  [{ changeOrigin: true }, 'changeOrigin'],
-  [{ limits: { proxyTimeout: 5 } }, 'proxyTimeout'],
   [{ limits: { replyTimeoutMs: '5s' } }, 'replyTimeoutMs'],
   [{ trustedProxies: true }, 'trustedProxies'],
   [{ cookie: { secrets: ['sixteen bytes or more'], domain: 'shop' } }, 'domain'],

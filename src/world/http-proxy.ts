@@ -5,6 +5,7 @@ import { formatAddress, parseAddress } from '../contracts/address.ts'
 import type { HttpProxyHost, HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../contracts/http.ts'
 import type { Logger, Timers } from '../contracts/world.ts'
 import { invalidArgument } from '../contracts/errors.ts'
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { NodeClock } from './clock.ts'
 import { Exchanges } from './http-proxy-exchanges.ts'
 import { Http1Clients } from './http-proxy-http1.ts'
@@ -47,11 +48,10 @@ export class NodeHttpProxyHost implements HttpProxyHost {
     const { address, tls, ...given } = options
     const { host, port } = parseAddress(address, 'listen')
     const bounds: Bounds = withDefaults(httpProxyDefaults, given)
-    for (const [name, value] of Object.entries(bounds)) {
-      if (!(name in httpProxyDefaults))
-        throw invalidArgument('limit', name, `one of ${Object.keys(httpProxyDefaults).join(', ')}`)
-      if (!(value >= 0)) throw invalidArgument(`limits.${name}`, value, 'a number, 0 or more')
-    }
+    const names = Object.keys(httpProxyDefaults) as (keyof Bounds)[]
+    warnOfUnknownOptions(given, names)
+    for (const name of names)
+      if (!(bounds[name] >= 0)) throw invalidArgument(`limits.${name}`, bounds[name], 'a number, 0 or more')
     const certificates = tls === undefined ? undefined : new ServerCertificates(tls, this.#logger)
     const server = new NodeHttpProxyServer(bounds, handler, this.#timers, certificates)
     await server.listen(host, port)
