@@ -6,6 +6,7 @@ import { appViolations, barrelViolations, consoleViolations, layerViolations } f
 import allowedLongFunctions from './architecture/long-functions.json' with { type: 'json' }
 import { nameViolations } from './architecture/names.ts'
 import { publicFolders } from './architecture/public-folders.ts'
+import { repeatedExpectations } from './architecture/repeated-expectations.ts'
 import { readSources } from './architecture/source-tree.ts'
 import { machineTraces, trackedFiles } from './architecture/tracked-text.ts'
 
@@ -45,6 +46,10 @@ describe('the architecture', () => {
 
   test('nothing tracked names a path of one machine or a registry', () => {
     expect(machineTraces(trackedFiles())).toEqual([])
+  })
+
+  test('an attempt that is repeated cannot fail another test', () => {
+    expect(repeatedExpectations(all)).toEqual([])
   })
 
   test('long functions become fewer, never more', () => {

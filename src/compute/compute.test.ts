@@ -1,7 +1,7 @@
 // These run on every engine. What depends on exact times is in `compute-timing.test.ts`.
 import { describe, expect, test } from 'vitest'
 import { putJson } from '../coordination/key-operations.ts'
-import { aborted, eventually, keysUnder, withBed } from '../coordination/test-bed.test-support.ts'
+import { aborted, eventually, failureOf, keysUnder, withBed } from '../coordination/test-bed.test-support.ts'
 import { ComputeService } from './compute-service.ts'
 import type { TaskContext } from './workers/perform.ts'
 
@@ -21,8 +21,8 @@ describe('tasks', () => {
       await compute.work({ tasks })
       expect(await task.result()).toBe(42)
       expect(await compute.run('double', 2, { id: task.id })).toBe(42)
-      await eventually(app.world, () =>
-        expect(compute.result('brief')).rejects.toMatchObject({ code: 'not-found' }),
+      await eventually(app.world, async () =>
+        expect(await failureOf(compute.result('brief'))).toMatchObject({ code: 'not-found' }),
       )
       expect(await compute.why(task.id)).toMatchObject({ state: 'completed' })
     })

@@ -132,6 +132,14 @@ export async function eventually(
   }
 }
 
+/** What the promise rejects with, or `undefined`. For {@link eventually}, where `.rejects` would fail other tests. */
+export function failureOf(promise: Promise<unknown>): Promise<unknown> {
+  return promise.then(
+    () => undefined,
+    (error: unknown) => error,
+  )
+}
+
 export async function keysUnder(store: Store, prefix: string): Promise<readonly string[]> {
   const { kvs } = await store.range({ key: prefix, end: `${prefix}\u00ff`, keysOnly: true })
   return kvs.map((kv) => kv.key)

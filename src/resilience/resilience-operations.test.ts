@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Desk } from '../coordination/operation.ts'
-import { type App, eventually, sleep, withBed } from '../coordination/test-bed.test-support.ts'
+import { type App, eventually, failureOf, sleep, withBed } from '../coordination/test-bed.test-support.ts'
 import { operations } from './resilience-operations.ts'
 import { ResilienceService } from './resilience-service.ts'
 
@@ -57,7 +57,9 @@ test('an operator opens a breaker for a while, or keeps it closed', () =>
     const answer = () => orders.run(() => 'done')
     const order = { name: 'orders', by, reason: 'they move house' }
     await operations.force.run(desk, { ...order, state: 'open', for: '10s' }, {})
-    await eventually(app.world, () => expect(answer()).rejects.toMatchObject({ details: { by: 'operator' } }))
+    await eventually(app.world, async () =>
+      expect(await failureOf(answer())).toMatchObject({ details: { by: 'operator' } }),
+    )
     const { policies } = await operations.list.run(desk, {}, {})
     expect(policies).toMatchObject([{ forced: { state: 'open', by, reason: 'they move house' } }])
     await sleep(app.world, 10_000)
@@ -67,7 +69,9 @@ test('an operator opens a breaker for a while, or keeps it closed', () =>
     await operations.force.run(desk, { ...order, state: 'closed', for: '1h' }, {})
     await eventually(app.world, async () => expect(await answer()).toBe('done'))
     await operations.release.run(desk, order, {})
-    await eventually(app.world, () => expect(answer()).rejects.toMatchObject({ details: { by: 'breaker' } }))
+    await eventually(app.world, async () =>
+      expect(await failureOf(answer())).toMatchObject({ details: { by: 'breaker' } }),
+    )
     const wrong = { ...order, state: 'open', for: 'soon' } as const
     await expect(async () => operations.force.run(desk, wrong, {})).rejects.toMatchObject({
       code: 'invalid-argument',
@@ -92,8 +96,8 @@ test('an operator changes a limit and keeps the rest of it, and sets the level',
     await eventually(app.world, async () => expect(await passed()).toBe(4))
     expect(await passed()).toBe(0)
     await operations.level.run(desk, { level: 3, by, reason: undefined }, {})
-    await eventually(app.world, () =>
-      expect(orders.run(() => true)).rejects.toMatchObject({ details: { by: 'level', level: 3 } }),
+    await eventually(app.world, async () =>
+      expect(await failureOf(orders.run(() => true))).toMatchObject({ details: { by: 'level', level: 3 } }),
     )
     expect(await operations.list.run(desk, {}, {})).toMatchObject({ level: 3 })
   }))

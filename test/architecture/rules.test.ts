@@ -4,6 +4,7 @@ import { forbiddenUses } from './forbidden.ts'
 import { longFunctions } from './function-length.ts'
 import { appViolations, barrelViolations, consoleViolations, layerViolations } from './layers.ts'
 import { nameViolations } from './names.ts'
+import { repeatedExpectations } from './repeated-expectations.ts'
 import { parseSource } from './source-tree.ts'
 import { tracesIn } from './tracked-text.ts'
 
@@ -31,6 +32,15 @@ describe('the rules themselves', () => {
     const bad = source('src/messaging/queue.ts', "import { open } from '../engines/open.ts'")
     expect(layerViolations([good])).toEqual([])
     expect(layerViolations([bad])).toHaveLength(1)
+  })
+
+  test('a rejection that is expected in a repeated attempt is found', () => {
+    const file = source(
+      'src/ids/ids.test.ts',
+      'await expect(next()).rejects.toThrow()',
+      'await eventually(world, () => expect(next()).rejects.toThrow())',
+    )
+    expect(repeatedExpectations([file])).toEqual([expect.stringContaining('ids.test.ts:2 has .rejects')])
   })
 
   test('a new folder must be given a place', () => {
