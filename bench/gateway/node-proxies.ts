@@ -5,7 +5,7 @@ import type { Duplex } from 'node:stream'
 import { Pool } from 'undici'
 import { createGateway } from '../../src/traffic/gateway.ts'
 import { GivenLiveSet, instanceOf } from '../../src/traffic/given-live-set.ts'
-import { NodeHttpProxyHost } from '../../src/world/http-proxy.ts'
+import { NodeHttpProxyHost } from '../../src/world/http-proxy/http-proxy.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 

@@ -14,7 +14,7 @@ import {
 } from '../traffic/gateway.ts'
 import type { GatewayRule } from '../traffic/gateway-rule.ts'
 import { expandHome } from '../world/home-folder.ts'
-import { NodeHttpProxyHost } from '../world/http-proxy.ts'
+import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { createNodeWorld } from '../world/node-world.ts'
 import { type Althing, open, type OpenOptions } from './althing.ts'

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { afterEach, expect, test } from 'vitest'
-import { NodeHttpProxyHost } from '../world/http-proxy.ts'
+import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import type { Gateway } from './gateway.ts'
 import { GatewayTestBed, HandTimers, type RawClient } from './gateway-test-bed.test-support.ts'
 

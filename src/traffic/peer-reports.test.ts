@@ -6,7 +6,7 @@ import { Client, request } from 'undici'
 import { expect, test, vi } from 'vitest'
 import { createDeferred } from '../base/deferred.ts'
 import { testTls } from '../world/certificates.test-support.ts'
-import { NodeHttpProxyHost } from '../world/http-proxy.ts'
+import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import {
   cleanups,
   echo,
@@ -14,7 +14,7 @@ import {
   listening,
   rawUpstream,
   upstream,
-} from '../world/http-proxy-test-bed.test-support.ts'
+} from '../world/http-proxy/test-bed.test-support.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { createNodeWorld } from '../world/node-world.ts'
 import { createGateway, type Gateway, type RoutedGatewayOptions } from './gateway.ts'

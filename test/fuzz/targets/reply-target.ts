@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ReplyError, type ReplyHead, ReplyParser } from '../../../src/world/http-reply-parser.ts'
+import { ReplyError, type ReplyHead, ReplyParser } from '../../../src/world/http-proxy/http-reply-parser.ts'
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser } from './node-http-parser.ts'
 

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
-import type { Exchanges, Origin } from './http-proxy-exchanges.ts'
-import { SimpleReply } from './http-proxy-simple-reply.ts'
-import { readSimpleRequest } from './http-proxy-simple-request.ts'
+import type { Exchanges, Origin } from './exchanges.ts'
+import { SimpleReply } from './simple-reply.ts'
+import { readSimpleRequest } from './simple-request.ts'
 
 /** Bytes held that came before the reply to the request before them was written. */
 const heldBytesMax = 64 * 1024

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { describe, expect, test } from 'vitest'
-import { compareRequest, requestSeeds } from '../../test/fuzz/targets/request-target.ts'
-import type { ProxyHandler, ProxyRequest } from '../contracts/http.ts'
+import { compareRequest, requestSeeds } from '../../../test/fuzz/targets/request-target.ts'
+import type { ProxyHandler, ProxyRequest } from '../../contracts/http.ts'
 import {
   cleanups,
   echo,
@@ -10,7 +10,7 @@ import {
   rawUpstream,
   ScriptedHandler,
   upstream,
-} from './http-proxy-test-bed.test-support.ts'
+} from './test-bed.test-support.ts'
 
 describe('a simple request', () => {
   test('is read as Node.js reads it', () => {

@@ -4,8 +4,8 @@ import { connect } from 'node:net'
 import { Agent, request as send } from 'undici'
 import { describe, expect, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
-import { createDeferred } from '../base/deferred.ts'
-import type { HttpProxyServer } from '../contracts/http.ts'
+import { createDeferred } from '../../base/deferred.ts'
+import type { HttpProxyServer } from '../../contracts/http.ts'
 import {
   cleanups,
   deadAddress,
@@ -17,8 +17,8 @@ import {
   rawUpstream,
   ScriptedHandler,
   upstream,
-} from './http-proxy-test-bed.test-support.ts'
-import { http1Wires, wires } from './http-proxy-wires.test-support.ts'
+} from './test-bed.test-support.ts'
+import { http1Wires, wires } from './wires.test-support.ts'
 
 describe.each(wires)('requests and replies over $name', (wire) => {
   test.each([0, 1, 1_000, 65_536, 65_537, 3_000_000])(

@@ -1,11 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto'
 import type { ServerHttp2Stream } from 'node:http2'
 import type { Duplex } from 'node:stream'
-import type { AlthingError } from '../contracts/errors.ts'
-import { setField } from './http-proxy-admission.ts'
-import { fieldOf, type FlatHeaders } from './http-proxy-headers.ts'
-import { Http2Reply, type Http2Request, replyFields } from './http-proxy-http2-messages.ts'
-import { refuseConnection, refuseRequest } from './http-proxy-refusal.ts'
+import type { AlthingError } from '../../contracts/errors.ts'
+import { setField } from './admission.ts'
+import { fieldOf, type FlatHeaders } from './headers.ts'
+import { Http2Reply, type Http2Request, replyFields } from './http2-messages.ts'
+import { refuseConnection, refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 /** The client's end of a tunnel, whichever version of HTTP opened it. */

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
-import { errorText } from '../base/error-text.ts'
-import type { Timers } from '../contracts/world.ts'
+import { errorText } from '../../base/error-text.ts'
+import type { Timers } from '../../contracts/world.ts'
 import { headText, UnfitHeadError } from './http-message-head.ts'
-import type { ConnectionUser, InstanceConnection } from './http-proxy-connection.ts'
-import type { ConnectionWaiter, Instance } from './http-proxy-instances.ts'
-import { Patience } from './http-proxy-patience.ts'
+import type { ConnectionUser, InstanceConnection } from './connection.ts'
+import type { ConnectionWaiter, Instance } from './instances.ts'
+import { Patience } from './patience.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface AttemptBounds {

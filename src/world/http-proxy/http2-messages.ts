@@ -1,7 +1,7 @@
 import { type IncomingHttpHeaders, validateHeaderValue } from 'node:http'
 import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
-import { type FlatHeaders } from './http-proxy-headers.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { type FlatHeaders } from './headers.ts'
 
 /** A request of HTTP/2 in the form of HTTP/1.1 (RFC 9113, 8.3.1 and 8.2.3). */
 export class Http2Request implements IncomingRequest {

@@ -1,5 +1,5 @@
-import { parseAddress } from '../contracts/address.ts'
-import { type ConnectionOwner, InstanceConnection } from './http-proxy-connection.ts'
+import { parseAddress } from '../../contracts/address.ts'
+import { type ConnectionOwner, InstanceConnection } from './connection.ts'
 
 /** Shorter than most servers keep an idle connection (5 s in Node.js): a request that meets the close of its connection is lost. */
 const idleMs = 4_000

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { AlthingError } from '../contracts/errors.ts'
-import type { OutgoingReply } from './http-proxy-client.ts'
+import type { AlthingError } from '../../contracts/errors.ts'
+import type { OutgoingReply } from './client.ts'
 
 /** A refusal is JSON: `{ "error": { "code", "message", "retryable", ... } }`. */
 function bodyOf(error: AlthingError): string {

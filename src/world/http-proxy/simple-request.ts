@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { hostPattern } from './http-proxy-admission.ts'
-import type { RequestBodyBounds } from './http-proxy-body.ts'
-import type { IncomingRequest } from './http-proxy-client.ts'
+import { hostPattern } from './admission.ts'
+import type { RequestBodyBounds } from './body.ts'
+import type { IncomingRequest } from './client.ts'
 
 /** Longer ones are read by Node.js, which also knows their bound. */
 const requestBytesMax = 16 * 1024

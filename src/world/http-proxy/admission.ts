@@ -1,7 +1,7 @@
 import { IncomingMessage } from 'node:http'
-import { type AlthingError, invalidArgument } from '../contracts/errors.ts'
-import type { IncomingRequest } from './http-proxy-client.ts'
-import { isNamed } from './http-proxy-headers.ts'
+import { type AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import type { IncomingRequest } from './client.ts'
+import { isNamed } from './headers.ts'
 
 /**
  * A request that Node's server hands out as an upgrade only when it opens a WebSocket. Any other offer (Java's client and `curl --http2` make one for

@@ -8,8 +8,8 @@ import {
   type Socket,
 } from 'node:net'
 import { afterEach } from 'vitest'
-import { createDeferred } from '../base/deferred.ts'
-import { refusal } from '../contracts/errors.ts'
+import { createDeferred } from '../../base/deferred.ts'
+import { refusal } from '../../contracts/errors.ts'
 import type {
   AttemptFailure,
   HttpProxyOptions,
@@ -18,7 +18,7 @@ import type {
   ProxyHandler,
   ProxyRequest,
   ProxyStep,
-} from '../contracts/http.ts'
+} from '../../contracts/http.ts'
 import { NodeHttpProxyHost } from './http-proxy.ts'
 
 /** Run after each test, the last first. */

@@ -1,5 +1,5 @@
-import type { AttemptFailure } from '../contracts/http.ts'
-import type { Attempt } from './http-proxy-attempt.ts'
+import type { AttemptFailure } from '../../contracts/http.ts'
+import type { Attempt } from './attempt.ts'
 
 /** Names what a socket or the parser of replies reports, for one who must decide whether to try again. */
 export function attemptFailure(

@@ -1,6 +1,6 @@
-import type { Timers } from '../contracts/world.ts'
-import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
-import { Patience } from './http-proxy-patience.ts'
+import type { Timers } from '../../contracts/world.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { Patience } from './patience.ts'
 
 const lingerMs = 30_000
 const silenceMs = 2_000

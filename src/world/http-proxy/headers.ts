@@ -1,4 +1,4 @@
-import type { ForwardStep } from '../contracts/http.ts'
+import type { ForwardStep } from '../../contracts/http.ts'
 
 /** Fields of one connection only (RFC 9110, 7.6.1, and its forerunners). `expect` has been answered by this side already. */
 const hopByHop: ReadonlySet<string> = new Set([

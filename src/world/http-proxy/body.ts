@@ -1,8 +1,8 @@
-import type { Timers } from '../contracts/world.ts'
-import type { Attempt } from './http-proxy-attempt.ts'
-import type { IncomingRequest } from './http-proxy-client.ts'
-import { type Overrides, trailersOf } from './http-proxy-headers.ts'
-import { Patience } from './http-proxy-patience.ts'
+import type { Timers } from '../../contracts/world.ts'
+import type { Attempt } from './attempt.ts'
+import type { IncomingRequest } from './client.ts'
+import { type Overrides, trailersOf } from './headers.ts'
+import { Patience } from './patience.ts'
 
 export class BodyTooLargeError extends Error {
   override readonly name = 'BodyTooLargeError'

@@ -7,14 +7,14 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import type { TLSSocket } from 'node:tls'
-import { invalidArgument } from '../contracts/errors.ts'
-import { admit, type Verdict } from './http-proxy-admission.ts'
-import type { Exchanges, Origin } from './http-proxy-exchanges.ts'
-import { headTooLarge, noForwardProxy, requestHeadBytesMax } from './http-proxy-http1.ts'
-import { Http2Reply, Http2Request } from './http-proxy-http2-messages.ts'
-import { Patience } from './http-proxy-patience.ts'
-import { refuseRequest } from './http-proxy-refusal.ts'
-import { StreamClient } from './http-proxy-tunnel-client.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import { admit, type Verdict } from './admission.ts'
+import type { Exchanges, Origin } from './exchanges.ts'
+import { headTooLarge, noForwardProxy, requestHeadBytesMax } from './http1.ts'
+import { Http2Reply, Http2Request } from './http2-messages.ts'
+import { Patience } from './patience.ts'
+import { refuseRequest } from './refusal.ts'
+import { StreamClient } from './tunnel-client.ts'
 
 /** Requests at once on one connection; more are refused, and the client knows that it may send them again. */
 const streamsMax = 128

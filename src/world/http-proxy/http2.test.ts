@@ -10,9 +10,9 @@ import {
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { describe, expect, test } from 'vitest'
 import { WebSocketServer } from 'ws'
-import { createDeferred } from '../base/deferred.ts'
-import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../contracts/http.ts'
-import { hasOpenssl, testTls } from './certificates.test-support.ts'
+import { createDeferred } from '../../base/deferred.ts'
+import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../../contracts/http.ts'
+import { hasOpenssl, testTls } from '../certificates.test-support.ts'
 import {
   cleanups,
   deadAddress,
@@ -22,7 +22,7 @@ import {
   rawUpstream,
   ScriptedHandler,
   upstream,
-} from './http-proxy-test-bed.test-support.ts'
+} from './test-bed.test-support.ts'
 
 interface Connected {
   readonly proxy: HttpProxyServer

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../contracts/world.ts'
+import type { Timer, Timers } from '../../contracts/world.ts'
 
 /** One wait at a time: for the other side to connect, to answer, or to go on. */
 export class Patience {

@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { errorText } from '../base/error-text.ts'
-import { AlthingError, invalidArgument } from '../contracts/errors.ts'
-import type { ServerCertificate, ServerTls } from '../contracts/http.ts'
-import type { Logger } from '../contracts/world.ts'
-import { FreshFiles } from './fresh-files.ts'
+import { errorText } from '../../base/error-text.ts'
+import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import type { ServerCertificate, ServerTls } from '../../contracts/http.ts'
+import type { Logger } from '../../contracts/world.ts'
+import { FreshFiles } from '../fresh-files.ts'
 
 /** What one certificate has become. `cert` and `key` are for the server's own context, which can be made of nothing else. */
 export interface ServedCertificate {

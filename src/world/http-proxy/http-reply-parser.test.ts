@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { compareReadings, replySeeds } from '../../test/fuzz/targets/reply-target.ts'
+import { compareReadings, replySeeds } from '../../../test/fuzz/targets/reply-target.ts'
 import { type ReplyListener, ReplyParser } from './http-reply-parser.ts'
 
 /** What a parser tells, as text. */

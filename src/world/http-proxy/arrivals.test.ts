@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import type { ProxyHandler } from '../contracts/http.ts'
-import { cleanups, proxyTo, ScriptedHandler, upstream } from './http-proxy-test-bed.test-support.ts'
+import type { ProxyHandler } from '../../contracts/http.ts'
+import { cleanups, proxyTo, ScriptedHandler, upstream } from './test-bed.test-support.ts'
 
 test('requests do not keep new connections waiting', async () => {
   const address = await upstream((_, response) => response.end())

@@ -1,10 +1,10 @@
-import { SlotTable } from '../base/slot-table.ts'
-import type { ProxyExchange, ProxyHandler } from '../contracts/http.ts'
-import { Arrivals } from './http-proxy-arrivals.ts'
-import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
-import { PlainRequest, type ProxyContext } from './http-proxy-request.ts'
-import type { TunnelClient } from './http-proxy-tunnel-client.ts'
-import { Tunnel } from './http-proxy-tunnel.ts'
+import { SlotTable } from '../../base/slot-table.ts'
+import type { ProxyExchange, ProxyHandler } from '../../contracts/http.ts'
+import { Arrivals } from './arrivals.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { PlainRequest, type ProxyContext } from './request.ts'
+import type { TunnelClient } from './tunnel-client.ts'
+import { Tunnel } from './tunnel.ts'
 
 /** The connection that a request came by. */
 export interface Origin {

@@ -1,6 +1,6 @@
 import { headText } from './http-message-head.ts'
-import type { OutgoingReply } from './http-proxy-client.ts'
-import { type FlatHeaders, isNamed } from './http-proxy-headers.ts'
+import type { OutgoingReply } from './client.ts'
+import { type FlatHeaders, isNamed } from './headers.ts'
 
 /** Longer parts of a body are not copied to stand behind what comes before them. */
 const copiedBytesMax = 16 * 1024

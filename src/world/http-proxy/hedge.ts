@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import type { ProxyStep } from '../contracts/http.ts'
-import type { Attempt, AttemptEvents } from './http-proxy-attempt.ts'
+import type { ProxyStep } from '../../contracts/http.ts'
+import type { Attempt, AttemptEvents } from './attempt.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 /** The request whose first attempt takes long. */

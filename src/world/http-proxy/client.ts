@@ -1,5 +1,5 @@
 import { type IncomingHttpHeaders, type IncomingMessage, ServerResponse } from 'node:http'
-import type { FlatHeaders } from './http-proxy-headers.ts'
+import type { FlatHeaders } from './headers.ts'
 
 /**
  * A client's request, whichever version of HTTP it came by: Node's own for HTTP/1.1. One of HTTP/2 looks the same, and has `transfer-encoding: chunked` where

@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { Agent, type Dispatcher, request } from 'undici'
-import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../contracts/http.ts'
-import { hasOpenssl, testTls } from './certificates.test-support.ts'
-import { cleanups, proxyTo } from './http-proxy-test-bed.test-support.ts'
+import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../../contracts/http.ts'
+import { hasOpenssl, testTls } from '../certificates.test-support.ts'
+import { cleanups, proxyTo } from './test-bed.test-support.ts'
 
 type SendOptions = Omit<Parameters<typeof request>[1] & object, 'dispatcher'>
 

@@ -1,29 +1,24 @@
 import type { Socket } from 'node:net'
-import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
-import type { AttemptFailure, ExchangeEnd, ForwardStep, ProxyExchange, ProxyStep } from '../contracts/http.ts'
-import type { Timers } from '../contracts/world.ts'
-import {
-  Attempt,
-  type AttemptBounds,
-  AttemptError,
-  type AttemptEvents,
-  boundsFor,
-} from './http-proxy-attempt.ts'
+import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import type {
+  AttemptFailure,
+  ExchangeEnd,
+  ForwardStep,
+  ProxyExchange,
+  ProxyStep,
+} from '../../contracts/http.ts'
+import type { Timers } from '../../contracts/world.ts'
+import { Attempt, type AttemptBounds, AttemptError, type AttemptEvents, boundsFor } from './attempt.ts'
 import { UnfitHeadError } from './http-message-head.ts'
-import {
-  BodyTooLargeError,
-  ClientSilentError,
-  RequestBody,
-  type RequestBodyBounds,
-} from './http-proxy-body.ts'
-import type { IncomingRequest, OutgoingReply } from './http-proxy-client.ts'
-import { attemptFailure } from './http-proxy-failure.ts'
-import { Hedge, type HedgeOwner } from './http-proxy-hedge.ts'
-import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './http-proxy-headers.ts'
-import type { InstanceConnections } from './http-proxy-instances.ts'
-import { endReply } from './http-proxy-linger.ts'
-import { Patience } from './http-proxy-patience.ts'
-import { refuseRequest } from './http-proxy-refusal.ts'
+import { BodyTooLargeError, ClientSilentError, RequestBody, type RequestBodyBounds } from './body.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { attemptFailure } from './failure.ts'
+import { Hedge, type HedgeOwner } from './hedge.ts'
+import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './headers.ts'
+import type { InstanceConnections } from './instances.ts'
+import { endReply } from './linger.ts'
+import { Patience } from './patience.ts'
+import { refuseRequest } from './refusal.ts'
 import type { ReplyHead } from './http-reply-parser.ts'
 
 export interface RequestBounds extends RequestBodyBounds, AttemptBounds {
