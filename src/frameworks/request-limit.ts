@@ -4,8 +4,8 @@ import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallLimit } from '../resilience/call-limit.ts'
 import type { LimitRules } from '../resilience/rate-limit.ts'
 import type { ResilienceService } from '../resilience/resilience-service.ts'
-import { clientAddress } from '../traffic/client-identity.ts'
-import type { IpNetworks } from '../traffic/ip-address.ts'
+import { clientAddress } from '../traffic/clients/client-identity.ts'
+import type { IpNetworks } from '../traffic/clients/ip-address.ts'
 import type { RequestStep, Visit, WebReply } from './visit.ts'
 
 /** How many requests each client may send in a length of time. With `shared`, to all instances together. */

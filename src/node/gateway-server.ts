@@ -12,7 +12,7 @@ import {
   type GatewayOptions,
   type RoutedGatewayOptions,
 } from '../traffic/gateway.ts'
-import type { GatewayRule } from '../traffic/gateway-rule.ts'
+import type { GatewayRule } from '../traffic/rules/gateway-rule.ts'
 import { expandHome } from '../world/home-folder.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import { NodeLogger } from '../world/logger.ts'

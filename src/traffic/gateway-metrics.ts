@@ -1,6 +1,6 @@
 import type { ErrorCode } from '../contracts/errors.ts'
 import type { AttemptFailure } from '../contracts/http.ts'
-import type { MoveCause } from './gateway-policy.ts'
+import type { MoveCause } from './balancing/gateway-policy.ts'
 import { ReplyTimeCounts, type ReplyTimes } from './reply-times.ts'
 
 /** What a gateway has done since it started, and has open now. Plain JSON. */

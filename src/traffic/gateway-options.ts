@@ -5,16 +5,20 @@ import { invalidArgument } from '../contracts/errors.ts'
 import type { ProxyRequest } from '../contracts/http.ts'
 import { wholeNumber } from '../coordination/names.ts'
 import { type BalancerName, balancerNames } from '../coordination/discovery/balancing-policies.ts'
-import type { ClientIdentityOptions } from './client-identity.ts'
-import type { HedgeAfter } from './hedging.ts'
-import { IpNetworks } from './ip-address.ts'
+import type { ClientIdentityOptions } from './clients/client-identity.ts'
+import type { HedgeAfter } from './balancing/hedging.ts'
+import { IpNetworks } from './clients/ip-address.ts'
 import type { OutlierEjectionOptions } from '../coordination/discovery/outlier-ejection.ts'
-import type { AdmissionOptions } from './admission.ts'
-import { type Priority, priorities } from './load-shedding.ts'
+import type { AdmissionOptions } from './admission/admission.ts'
+import { type Priority, priorities } from './admission/load-shedding.ts'
 import type { RetryBudgetOptions } from '../resilience/retry-budget.ts'
-import { parseCookieOptions, type StickyCookieConfig, type StickyCookieOptions } from './sticky-cookie.ts'
-import { parseTokenOptions, type TokenConfig, type TokenOptions } from './token-identity.ts'
-import type { SessionTableOptions } from './session-table.ts'
+import {
+  parseCookieOptions,
+  type StickyCookieConfig,
+  type StickyCookieOptions,
+} from './clients/sticky-cookie.ts'
+import { parseTokenOptions, type TokenConfig, type TokenOptions } from './clients/token-identity.ts'
+import type { SessionTableOptions } from './balancing/session-table.ts'
 
 /** How requests are routed. All optional; the defaults stand in {@link gatewayDefaults}. */
 export interface RoutingOptions {

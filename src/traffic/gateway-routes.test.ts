@@ -6,8 +6,8 @@ import { WebSocket, WebSocketServer } from 'ws'
 import { open } from '../node/althing.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import { createGateway, type Gateway, type GatewayOptions, type RoutedGatewayOptions } from './gateway.ts'
-import type { GatewayRule } from './gateway-rule.ts'
-import { gatewayRules } from './gateway-rule-schema.ts'
+import type { GatewayRule } from './rules/gateway-rule.ts'
+import { gatewayRules } from './rules/gateway-rule-schema.ts'
 
 const cleanups: (() => unknown)[] = []
 

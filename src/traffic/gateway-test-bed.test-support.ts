@@ -16,7 +16,7 @@ import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { createNodeWorld } from '../world/node-world.ts'
 import { createGateway, type Gateway } from './gateway.ts'
-import { GivenLiveSet, instanceOf } from './given-live-set.ts'
+import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
 
 /** A request as an instance received it. Bytes outside ASCII stand as Latin-1. */
 export interface SeenRequest {

@@ -8,7 +8,7 @@ import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { createNodeWorld } from '../world/node-world.ts'
 import { createGateway, type Gateway, type GatewayOptions } from './gateway.ts'
-import { GivenLiveSet, instanceOf } from './given-live-set.ts'
+import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {

@@ -3,8 +3,8 @@ import type { LiveSnapshot } from '../../../src/node/http/live/live-snapshot.ts'
 import type { KeyValueView } from '../../../src/node/http/store/key-value-view.ts'
 import type { GatewayServiceView } from '../../../src/traffic/gateway.ts'
 import type { GatewayMetrics } from '../../../src/traffic/gateway-metrics.ts'
-import type { InstanceView } from '../../../src/traffic/gateway-policy.ts'
-import type { RouteRecord } from '../../../src/traffic/recent-routes.ts'
+import type { InstanceView } from '../../../src/traffic/balancing/gateway-policy.ts'
+import type { RouteRecord } from '../../../src/traffic/requests/recent-routes.ts'
 
 export type { CacheSummary } from '../../../src/cache/cache-overview.ts'
 export type {
@@ -49,8 +49,8 @@ export type { ServiceView as ServiceEntry } from '../../../src/node/http/discove
 export type { KeyValueView as KeyItem } from '../../../src/node/http/store/key-value-view.ts'
 export type { ProcessState, ProcessStatus } from '../../../src/node/supervisor.ts'
 export type { GroupView } from '../../../src/node/http/cluster/group-overview.ts'
-export type { InstanceView } from '../../../src/traffic/gateway-policy.ts'
-export type { RouteAttempt, RouteRecord } from '../../../src/traffic/recent-routes.ts'
+export type { InstanceView } from '../../../src/traffic/balancing/gateway-policy.ts'
+export type { RouteAttempt, RouteRecord } from '../../../src/traffic/requests/recent-routes.ts'
 
 export interface KeysReply {
   readonly items: readonly KeyValueView[]

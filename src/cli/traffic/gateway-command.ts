@@ -6,7 +6,7 @@ import { type BalancerName, balancerNames } from '../../coordination/discovery/b
 import { isLoopback } from '../../node/exposure.ts'
 import { operations } from '../../node/gateway/gateway-operations.ts'
 import { type GatewayServerOptions, startGatewayServer } from '../../node/gateway-server.ts'
-import type { GatewayRule } from '../../traffic/gateway-rule.ts'
+import type { GatewayRule } from '../../traffic/rules/gateway-rule.ts'
 import { readPlainFile } from '../../world/input-file.ts'
 import { namingOptions } from '../address-options.ts'
 import { addCommand, type Typed } from '../command-form.ts'

@@ -3,7 +3,7 @@ import net from 'node:net'
 import packets from 'dns-packet'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
-import { instanceOf } from '../../traffic/given-live-set.ts'
+import { instanceOf } from '../../traffic/balancing/given-live-set.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { DnsServer } from './dns-server.ts'
 

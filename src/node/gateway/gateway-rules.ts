@@ -1,7 +1,7 @@
 import { errorText } from '../../base/error-text.ts'
 import type { ConfigReader } from '../../coordination/config/config-types.ts'
 import { type JsonSchema, jsonSchemaFrom } from '../../coordination/config/json-schema.ts'
-import { type GatewayRules, gatewayRules } from '../../traffic/gateway-rule-schema.ts'
+import { type GatewayRules, gatewayRules } from '../../traffic/rules/gateway-rule-schema.ts'
 import type { Althing } from '../althing.ts'
 
 /**

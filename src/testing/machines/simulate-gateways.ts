@@ -1,8 +1,8 @@
 import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
 import type { KeyHash } from '../../protocols/ring/key-hash.ts'
 import { parseRoutingOptions } from '../../traffic/gateway-options.ts'
-import { GatewayPolicy, type Route, type RouteQuestion } from '../../traffic/gateway-policy.ts'
-import { SharedPlaces } from '../../traffic/shared-places.ts'
+import { GatewayPolicy, type Route, type RouteQuestion } from '../../traffic/balancing/gateway-policy.ts'
+import { SharedPlaces } from '../../traffic/balancing/shared-places.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 
 export const gatewayFaults = ['crash', 'hang', 'fail', 'slow', 'join', 'leave'] as const

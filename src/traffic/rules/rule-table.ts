@@ -1,9 +1,9 @@
-import { durationArgument } from '../contracts/duration-argument.ts'
-import { invalidArgument, refusal } from '../contracts/errors.ts'
-import type { ProxyRequest } from '../contracts/http.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import type { ProxyRequest } from '../../contracts/http.ts'
 import type { FieldChanges, GatewayRule } from './gateway-rule.ts'
-import { fieldText } from './header-fields.ts'
-import type { Priority } from './load-shedding.ts'
+import { fieldText } from '../header-fields.ts'
+import type { Priority } from '../admission/load-shedding.ts'
 import { normalPath, pathKey, placeOf, type RequestPlace } from './request-place.ts'
 
 /** A rule, checked and ready to be used. */

@@ -1,4 +1,4 @@
-import { type TokenBounds, TokenBucket } from '../base/token-bucket.ts'
+import { type TokenBounds, TokenBucket } from '../../base/token-bucket.ts'
 
 export interface ClientLimitOptions {
   /** Requests under way. */

@@ -1,8 +1,8 @@
-import type { ProxyRequest } from '../contracts/http.ts'
-import type { KeyHash } from '../protocols/ring/key-hash.ts'
-import type { ClientIdentity } from './client-identity.ts'
+import type { ProxyRequest } from '../../contracts/http.ts'
+import type { KeyHash } from '../../protocols/ring/key-hash.ts'
+import type { ClientIdentity } from '../clients/client-identity.ts'
 import { type ClientLimitOptions, ClientLimits, type ClientRefusal, type ClientUse } from './client-limits.ts'
-import type { IpNetworks } from './ip-address.ts'
+import type { IpNetworks } from '../clients/ip-address.ts'
 import { LoadShedding, type Priority, priorities, roomOf } from './load-shedding.ts'
 
 export interface AdmissionOptions {

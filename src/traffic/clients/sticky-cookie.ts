@@ -1,9 +1,9 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import { assertKnownOptions } from '../contracts/known-options.ts'
-import { invalidArgument } from '../contracts/errors.ts'
-import type { HttpHeaders } from '../contracts/http.ts'
-import { secretBytesMin } from '../contracts/secret-text.ts'
-import { cookieNamed } from './header-fields.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import type { HttpHeaders } from '../../contracts/http.ts'
+import { secretBytesMin } from '../../contracts/secret-text.ts'
+import { cookieNamed } from '../header-fields.ts'
 
 export interface StickyCookieOptions {
   /** 1 to 4 secrets of at least 16 bytes, the same in all gateways. The first signs; cookies signed with any are accepted, so put a new one first and remove the old one a `sessionIdle` later. */

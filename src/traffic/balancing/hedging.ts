@@ -1,5 +1,5 @@
-import type { ProxyRequest } from '../contracts/http.ts'
-import { isSafeMethod } from './retry-verdict.ts'
+import type { ProxyRequest } from '../../contracts/http.ts'
+import { isSafeMethod } from '../requests/retry-verdict.ts'
 
 /** Replies whose times are remembered. */
 const samplesMax = 512

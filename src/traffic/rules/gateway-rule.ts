@@ -1,6 +1,6 @@
-import type { Duration } from '../base/duration.ts'
-import type { RoutingOptions } from './gateway-options.ts'
-import type { Priority } from './load-shedding.ts'
+import type { Duration } from '../../base/duration.ts'
+import type { RoutingOptions } from '../gateway-options.ts'
+import type { Priority } from '../admission/load-shedding.ts'
 
 /** Options of a service that plain JSON can say, and that are neither secret nor the whole gateway's. */
 export type ServiceRouting = {

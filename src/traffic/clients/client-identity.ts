@@ -1,5 +1,5 @@
-import type { HttpHeaders } from '../contracts/http.ts'
-import { fieldText } from './header-fields.ts'
+import type { HttpHeaders } from '../../contracts/http.ts'
+import { fieldText } from '../header-fields.ts'
 import type { StickyClaim } from './sticky-cookie.ts'
 import { formatIpAddress, type IpNetworks, normalIpAddress, parseIpAddress } from './ip-address.ts'
 

@@ -1,6 +1,6 @@
-import { SlotTable } from '../base/slot-table.ts'
-import type { ExchangeEnd } from '../contracts/http.ts'
-import type { MoveCause, RouteReason } from './gateway-policy.ts'
+import { SlotTable } from '../../base/slot-table.ts'
+import type { ExchangeEnd } from '../../contracts/http.ts'
+import type { MoveCause, RouteReason } from '../balancing/gateway-policy.ts'
 
 /** The route that one request took, and why. */
 export interface RouteRecord {

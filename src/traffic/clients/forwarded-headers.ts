@@ -1,5 +1,5 @@
-import type { ProxyRequest } from '../contracts/http.ts'
-import { fieldText } from './header-fields.ts'
+import type { ProxyRequest } from '../../contracts/http.ts'
+import { fieldText } from '../header-fields.ts'
 import { type IpNetworks, normalIpAddress } from './ip-address.ts'
 
 /** Frameworks believe these too when they trust their proxy. */

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import type { JSONWebKeySet, JWTHeaderParameters, JWTPayload } from 'jose'
-import { assertKnownOptions } from '../contracts/known-options.ts'
-import { lateModule } from '../base/late-module.ts'
-import { invalidArgument } from '../contracts/errors.ts'
-import type { HttpHeaders } from '../contracts/http.ts'
-import { secretBytesMin } from '../contracts/secret-text.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { lateModule } from '../../base/late-module.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import type { HttpHeaders } from '../../contracts/http.ts'
+import { secretBytesMin } from '../../contracts/secret-text.ts'
 import { identityLengthMax } from './client-identity.ts'
-import { cookieNamed } from './header-fields.ts'
+import { cookieNamed } from '../header-fields.ts'
 
 export interface TokenOptions {
   /** The content of a key file: a JWK set (JSON), or one public key (PEM). For tokens signed with RS256 or ES256. */

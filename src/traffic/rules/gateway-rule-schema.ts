@@ -1,11 +1,11 @@
 import { z } from 'zod'
-import { errorText } from '../base/error-text.ts'
-import { balancerNames } from '../coordination/discovery/balancing-policies.ts'
-import { checkedDocument } from '../coordination/checked-document.ts'
-import type { StandardSchema } from '../coordination/config/standard-schema.ts'
+import { errorText } from '../../base/error-text.ts'
+import { balancerNames } from '../../coordination/discovery/balancing-policies.ts'
+import { checkedDocument } from '../../coordination/checked-document.ts'
+import type { StandardSchema } from '../../coordination/config/standard-schema.ts'
 import { gatewayPlan } from './gateway-plan.ts'
 import type { GatewayRule, ServiceRouting } from './gateway-rule.ts'
-import { priorities } from './load-shedding.ts'
+import { priorities } from '../admission/load-shedding.ts'
 
 const duration = z.union([z.number(), z.string().max(64)])
 const changes = z.record(z.string().max(256), z.string().max(4_096).nullable())

@@ -1,5 +1,5 @@
-import type { HttpHeaders, ProxyRequest } from '../contracts/http.ts'
-import type { Random } from '../contracts/world.ts'
+import type { HttpHeaders, ProxyRequest } from '../../contracts/http.ts'
+import type { Random } from '../../contracts/world.ts'
 import type { IpNetworks } from './ip-address.ts'
 
 /** Names requests, so that a client, the gateway and the instance can speak of the same one. */

@@ -1,5 +1,5 @@
-import { AlthingError } from '../contracts/errors.ts'
-import type { AttemptFailure } from '../contracts/http.ts'
+import { AlthingError } from '../../contracts/errors.ts'
+import type { AttemptFailure } from '../../contracts/http.ts'
 
 /** Methods that ask for no change (RFC 9110, 9.2.1). A proxy may send them again by itself; others only when nothing was sent. */
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])

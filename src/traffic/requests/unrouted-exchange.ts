@@ -1,9 +1,9 @@
-import type { AlthingError } from '../contracts/errors.ts'
-import type { ProxyExchange, ProxyRequest } from '../contracts/http.ts'
-import type { Clock } from '../contracts/world.ts'
+import type { AlthingError } from '../../contracts/errors.ts'
+import type { ProxyExchange, ProxyRequest } from '../../contracts/http.ts'
+import type { Clock } from '../../contracts/world.ts'
 import { refuseStep } from './gateway-exchange.ts'
-import type { GatewayCounters } from './gateway-metrics.ts'
-import { fieldText } from './header-fields.ts'
+import type { GatewayCounters } from '../gateway-metrics.ts'
+import { fieldText } from '../header-fields.ts'
 import { type RecentRoutes, recordedPath } from './recent-routes.ts'
 
 interface UnroutedContext {

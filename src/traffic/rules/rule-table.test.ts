@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SeededRandom } from '../testing/world/seeded-random.ts'
+import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import type { GatewayRule } from './gateway-rule.ts'
 import { placeOf } from './request-place.ts'
 import { RuleTable } from './rule-table.ts'

@@ -1,4 +1,4 @@
-import { AlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type {
   AttemptFailure,
   ExchangeEnd,
@@ -6,17 +6,17 @@ import type {
   ProxyExchange,
   ProxyRequest,
   ProxyStep,
-} from '../contracts/http.ts'
-import { beginSent, beginServed, endHttp } from '../contracts/http-tracing.ts'
-import { traceHeaders } from '../contracts/trace-context.ts'
-import type { Operation } from '../contracts/tracing.ts'
-import type { ServiceInstance } from '../coordination/discovery/discovery-types.ts'
-import type { Admission } from './admission.ts'
-import type { ClientIdentity } from './client-identity.ts'
-import { forwardedHeaders } from './forwarded-headers.ts'
-import type { RoutingConfig } from './gateway-options.ts'
-import type { Route, RouteQuestion } from './gateway-policy.ts'
-import { fieldText } from './header-fields.ts'
+} from '../../contracts/http.ts'
+import { beginSent, beginServed, endHttp } from '../../contracts/http-tracing.ts'
+import { traceHeaders } from '../../contracts/trace-context.ts'
+import type { Operation } from '../../contracts/tracing.ts'
+import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
+import type { Admission } from '../admission/admission.ts'
+import type { ClientIdentity } from '../clients/client-identity.ts'
+import { forwardedHeaders } from '../clients/forwarded-headers.ts'
+import type { RoutingConfig } from '../gateway-options.ts'
+import type { Route, RouteQuestion } from '../balancing/gateway-policy.ts'
+import { fieldText } from '../header-fields.ts'
 import { type AttemptContext, InstanceAttempt, reportEjection } from './instance-attempt.ts'
 import {
   recordedPath,
@@ -24,8 +24,8 @@ import {
   type RequestExplanation,
   type RouteAttempt,
 } from './recent-routes.ts'
-import type { RuleMatch } from './rule-table.ts'
-import type { Session } from './session-table.ts'
+import type { RuleMatch } from '../rules/rule-table.ts'
+import type { Session } from '../balancing/session-table.ts'
 import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
 
 /** What the requests to one service have in common. */

@@ -1,9 +1,9 @@
-import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
-import { registryName } from '../coordination/discovery/instance-entry.ts'
-import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from './gateway-options.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { registryName } from '../../coordination/discovery/instance-entry.ts'
+import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from '../gateway-options.ts'
 import type { GatewayRule } from './gateway-rule.ts'
 import { RuleTable } from './rule-table.ts'
-import { cookieOfService } from './sticky-cookie.ts'
+import { cookieOfService } from '../clients/sticky-cookie.ts'
 
 /** Rules as checked and completed: which requests go to which service, and how each service is routed. */
 export interface GatewayPlan {

@@ -1,28 +1,28 @@
-import type { ProxyRequest } from '../contracts/http.ts'
-import type { Random } from '../contracts/world.ts'
-import { isEligible, type ServiceInstance } from '../coordination/discovery/discovery-types.ts'
-import { HashRing } from '../protocols/ring/hash-ring.ts'
-import type { KeyHash } from '../protocols/ring/key-hash.ts'
+import type { ProxyRequest } from '../../contracts/http.ts'
+import type { Random } from '../../contracts/world.ts'
+import { isEligible, type ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
+import { HashRing } from '../../protocols/ring/hash-ring.ts'
+import type { KeyHash } from '../../protocols/ring/key-hash.ts'
 import {
   type Balancer,
   type Candidate,
   createBalancer,
   placeOnRing,
-} from '../coordination/discovery/balancing-policies.ts'
-import { LatencyAverages } from '../coordination/discovery/latency-averages.ts'
-import { type OutcomeOfAttempt, OutlierEjection } from '../coordination/discovery/outlier-ejection.ts'
-import { AdmissionControl } from './admission.ts'
-import { type ClientIdentity, identifyClient, identityLengthMax } from './client-identity.ts'
-import { isHashed, type RoutingConfig } from './gateway-options.ts'
+} from '../../coordination/discovery/balancing-policies.ts'
+import { LatencyAverages } from '../../coordination/discovery/latency-averages.ts'
+import { type OutcomeOfAttempt, OutlierEjection } from '../../coordination/discovery/outlier-ejection.ts'
+import { AdmissionControl } from '../admission/admission.ts'
+import { type ClientIdentity, identifyClient, identityLengthMax } from '../clients/client-identity.ts'
+import { isHashed, type RoutingConfig } from '../gateway-options.ts'
 import { Hedging } from './hedging.ts'
 import { InstanceLoads } from './instance-loads.ts'
-import { type Priority, roomOf } from './load-shedding.ts'
-import { RetryBudget } from '../resilience/retry-budget.ts'
+import { type Priority, roomOf } from '../admission/load-shedding.ts'
+import { RetryBudget } from '../../resilience/retry-budget.ts'
 import { type Session, SessionTable } from './session-table.ts'
 import type { Places, SharedPlaces } from './shared-places.ts'
 import { SlowStart, type SlowStartOptions } from './slow-start.ts'
-import { StickyCookie } from './sticky-cookie.ts'
-import { TokenIdentity } from './token-identity.ts'
+import { StickyCookie } from '../clients/sticky-cookie.ts'
+import { TokenIdentity } from '../clients/token-identity.ts'
 
 /** Loads are bounded by their own means; so few points that ten thousand instances fit. */
 const ringPoints = 150

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import { createKeyHash, type KeyHash } from '../protocols/ring/key-hash.ts'
+import { createKeyHash, type KeyHash } from '../../protocols/ring/key-hash.ts'
 import { LoadShedding, priorities, type Priority } from './load-shedding.ts'
 
 let hash: KeyHash

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
 
 /** 4 bytes for IPv4 (also when written as an IPv4-mapped IPv6 address), 16 for IPv6; `undefined` when `text` is neither. */
 export function parseIpAddress(text: string): Uint8Array | undefined {

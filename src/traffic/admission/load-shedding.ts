@@ -1,4 +1,4 @@
-import type { KeyHash } from '../protocols/ring/key-hash.ts'
+import type { KeyHash } from '../../protocols/ring/key-hash.ts'
 
 /** From the first to be refused to the last. */
 export const priorities = ['low', 'normal', 'high', 'critical'] as const
