@@ -7,11 +7,11 @@ interface Declaring {
 
 /** What can be asked for and is no block of a store. */
 export const others = {
-  alerts: { operations: () => import('./node/observe/alert-operations.ts') },
+  alerts: { operations: () => import('./node/observe/alerts/alert-operations.ts') },
   gateway: { operations: () => import('./node/gateway/gateway-operations.ts') },
-  traces: { operations: () => import('./node/observe/trace-operations.ts') },
-  figures: { operations: () => import('./node/observe/figure-operations.ts') },
-  logs: { operations: () => import('./node/observe/log-operations.ts') },
+  traces: { operations: () => import('./node/observe/traces/trace-operations.ts') },
+  figures: { operations: () => import('./node/observe/figures/figure-operations.ts') },
+  logs: { operations: () => import('./node/observe/logs/log-operations.ts') },
 } satisfies Readonly<Record<string, Declaring>>
 
 /** What the blocks declare, by their names; only that of block `called` where there is one of this name. */

@@ -14,7 +14,7 @@ export { count, type FigureLabels } from './contracts/figures.ts'
 export type * from './contracts/store.ts'
 export { type AttributeValue, annotate } from './contracts/tracing.ts'
 export { Althing, type OpenOptions, open } from './node/althing.ts'
-export type { TraceOptions } from './node/observe/program-tracer.ts'
+export type { TraceOptions } from './node/observe/traces/program-tracer.ts'
 export { baggage, type SpanDetails, trace } from './observe/tracing/trace.ts'
 export { bytesCodec, type Codec, jsonCodec, plainCodec, textCodec } from './store/codecs.ts'
 export {

@@ -11,9 +11,9 @@ import { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import { type BlockName, type BlockParts, type Blocks, blocks } from '../blocks.ts'
 import { masterKeysOf } from './config-keys.ts'
 import { credentialsOf, tlsOf } from './client-security.ts'
-import { ownLog, type ProgramLog } from './observe/own-log.ts'
-import type { ProgramLogs } from './observe/program-logs.ts'
-import type { ProgramTracerParts, TraceOptions } from './observe/program-tracer.ts'
+import { ownLog, type ProgramLog } from './observe/logs/own-log.ts'
+import type { ProgramLogs } from './observe/logs/program-logs.ts'
+import type { ProgramTracerParts, TraceOptions } from './observe/traces/program-tracer.ts'
 import { engineKindOf, type EngineOptions } from './open-engine.ts'
 import { plainCodec } from '../store/codecs.ts'
 import { TypedStore } from '../store/typed-store.ts'
@@ -74,9 +74,9 @@ async function observersOf(
 ): Promise<Observers> {
   if (traces === false && !logs) return {}
   const rules = typeof traces === 'boolean' ? {} : traces
-  const { startTracing, traceRules } = await lateModule(() => import('./observe/program-tracer.ts'))
+  const { startTracing, traceRules } = await lateModule(() => import('./observe/traces/program-tracer.ts'))
   const { to, ...origin } = traceRules(rules, thisProgram)
-  const { ProgramLogs } = await lateModule(() => import('./observe/program-logs.ts'))
+  const { ProgramLogs } = await lateModule(() => import('./observe/logs/program-logs.ts'))
   const shown = { system, credentials: credentialsOf(options), tls: tlsOf(options) }
   return {
     ...(traces === false ? {} : { startTracer: (parts) => startTracing({ ...parts, ...shown }, rules) }),

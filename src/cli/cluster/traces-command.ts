@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
-import { operations as figureOperations } from '../../node/observe/figure-operations.ts'
-import { operations as logOperations } from '../../node/observe/log-operations.ts'
-import { operations } from '../../node/observe/trace-operations.ts'
+import { operations as figureOperations } from '../../node/observe/figures/figure-operations.ts'
+import { operations as logOperations } from '../../node/observe/logs/log-operations.ts'
+import { operations } from '../../node/observe/traces/trace-operations.ts'
 import { registerOperation } from '../operation-commands.ts'
 
 /** `althing traces` */

@@ -6,7 +6,7 @@ import { toOtlpLogs } from '../../observe/otlp/otlp-logs.ts'
 import { logs } from '../../observe/otlp/otlp-messages.ts'
 import { FigureTotals } from '../../observe/figures/figure-totals.ts'
 import type { Span } from '../../observe/tracing/span.ts'
-import { LogStore } from './log-store.ts'
+import { LogStore } from './logs/log-store.ts'
 import { NodeTelemetry } from './node-telemetry.ts'
 
 const ids = Array.from({ length: 60 }, (_, i) => (i + 1).toString(16).padStart(32, '0'))
