@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
 import type { World } from '../contracts/world.ts'
-import type { Plain } from '../engines/cluster/operator-calls.ts'
+import type { Plain } from '../engines/cluster/operating/operator-calls.ts'
 import { visibleJson } from '../base/visible-text.ts'
 import type { Desk, Operation } from '../coordination/operation.ts'
 import { declaredOperations } from '../declared-operations.ts'

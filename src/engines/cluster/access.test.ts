@@ -10,7 +10,7 @@ import { Simulation } from '../../testing/world/simulation.ts'
 import { type ClusterNode, openClusterNode } from './cluster-node.ts'
 import { type ClusterStore, openClusterStore } from './cluster-store.ts'
 import { NodeClient } from './node-client.ts'
-import type { Plain } from './operator-calls.ts'
+import type { Plain } from './operating/operator-calls.ts'
 import { encodeHello } from './protocol.ts'
 
 const key = byteStringFromText

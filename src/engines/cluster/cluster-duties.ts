@@ -26,10 +26,10 @@ import {
   type OperatorCall,
   type OperatorCalls,
   type Plain,
-} from './operator-calls.ts'
-import type { OperatorLinks } from './operator-links.ts'
+} from './operating/operator-calls.ts'
+import type { OperatorLinks } from './operating/operator-links.ts'
 import { SystemStore } from './system-store.ts'
-import { type GroupsView, TroubledGroups } from './troubled-groups.ts'
+import { type GroupsView, TroubledGroups } from './operating/troubled-groups.ts'
 
 export interface ClusterDutiesOptions {
   readonly world: World

@@ -20,9 +20,9 @@ import {
   storeOptionsOf,
   validateMembers,
 } from './cluster-node-options.ts'
-import { ClusterServer } from './cluster-server.ts'
+import { ClusterServer } from './serving/cluster-server.ts'
 import { describeGroups, describeMembers, describeStore } from './describe-node.ts'
-import { Eligibility } from './drain.ts'
+import { Eligibility } from './operating/drain.ts'
 import { ownGroupName, storeModel } from './groups/group-descriptor.ts'
 import { GroupHost, ownGroup } from './groups/group-host.ts'
 import { AddressBook } from './membership/address-book.ts'
@@ -31,11 +31,11 @@ import { joinCluster } from './membership/join-cluster.ts'
 import { MemberWatch } from './membership/member-watch.ts'
 import type { KnownMembers } from './membership/known-members.ts'
 import { markRemoved, type NodeFolder, openNodeFolder } from './node-folder.ts'
-import { registerNodeCalls } from './node-calls.ts'
+import { registerNodeCalls } from './operating/node-calls.ts'
 import type { GroupStatus, NodeStatus } from './node-status.ts'
-import { Operations } from './operations.ts'
-import { OperatorCalls } from './operator-calls.ts'
-import { OperatorLinks } from './operator-links.ts'
+import { Operations } from './operating/operations.ts'
+import { OperatorCalls } from './operating/operator-calls.ts'
+import { OperatorLinks } from './operating/operator-links.ts'
 import { decodeWelcome, encodeHello } from './protocol.ts'
 
 /** Entries that a ready node may be behind what it knows to be committed. */

@@ -9,7 +9,7 @@ import { type ClusterNode, openClusterNode } from './cluster-node.ts'
 import { type ClusterStore, openClusterStore } from './cluster-store.ts'
 import { decodeJoinToken } from './membership/join-token.ts'
 import { NodeClient } from './node-client.ts'
-import type { Plain } from './operator-calls.ts'
+import type { Plain } from './operating/operator-calls.ts'
 
 export type Answer = Readonly<Record<string, Plain>>
 

@@ -5,8 +5,8 @@ import { type KeyDerivation, Passwords } from '../../access/passwords.ts'
 import { type RateLimitOptions, RateLimits } from '../../access/rate-limits.ts'
 import type { World } from '../../contracts/world.ts'
 import type { StoreHost } from '../core/store-host.ts'
-import { fieldsOf, optionalWhole } from './call-fields.ts'
-import type { OperatorCall, Plain } from './operator-calls.ts'
+import { fieldsOf, optionalWhole } from './operating/call-fields.ts'
+import type { OperatorCall, Plain } from './operating/operator-calls.ts'
 import type { SystemStore } from './system-store.ts'
 
 /** What a node's access control needs from outside, besides the world. */

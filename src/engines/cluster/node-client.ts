@@ -3,7 +3,7 @@ import type { AlthingError } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import type { NodeStatus } from './node-status.ts'
 import { type Hello, type Method, methods } from './protocol.ts'
-import type { Plain } from './operator-calls.ts'
+import type { Plain } from './operating/operator-calls.ts'
 import { RpcConnection } from './rpc-connection.ts'
 
 export interface NodeClientOptions {

@@ -1,5 +1,5 @@
 import type { LoopDelay } from '../../contracts/vitals.ts'
-import type { OperationsStatus } from './operations-status.ts'
+import type { OperationsStatus } from './operating/operations-status.ts'
 import type { MemberState } from '../../protocols/membership/types.ts'
 import type { NodeId, Role } from '../../protocols/raft/types.ts'
 

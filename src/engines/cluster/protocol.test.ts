@@ -4,7 +4,7 @@ import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyValue, WatchBatch } from '../../contracts/store.ts'
 import { maxFrameBytes } from '../../contracts/world.ts'
 import { decodeWatchBatch } from '../../models/store/wire.ts'
-import { CommandStamps, type OutstandingStamp } from './command-stamps.ts'
+import { CommandStamps, type OutstandingStamp } from './client/command-stamps.ts'
 import {
   decodeError,
   decodeHello,
@@ -18,7 +18,7 @@ import {
   encodeWelcome,
   methods,
 } from './protocol.ts'
-import { partsOf } from './watch-parts.ts'
+import { partsOf } from './serving/watch-parts.ts'
 import { decodeWatchRequest, encodeWatchRequest } from './watch-request.ts'
 
 const whole = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })

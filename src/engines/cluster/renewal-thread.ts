@@ -3,8 +3,8 @@ import type { Channel, ThreadEntry, World } from '../../contracts/world.ts'
 import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
 import { defaultTimeoutMs } from '../core/deadline.ts'
 import { runRenewals } from '../renewal.ts'
-import { callCluster } from './call.ts'
-import { EndpointPool } from './endpoint-pool.ts'
+import { callCluster } from './client/call.ts'
+import { EndpointPool } from './client/endpoint-pool.ts'
 import { decodeRenewals, type Hello, methods } from './protocol.ts'
 
 /** What the thread is told of its engine: `RenewalSource.engine` of the cluster. */

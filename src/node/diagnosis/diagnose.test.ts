@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { formatFindings } from '../../cli/cluster/format-findings.ts'
 import type { NodeStatus } from '../../engines/cluster/node-status.ts'
-import type { OperationsStatus } from '../../engines/cluster/operations-status.ts'
+import type { OperationsStatus } from '../../engines/cluster/operating/operations-status.ts'
 import { diagnose } from './diagnose.ts'
 import type { Finding } from './finding.ts'
 import type { MemberAnswer } from './member-answer.ts'

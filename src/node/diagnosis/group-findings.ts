@@ -1,4 +1,4 @@
-import type { TroubledGroup } from '../../engines/cluster/troubled-groups.ts'
+import type { TroubledGroup } from '../../engines/cluster/operating/troubled-groups.ts'
 import { type Finding, problem, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
 

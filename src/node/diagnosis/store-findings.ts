@@ -1,5 +1,5 @@
 import type { NodeStatus } from '../../engines/cluster/node-status.ts'
-import type { CrowdedStore } from '../../engines/cluster/operations-status.ts'
+import type { CrowdedStore } from '../../engines/cluster/operating/operations-status.ts'
 import { storeBounds } from '../../engines/core/store-admission.ts'
 import { type Finding, ok, problem, warning } from './finding.ts'
 import { shownBytes } from './machine-findings.ts'

@@ -1,6 +1,6 @@
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
-import type { Plain } from '../../engines/cluster/operator-calls.ts'
+import type { Plain } from '../../engines/cluster/operating/operator-calls.ts'
 import type { Member } from '../../replication/peer-transport.ts'
 import { MemberClients } from '../http/cluster/member-clients.ts'
 

@@ -1,7 +1,7 @@
 import { asAlthingError } from '../../contracts/errors.ts'
 import { decodeJoinToken } from '../../engines/cluster/membership/join-token.ts'
 import { type MemberRecord, memberKeys } from '../../engines/cluster/membership/member-record.ts'
-import type { Plain } from '../../engines/cluster/operator-calls.ts'
+import type { Plain } from '../../engines/cluster/operating/operator-calls.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { atNode, attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'

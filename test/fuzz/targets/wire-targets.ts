@@ -2,7 +2,7 @@ import { Packr } from 'msgpackr'
 import { crc32 } from 'node:zlib'
 import { AlthingError, isAlthingError } from '../../../src/contracts/errors.ts'
 import type { WatchRequest } from '../../../src/contracts/store.ts'
-import { OperatorCalls } from '../../../src/engines/cluster/operator-calls.ts'
+import { OperatorCalls } from '../../../src/engines/cluster/operating/operator-calls.ts'
 import {
   decodeError,
   decodeHello,

@@ -2,9 +2,9 @@ import { AlthingError, invalidArgument, refusal } from '../../../contracts/error
 import type { Timer, World } from '../../../contracts/world.ts'
 import { writeSnapshot } from '../../../models/store/snapshot.ts'
 import type { StoreHost } from '../../core/store-host.ts'
-import type { OperatorCalls, Plain } from '../operator-calls.ts'
+import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { backupState } from './backup-state.ts'
-import { fieldsOf, optionalFlag } from '../call-fields.ts'
+import { fieldsOf, optionalFlag } from '../operating/call-fields.ts'
 import { recordBackup } from './last-backup.ts'
 
 /** A group whose store this node has a copy of. */

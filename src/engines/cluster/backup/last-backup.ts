@@ -1,10 +1,10 @@
 import { refusal } from '../../../contracts/errors.ts'
 import { settingsPrefix } from '../../../models/store/system-keys.ts'
-import type { Plain } from '../operator-calls.ts'
+import type { Plain } from '../operating/operator-calls.ts'
 import { SystemStore } from '../system-store.ts'
 import type { StoreHost } from '../../core/store-host.ts'
 import type { BackupCallsOptions } from './backup-calls.ts'
-import { fieldsOf, requiredWhole } from '../call-fields.ts'
+import { fieldsOf, requiredWhole } from '../operating/call-fields.ts'
 
 /** The cluster's own key that tells of the last whole backup of its store. */
 export const lastBackupKey = `${settingsPrefix}last-backup`

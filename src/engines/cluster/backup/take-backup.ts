@@ -1,6 +1,6 @@
 import { AlthingError } from '../../../contracts/errors.ts'
 import { malformed } from '../protocol.ts'
-import type { CalledNode } from '../operator-links.ts'
+import type { CalledNode } from '../operating/operator-links.ts'
 import type { BackupGroup, BackupManifest } from './backup-format.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { answerFields } from './answer-fields.ts'

@@ -10,9 +10,9 @@ import {
   optionalWhole,
   requiredText,
   requiredWhole,
-} from '../call-fields.ts'
+} from '../operating/call-fields.ts'
 import type { Membership } from '../membership/membership.ts'
-import type { OperatorCall, Plain } from '../operator-calls.ts'
+import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
 import type { SystemStore } from '../system-store.ts'
 import {
   checkGroupName,

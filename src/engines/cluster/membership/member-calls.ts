@@ -13,9 +13,9 @@ import {
   optionalWhole,
   requiredText,
   requiredWhole,
-} from '../call-fields.ts'
+} from '../operating/call-fields.ts'
 import type { MemberSight } from '../node-status.ts'
-import type { OperatorCall, Plain } from '../operator-calls.ts'
+import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
 import type { SystemChange, SystemStore } from '../system-store.ts'
 import type { AddressBook } from './address-book.ts'
 import { removedMember } from './admission.ts'

@@ -1,7 +1,7 @@
 import { asAlthingError } from '../../../contracts/errors.ts'
 import type { Timer, World } from '../../../contracts/world.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import type { CalledNode } from '../operator-links.ts'
+import type { CalledNode } from '../operating/operator-links.ts'
 import { checkGroup } from './check-group.ts'
 import { faultyReplicas, isSound, type ReplicaComparison } from './compare-replicas.ts'
 import type { CheckedGroup } from './replica-calls.ts'

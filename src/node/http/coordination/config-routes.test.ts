@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { NodeClient } from '../../../engines/cluster/node-client.ts'
-import type { Plain } from '../../../engines/cluster/operator-calls.ts'
+import type { Plain } from '../../../engines/cluster/operating/operator-calls.ts'
 import { type HttpTestBed, openHttpTestBed } from '../http-test-bed.test-support.ts'
 
 const base = '/api/v1/config'

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { isAlthingError } from '../../../contracts/errors.ts'
 import { checkedDocument } from '../../../coordination/checked-document.ts'
-import type { OperatorCall, Plain } from '../../../engines/cluster/operator-calls.ts'
+import type { OperatorCall, Plain } from '../../../engines/cluster/operating/operator-calls.ts'
 import type { Sample } from '../../../observe/alerts/alert-readings.ts'
 import type { MemberClients } from '../../http/cluster/member-clients.ts'
 

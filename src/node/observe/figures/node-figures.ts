@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { checkedDocument } from '../../../coordination/checked-document.ts'
-import type { OperatorCalls, Plain } from '../../../engines/cluster/operator-calls.ts'
+import type { OperatorCalls, Plain } from '../../../engines/cluster/operating/operator-calls.ts'
 import { figureKey, type FigureTotal, type FigureTotals } from '../../../observe/figures/figure-totals.ts'
 import { decodeFigures } from '../../../observe/otlp/otlp-codec.ts'
 import { otlpBody } from '../otlp-body.ts'

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { checkedDocument } from '../../../coordination/checked-document.ts'
-import type { OperatorCalls, Plain } from '../../../engines/cluster/operator-calls.ts'
+import type { OperatorCalls, Plain } from '../../../engines/cluster/operating/operator-calls.ts'
 import type { LogLine } from '../../../observe/logs/log-line.ts'
 import { decodeLogs } from '../../../observe/otlp/otlp-codec.ts'
 import { logQuestionForm } from './log-form.ts'
