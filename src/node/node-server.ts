@@ -4,7 +4,7 @@ import type { StoreNodeOptions } from '../engines/cluster/cluster-node-options.t
 import { type ClusterNode, openClusterNode } from '../engines/cluster/cluster-node.ts'
 import type { Plain } from '../engines/cluster/operating/operator-calls.ts'
 import type { RaftOptions } from '../protocols/raft/types.ts'
-import type { Member } from '../replication/peer-transport.ts'
+import type { Member } from '../replication/transport/peer-transport.ts'
 import { DiskStalls } from '../observe/disk-stalls.ts'
 import { measureDisk } from '../observe/measured-disk.ts'
 import { CollectedLogger } from '../observe/logs/collected-logger.ts'

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { AlthingError } from '../contracts/errors.ts'
 import { Simulation } from '../testing/world/simulation.ts'
 import { GroupSnapshots } from './group-snapshots.ts'
-import { MemoryStorage } from './memory-storage.ts'
+import { MemoryStorage } from './storage/memory-storage.ts'
 
 interface Bench {
   readonly snapshots: GroupSnapshots

@@ -2,7 +2,7 @@ import { isAlthingError, refusal } from '../contracts/errors.ts'
 import type { Logger, Timer, Timers } from '../contracts/world.ts'
 import type { SnapshotMeta } from '../protocols/raft/types.ts'
 import type { GroupModel } from './group-model.ts'
-import type { RaftStorage } from './storage.ts'
+import type { RaftStorage } from './storage/storage.ts'
 
 export interface GroupSnapshotsOptions {
   readonly storage: RaftStorage

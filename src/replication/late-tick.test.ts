@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest'
 import type { World } from '../contracts/world.ts'
 import type { Message } from '../protocols/raft/types.ts'
 import { Simulation } from '../testing/world/simulation.ts'
-import type { GroupTransportHandler } from './group-transport.ts'
+import type { GroupTransportHandler } from './transport/group-transport.ts'
 import { RaftGroup } from './raft-group.ts'
-import { MemoryStorage } from './memory-storage.ts'
+import { MemoryStorage } from './storage/memory-storage.ts'
 
 /** A follower whose clock, timers and messages are the test's. */
 class Follower {

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../contracts/world.ts'
 import type { Entry, HardState, Message, RaftEffect } from '../protocols/raft/types.ts'
-import type { RaftStorage } from './storage.ts'
+import type { RaftStorage } from './storage/storage.ts'
 
 type PersistEffect = Extract<RaftEffect, { type: 'persist' }>
 

@@ -3,7 +3,7 @@ import { bytesFromText } from '../base/bytes.ts'
 import type { AlthingError } from '../contracts/errors.ts'
 import type { Configuration, Entry, Message, SnapshotMeta } from '../protocols/raft/types.ts'
 import { type Bench, lead, settle, winElection, withGroup, withMember } from './raft-group.test-support.ts'
-import { MemoryStorage } from './memory-storage.ts'
+import { MemoryStorage } from './storage/memory-storage.ts'
 
 type Answer =
   | { readonly code: string; readonly outcome: string | undefined; readonly reason: unknown }

@@ -4,11 +4,11 @@ import { createDeferred, type Deferred } from '../base/deferred.ts'
 import type { World } from '../contracts/world.ts'
 import type { Entry, Message } from '../protocols/raft/types.ts'
 import { Simulation } from '../testing/world/simulation.ts'
-import type { GroupTransport } from './group-transport.ts'
+import type { GroupTransport } from './transport/group-transport.ts'
 import type { ProposalResult } from './proposals.ts'
 import { RaftGroup, type RaftGroupOptions } from './raft-group.ts'
-import { MemoryStorage } from './memory-storage.ts'
-import type { RaftStorage } from './storage.ts'
+import { MemoryStorage } from './storage/memory-storage.ts'
+import type { RaftStorage } from './storage/storage.ts'
 
 /** A storage whose writes end when the test says so. */
 export class GatedStorage implements RaftStorage {

@@ -23,14 +23,14 @@ import { Applier } from './applier.ts'
 import { type ChangeCallback, ConfigurationChanges } from './configuration-changes.ts'
 import type { GroupModel } from './group-model.ts'
 import { GroupSnapshots } from './group-snapshots.ts'
-import type { GroupTransport } from './group-transport.ts'
+import type { GroupTransport } from './transport/group-transport.ts'
 import { PersistQueue } from './persist-queue.ts'
 import { type ProposalCallback, Proposals } from './proposals.ts'
 import { type ReadCallback, Readers } from './readers.ts'
 import { SlowDisk } from './slow-disk.ts'
 import { SnapshotInbox } from './snapshot-inbox.ts'
 import { SnapshotOutbox } from './snapshot-outbox.ts'
-import type { RaftStorage } from './storage.ts'
+import type { RaftStorage } from './storage/storage.ts'
 
 export interface GroupObserver {
   /** Role, term or leader changed. */

@@ -2,7 +2,7 @@ import { isAlthingError } from '../contracts/errors.ts'
 import type { Logger } from '../contracts/world.ts'
 import type { Raft } from '../protocols/raft/raft.ts'
 import type { Message, NodeId, SnapshotMeta } from '../protocols/raft/types.ts'
-import type { RaftStorage, SnapshotReceiver } from './storage.ts'
+import type { RaftStorage, SnapshotReceiver } from './storage/storage.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 

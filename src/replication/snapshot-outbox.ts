@@ -3,7 +3,7 @@ import { isAlthingError } from '../contracts/errors.ts'
 import type { Timer, World } from '../contracts/world.ts'
 import type { Raft } from '../protocols/raft/raft.ts'
 import type { Message, NodeId } from '../protocols/raft/types.ts'
-import type { RaftStorage, SnapshotReader } from './storage.ts'
+import type { RaftStorage, SnapshotReader } from './storage/storage.ts'
 
 export interface SnapshotOutboxOptions {
   readonly storage: RaftStorage

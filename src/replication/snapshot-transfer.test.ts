@@ -5,8 +5,8 @@ import { Simulation } from '../testing/world/simulation.ts'
 import type { World } from '../contracts/world.ts'
 import { SnapshotInbox } from './snapshot-inbox.ts'
 import { SnapshotOutbox } from './snapshot-outbox.ts'
-import { MemoryStorage } from './memory-storage.ts'
-import type { RaftStorage } from './storage.ts'
+import { MemoryStorage } from './storage/memory-storage.ts'
+import type { RaftStorage } from './storage/storage.ts'
 
 type Chunk = Extract<Message, { type: 'installSnapshot' }>
 

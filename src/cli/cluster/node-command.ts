@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { invalidArgument } from '../../contracts/errors.ts'
-import type { Member } from '../../replication/peer-transport.ts'
+import type { Member } from '../../replication/transport/peer-transport.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, required } from '../command-form.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'

@@ -4,7 +4,7 @@ import { AlthingError, asAlthingError, refusal } from '../../contracts/errors.ts
 import { pause } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
-import type { PeerTransport } from '../../replication/peer-transport.ts'
+import type { PeerTransport } from '../../replication/transport/peer-transport.ts'
 import type { StoreHost } from '../core/store-host.ts'
 import { belongsOn, type GroupDescriptor, isNeeded } from './groups/group-descriptor.ts'
 import type { GroupHost } from './groups/group-host.ts'

@@ -3,7 +3,7 @@ import type { Credentials } from '../../access/access-control.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { AlthingError, type ErrorJson, errorFromJson } from '../../contracts/errors.ts'
 import type { LeaseGrant } from '../../contracts/store.ts'
-import type { Member } from '../../replication/peer-transport.ts'
+import type { Member } from '../../replication/transport/peer-transport.ts'
 
 /**
  * The protocol between a client and a node, and between two nodes when one forwards a call. A connection starts with one {@link Hello} from the

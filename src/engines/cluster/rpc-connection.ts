@@ -1,7 +1,7 @@
 import { SlotTable } from '../../base/slot-table.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { Connection, Timer, World } from '../../contracts/world.ts'
-import type { Member } from '../../replication/peer-transport.ts'
+import type { Member } from '../../replication/transport/peer-transport.ts'
 import {
   decodeError,
   decodeMembers,

@@ -26,10 +26,10 @@ import {
   validateRange,
   validateRenewals,
 } from '../../models/store/validate.ts'
-import { createMemoryNodeStorage, openNodeStorage } from '../../replication/node-storage.ts'
+import { createMemoryNodeStorage, openNodeStorage } from '../../replication/storage/node-storage.ts'
 import type { GroupObserver } from '../../replication/raft-group.ts'
 import { openCopy } from '../../replication/replicated-group.ts'
-import type { DiskStorageOptions } from '../../replication/storage.ts'
+import type { DiskStorageOptions } from '../../replication/storage/storage.ts'
 import { closedError, CommandStore } from '../core/command-store.ts'
 import { defaultTimeoutMs, withDeadline } from '../core/deadline.ts'
 import { allLeases } from '../core/lease-pages.ts'

@@ -1,4 +1,4 @@
-import { peerVersion } from '../../replication/message-codec.ts'
+import { peerVersion } from '../../replication/transport/message-codec.ts'
 import { type Finding, ok, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
 

@@ -8,7 +8,7 @@ import type {
   ServiceDirectory,
   ServiceInstance,
 } from '../../coordination/discovery/discovery-types.ts'
-import { replaceFile } from '../../replication/replace-file.ts'
+import { replaceFile } from '../../replication/storage/replace-file.ts'
 
 type Known = Readonly<Record<string, readonly ServiceInstance[]>>
 type Parts = Pick<World, 'disk' | 'logger'>

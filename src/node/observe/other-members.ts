@@ -1,7 +1,7 @@
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
 import type { Plain } from '../../engines/cluster/operating/operator-calls.ts'
-import type { Member } from '../../replication/peer-transport.ts'
+import type { Member } from '../../replication/transport/peer-transport.ts'
 import { MemberClients } from '../http/cluster/member-clients.ts'
 
 export interface OtherMembersOptions {

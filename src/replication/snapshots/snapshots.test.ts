@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { openLoneGroup } from '../lone-group.test-support.ts'
-import { MemoryStorage } from '../memory-storage.ts'
-import type { RaftStorage, SnapshotReader } from '../storage.ts'
+import { openLoneGroup } from '../storage/lone-group.test-support.ts'
+import { MemoryStorage } from '../storage/memory-storage.ts'
+import type { RaftStorage, SnapshotReader } from '../storage/storage.ts'
 import { FaultDisk, worldWithDisk } from '../wal/fault-disk.test-support.ts'
 
 const identity = { clusterId: 'test', nodeId: 1 }

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import type { Entry, HardState, LogPosition, SnapshotMeta } from '../../protocols/raft/types.ts'
-import { type GroupId, type NodeStorage, openNodeStorage } from '../node-storage.ts'
-import type { RaftStorage } from '../storage.ts'
+import { type GroupId, type NodeStorage, openNodeStorage } from '../storage/node-storage.ts'
+import type { RaftStorage } from '../storage/storage.ts'
 import { FaultDisk, tearAfter, tearSectors, worldWithDisk } from './fault-disk.test-support.ts'
 
 /** What a restart must find, as one string. */

@@ -1,5 +1,5 @@
 import type { HardState } from '../../protocols/raft/types.ts'
-import type { GroupBeginning } from '../group-beginning.ts'
+import type { GroupBeginning } from '../storage/group-beginning.ts'
 import type { GroupId } from '../group-id.ts'
 import type { Item } from './items.ts'
 import type { GroupImage } from './node-image.ts'

@@ -4,7 +4,7 @@ import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import type { Disk } from '../../contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import { replaceFile } from '../replace-file.ts'
+import { replaceFile } from '../storage/replace-file.ts'
 import { corruptFile } from './failure-latch.ts'
 import { clusterIdBytesMax } from './segment-header.ts'
 

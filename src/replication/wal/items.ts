@@ -1,7 +1,7 @@
 import { AlthingError } from '../../contracts/errors.ts'
 import type { Entry, HardState } from '../../protocols/raft/types.ts'
 import { decodeEntry, encodedEntryBytes, readUint53, writeEntry, writeUint53 } from '../entry-codec.ts'
-import { decodeBeginning, encodeBeginning, type GroupBeginning } from '../group-beginning.ts'
+import { decodeBeginning, encodeBeginning, type GroupBeginning } from '../storage/group-beginning.ts'
 import { type GroupId, isGroupId } from '../group-id.ts'
 import type { RetiredGroup } from './retired-groups.ts'
 

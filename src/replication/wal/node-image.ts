@@ -1,6 +1,6 @@
 import { isBehind } from '../../protocols/raft/log-position.ts'
 import type { HardState } from '../../protocols/raft/types.ts'
-import type { GroupBeginning } from '../group-beginning.ts'
+import type { GroupBeginning } from '../storage/group-beginning.ts'
 import type { GroupId } from '../group-id.ts'
 import type { GroupStart, Item } from './items.ts'
 import { LogImage } from './log-image.ts'

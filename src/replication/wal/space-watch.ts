@@ -1,5 +1,5 @@
 import type { Disk } from '../../contracts/world.ts'
-import type { DiskSpace } from '../node-storage.ts'
+import type { DiskSpace } from '../storage/node-storage.ts'
 
 /** Where the log wants room before it is needed: ahead of the records, and for the next segment. */
 export type RoomAhead = 'segment' | 'spare'

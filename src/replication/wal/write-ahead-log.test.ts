@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../protocols/raft/types.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
-import { type LoneGroup, openLoneGroup } from '../lone-group.test-support.ts'
-import type { DiskStorageOptions } from '../storage.ts'
+import { type LoneGroup, openLoneGroup } from '../storage/lone-group.test-support.ts'
+import type { DiskStorageOptions } from '../storage/storage.ts'
 import { FaultDisk, worldWithDisk } from './fault-disk.test-support.ts'
 
 const identity = { clusterId: 'test', nodeId: 1 }

@@ -24,8 +24,8 @@ import * as storeWire from '../../../src/models/store/wire.ts'
 import { decodeSwimMessage, encodeSwimMessage } from '../../../src/protocols/membership/message-codec.ts'
 import type { Claim, SwimMessage } from '../../../src/protocols/membership/types.ts'
 import { decodeEntry, encodeEntry } from '../../../src/replication/entry-codec.ts'
-import { decodeGossipFrame, encodeGossipFrame } from '../../../src/replication/gossip-frame.ts'
-import { decodeFrame, encodeFrame } from '../../../src/replication/message-codec.ts'
+import { decodeGossipFrame, encodeGossipFrame } from '../../../src/replication/transport/gossip-frame.ts'
+import { decodeFrame, encodeFrame } from '../../../src/replication/transport/message-codec.ts'
 import { encodeFrameHeader, FrameDecoder, frameHeaderBytes, preface } from '../../../src/world/framing.ts'
 import {
   asBuffer,

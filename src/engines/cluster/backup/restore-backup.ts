@@ -3,8 +3,8 @@ import type { Random } from '../../../contracts/world.ts'
 import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
 import type { Configuration, NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
-import type { NodeStorage } from '../../../replication/node-storage.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { NodeStorage } from '../../../replication/storage/node-storage.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import { ownGroupName } from '../groups/group-descriptor.ts'
 import {
   bumpRevisionDefault,

@@ -1,4 +1,4 @@
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 
 /** A node that could not serve is asked last for so long, or until all others cannot either. */
 export const troubleMs = 2_000

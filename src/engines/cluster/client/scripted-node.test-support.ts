@@ -3,7 +3,7 @@ import type { StoreCommand } from '../../../models/store/types.ts'
 import { decodeCommand } from '../../../models/store/codec.ts'
 import { encodeStoreReply } from '../../../models/store/wire.ts'
 import { AlthingError, refusal } from '../../../contracts/errors.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import { Simulation } from '../../../testing/world/simulation.ts'
 import {
   decodeHello,

@@ -1,6 +1,6 @@
 import { membersOf } from '../../../protocols/raft/configuration.ts'
 import type { Configuration, NodeId } from '../../../protocols/raft/types.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import { byId } from './member-record.ts'
 
 /** Callers that are not members by this node's copy, as many as it will answer: a copy that is behind does not know who leads now. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { GrowingCluster } from '../growing-cluster.test-support.ts'
-import { peerVersion } from '../../../replication/message-codec.ts'
+import { peerVersion } from '../../../replication/transport/message-codec.ts'
 import type { Hello } from '../protocol.ts'
 import { SystemStore } from '../system-store.ts'
 import { AddressBook } from './address-book.ts'

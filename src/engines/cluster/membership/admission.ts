@@ -1,6 +1,6 @@
 import { AlthingError, refusal } from '../../../contracts/errors.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import { peerVersionMin } from '../../../replication/message-codec.ts'
+import { peerVersionMin } from '../../../replication/transport/message-codec.ts'
 import type { Hello } from '../protocol.ts'
 import type { SystemStore } from '../system-store.ts'
 import type { AddressBook } from './address-book.ts'

@@ -2,8 +2,8 @@ import { asAlthingError, refusal } from '../../../contracts/errors.ts'
 import { pause } from '../../../contracts/waiting.ts'
 import type { World } from '../../../contracts/world.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import { peerVersion } from '../../../replication/message-codec.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import { peerVersion } from '../../../replication/transport/message-codec.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import { NodeClient } from '../node-client.ts'
 
 export interface JoinOptions {

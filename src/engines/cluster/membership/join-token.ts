@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { AlthingError } from '../../../contracts/errors.ts'
 import type { Random } from '../../../contracts/world.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 
 /** All that a new machine needs to find the cluster and to be let in, once. Secret. */
 export interface JoinToken {

@@ -3,7 +3,7 @@ import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
 import { AlthingError, asAlthingError } from '../../../contracts/errors.ts'
 import type { World } from '../../../contracts/world.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import { replaceFile } from '../../../replication/replace-file.ts'
+import { replaceFile } from '../../../replication/storage/replace-file.ts'
 
 const fileName = 'known-members.json'
 const formatVersion = 1

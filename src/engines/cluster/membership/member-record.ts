@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 
 /**
  * What the cluster remembers of a member besides its place in the configuration, for ever: an id is never given twice. Kept as JSON under

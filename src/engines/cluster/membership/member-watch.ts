@@ -4,7 +4,7 @@ import { decodeSwimMessage, encodeSwimMessage } from '../../../protocols/members
 import { SwimRunner } from '../../../protocols/membership/swim-runner.ts'
 import type { MemberView, SwimEffect, SwimMessage } from '../../../protocols/membership/types.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import type { Member, PeerTransport } from '../../../replication/peer-transport.ts'
+import type { Member, PeerTransport } from '../../../replication/transport/peer-transport.ts'
 import type { MemberSight, NodeVitals } from '../node-status.ts'
 
 export interface MemberWatchOptions {

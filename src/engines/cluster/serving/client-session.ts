@@ -12,7 +12,7 @@ import { decodeCommand, encodeCommand } from '../../../models/store/codec.ts'
 import type { StoreCommand, StoreMutation } from '../../../models/store/types.ts'
 import { isReadOnly } from '../../../models/store/txn.ts'
 import { validateMutation, validateRange, validateRenewals } from '../../../models/store/validate.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import {
   encodeLeaseStatuses,
   encodeRangeReply,

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { AlthingError, asAlthingError, invalidArgument } from '../../../contracts/errors.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import * as answers from '../answers.ts'
 import { type ControlClient, processActions } from './control-client.ts'
 import type { HttpContext } from '../http-context.ts'

@@ -1,7 +1,7 @@
 import type { Credentials } from '../../../access/access-control.ts'
 import type { World } from '../../../contracts/world.ts'
 import { NodeClient } from '../../../engines/cluster/node-client.ts'
-import type { Member } from '../../../replication/peer-transport.ts'
+import type { Member } from '../../../replication/transport/peer-transport.ts'
 import type { MemberAnswer } from '../../diagnosis/member-answer.ts'
 
 export interface MemberClientsOptions {

@@ -1,9 +1,9 @@
 import { Packr } from 'msgpackr'
-import { AlthingError } from '../contracts/errors.ts'
-import { decodeConfiguration, encodeConfiguration } from '../protocols/raft/configuration.ts'
-import type { Entry, Message, NodeId, SnapshotMeta } from '../protocols/raft/types.ts'
-import { decodeEntry, encodeEntry, encodedEntryBytes } from './entry-codec.ts'
-import { type GroupId, isGroupId } from './group-id.ts'
+import { AlthingError } from '../../contracts/errors.ts'
+import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
+import type { Entry, Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
+import { decodeEntry, encodeEntry, encodedEntryBytes } from '../entry-codec.ts'
+import { type GroupId, isGroupId } from '../group-id.ts'
 
 /**
  * Raft messages as bytes: frames between two nodes, each a MessagePack array that begins with the version of the form.

@@ -1,11 +1,11 @@
-import type { Entry, HardState, SnapshotMeta } from '../protocols/raft/types.ts'
-import type { GroupId } from './group-id.ts'
-import type { SnapshotReader } from './snapshots/reader.ts'
-import type { SnapshotReceiver } from './snapshots/receiver.ts'
-import type { SnapshotStore } from './snapshots/snapshot-store.ts'
+import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../group-id.ts'
+import type { SnapshotReader } from '../snapshots/reader.ts'
+import type { SnapshotReceiver } from '../snapshots/receiver.ts'
+import type { SnapshotStore } from '../snapshots/snapshot-store.ts'
 import type { RaftStorage } from './storage.ts'
-import { closedError, type FailureLatch } from './wal/failure-latch.ts'
-import type { WriteAheadLog } from './wal/write-ahead-log.ts'
+import { closedError, type FailureLatch } from '../wal/failure-latch.ts'
+import type { WriteAheadLog } from '../wal/write-ahead-log.ts'
 
 export interface GroupStorageOptions {
   readonly group: GroupId

@@ -1,5 +1,5 @@
-import type { World } from '../contracts/world.ts'
-import type { RestoredState } from '../protocols/raft/types.ts'
+import type { World } from '../../contracts/world.ts'
+import type { RestoredState } from '../../protocols/raft/types.ts'
 import { type NodeStorage, openNodeStorage } from './node-storage.ts'
 import type { DiskStorageOptions, RaftStorage, StorageIdentity } from './storage.ts'
 

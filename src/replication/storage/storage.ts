@@ -1,8 +1,8 @@
-import type { Entry, HardState, SnapshotMeta } from '../protocols/raft/types.ts'
-import type { SnapshotReader } from './snapshots/reader.ts'
-import type { SnapshotReceiver } from './snapshots/receiver.ts'
-import type { StorageIdentity } from './wal/identity.ts'
-import type { WalOptions } from './wal/write-ahead-log.ts'
+import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
+import type { SnapshotReader } from '../snapshots/reader.ts'
+import type { SnapshotReceiver } from '../snapshots/receiver.ts'
+import type { StorageIdentity } from '../wal/identity.ts'
+import type { WalOptions } from '../wal/write-ahead-log.ts'
 
 export type { SnapshotReader, SnapshotReceiver, StorageIdentity }
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { World } from '../contracts/world.ts'
-import type { Entry } from '../protocols/raft/types.ts'
-import { SeededRandom, Simulation } from '../testing/world/index.ts'
+import type { World } from '../../contracts/world.ts'
+import type { Entry } from '../../protocols/raft/types.ts'
+import { SeededRandom, Simulation } from '../../testing/world/index.ts'
 import { openLoneGroup } from './lone-group.test-support.ts'
 import { openNodeStorage } from './node-storage.ts'
 

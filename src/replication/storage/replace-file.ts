@@ -1,4 +1,4 @@
-import type { Disk } from '../contracts/world.ts'
+import type { Disk } from '../../contracts/world.ts'
 
 /** Puts `bytes` in the place of what the file held, if there was one. After a crash at any point it holds the one or the other, whole. Durable when resolved. */
 export async function replaceFile(

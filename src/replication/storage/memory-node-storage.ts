@@ -1,13 +1,13 @@
-import type { LogPosition } from '../protocols/raft/types.ts'
+import type { LogPosition } from '../../protocols/raft/types.ts'
 import type { GroupBeginning } from './group-beginning.ts'
-import { checkGroupId, type GroupId } from './group-id.ts'
-import { closedError } from './wal/failure-latch.ts'
+import { checkGroupId, type GroupId } from '../group-id.ts'
+import { closedError } from '../wal/failure-latch.ts'
 import { MemoryStorage } from './memory-storage.ts'
 import { checkNewGroup, newCopy, noSuchGroup } from './new-group.ts'
 import type { DiskSpace, NodeStorage, OpenedGroup } from './node-storage.ts'
-import { checkIdentity, type StorageIdentity } from './wal/identity.ts'
-import { RemovedGroups } from './wal/removed-groups.ts'
-import { type RetiredGroup, retiredGroup } from './wal/retired-groups.ts'
+import { checkIdentity, type StorageIdentity } from '../wal/identity.ts'
+import { RemovedGroups } from '../wal/removed-groups.ts'
+import { type RetiredGroup, retiredGroup } from '../wal/retired-groups.ts'
 
 /** A node's storage of which nothing survives the object. */
 export class MemoryNodeStorage implements NodeStorage {

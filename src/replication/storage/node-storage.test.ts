@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Entry } from '../protocols/raft/types.ts'
+import type { Entry } from '../../protocols/raft/types.ts'
 import {
   createMemoryNodeStorage,
   type DiskSpace,
@@ -8,7 +8,7 @@ import {
   openNodeStorage,
 } from './node-storage.ts'
 import type { DiskStorageOptions, RaftStorage } from './storage.ts'
-import { FaultDisk, worldWithDisk } from './wal/fault-disk.test-support.ts'
+import { FaultDisk, worldWithDisk } from '../wal/fault-disk.test-support.ts'
 
 const identity = { clusterId: 'test', nodeId: 1 }
 const initial = { voters: [1, 2], learners: [3], addresses: { 1: 'a:1', 2: 'b:2', 3: 'c:3' } }

@@ -1,7 +1,7 @@
-import { backoffMs } from '../base/backoff.ts'
-import { isAlthingError } from '../contracts/errors.ts'
-import { type Connection, maxFrameBytes, type Timer, type World } from '../contracts/world.ts'
-import type { NodeId } from '../protocols/raft/types.ts'
+import { backoffMs } from '../../base/backoff.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
+import { type Connection, maxFrameBytes, type Timer, type World } from '../../contracts/world.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
 import { encodeFrame, type GroupMessage, messageBytes } from './message-codec.ts'
 
 export interface PeerLinkOptions {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { Configuration, EntryKind, Message } from '../protocols/raft/types.ts'
+import type { Configuration, EntryKind, Message } from '../../protocols/raft/types.ts'
 import { decodeFrame, encodeFrame, type GroupMessage, messageBytes, type PeerFrame } from './message-codec.ts'
 
 const whole = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })

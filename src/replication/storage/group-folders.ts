@@ -1,10 +1,10 @@
-import type { Disk } from '../contracts/world.ts'
-import type { SnapshotMeta } from '../protocols/raft/types.ts'
-import { type GroupId, isGroupId } from './group-id.ts'
-import { SnapshotStore } from './snapshots/snapshot-store.ts'
-import type { FailureLatch } from './wal/failure-latch.ts'
-import type { NodeImage } from './wal/node-image.ts'
-import { removeTemporaries } from './wal/segment-files.ts'
+import type { Disk } from '../../contracts/world.ts'
+import type { SnapshotMeta } from '../../protocols/raft/types.ts'
+import { type GroupId, isGroupId } from '../group-id.ts'
+import { SnapshotStore } from '../snapshots/snapshot-store.ts'
+import type { FailureLatch } from '../wal/failure-latch.ts'
+import type { NodeImage } from '../wal/node-image.ts'
+import { removeTemporaries } from '../wal/segment-files.ts'
 
 /** Where the groups of a node have their snapshots: `groups/ID/`. */
 export class GroupFolders {

@@ -1,13 +1,13 @@
-import { invalidArgument } from '../contracts/errors.ts'
-import type { World } from '../contracts/world.ts'
-import type { LogPosition } from '../protocols/raft/types.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import type { World } from '../../contracts/world.ts'
+import type { LogPosition } from '../../protocols/raft/types.ts'
 import { type DiskNodeOptions, openDiskNode } from './disk-node-storage.ts'
 import type { GroupBeginning, RestoredCopy } from './group-beginning.ts'
-import type { GroupId } from './group-id.ts'
+import type { GroupId } from '../group-id.ts'
 import { MemoryNodeStorage } from './memory-node-storage.ts'
 import type { DiskStorageOptions, RaftStorage } from './storage.ts'
-import { checkIdentity, type StorageIdentity } from './wal/identity.ts'
-import { walDefaults } from './wal/write-ahead-log.ts'
+import { checkIdentity, type StorageIdentity } from '../wal/identity.ts'
+import { walDefaults } from '../wal/write-ahead-log.ts'
 
 export type { GroupId, StorageIdentity }
 

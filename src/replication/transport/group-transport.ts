@@ -1,4 +1,4 @@
-import type { Message, NodeId } from '../protocols/raft/types.ts'
+import type { Message, NodeId } from '../../protocols/raft/types.ts'
 
 export interface GroupTransportHandler {
   receive(message: Message): void

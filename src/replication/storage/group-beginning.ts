@@ -1,6 +1,6 @@
-import { bytesFromText, textFromBytes } from '../base/bytes.ts'
-import { decodeConfiguration, encodeConfiguration } from '../protocols/raft/configuration.ts'
-import type { Configuration, RestoredState } from '../protocols/raft/types.ts'
+import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
+import type { Configuration, RestoredState } from '../../protocols/raft/types.ts'
 
 /** What a copy is made with: its first configuration, and what the group holds. */
 export interface GroupBeginning extends Configuration {

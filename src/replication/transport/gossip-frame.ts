@@ -1,6 +1,6 @@
 import { Packr } from 'msgpackr'
-import { AlthingError } from '../contracts/errors.ts'
-import type { NodeId } from '../protocols/raft/types.ts'
+import { AlthingError } from '../../contracts/errors.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
 
 /**
  * What nodes tell each other besides raft's messages, as bytes whose form is not the transport's concern:

@@ -1,7 +1,7 @@
-import { AlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { GroupBeginning, RestoredCopy } from './group-beginning.ts'
-import type { GroupId } from './group-id.ts'
-import type { RetiredGroup } from './wal/retired-groups.ts'
+import type { GroupId } from '../group-id.ts'
+import type { RetiredGroup } from '../wal/retired-groups.ts'
 
 /** Groups a node can hold, those that it keeps votes of included; each costs a few hundred bytes in every segment of the log. */
 export const groupsMax = 10_000
