@@ -252,11 +252,11 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'cookie-believed-unsigned',
-    file: 'traffic/sticky-cookie.ts',
+    file: 'traffic/clients/sticky-cookie.ts',
     find: '(secret) => isSame(given, ',
     replace: '(secret) => true || isSame(given, ',
     source: 'a client must not choose its instance',
-    test: 'traffic/sticky-cookie.test.ts',
+    test: 'traffic/clients/sticky-cookie.test.ts',
   },
   {
     name: 'parallel-call-on-the-critical-path',

@@ -197,7 +197,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'watch-repeats-when-it-resumes',
-    file: 'engines/cluster/cluster-watch.ts',
+    file: 'engines/cluster/client/cluster-watch.ts',
     find: 'this.#nextRevision = batch.revision + 1',
     replace: 'this.#nextRevision = batch.revision',
     source: 'etcd issues 15271 and 20221',
@@ -206,7 +206,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'unknown-outcome-called-none',
-    file: 'engines/cluster/call.ts',
+    file: 'engines/cluster/client/call.ts',
     find: "return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'",
     replace: "return 'none'",
     source: 'none and unknown are never confused',
@@ -215,7 +215,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'first-command-without-session',
-    file: 'engines/cluster/cluster-client.ts',
+    file: 'engines/cluster/client/cluster-client.ts',
     find: 'const command = encodeMutation(mutation, stamp)',
     replace:
       'const command = encodeCommand({ ...stamp, ...mutation } as Parameters<typeof encodeCommand>[0])',
@@ -340,11 +340,11 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'groups-mixed-up-on-the-wire',
-    file: 'replication/message-codec.ts',
+    file: 'replication/transport/message-codec.ts',
     find: '[group, type + 1, message.term]',
     replace: '[1, type + 1, message.term]',
     source: 'many groups over one connection',
-    test: 'replication/message-codec.test.ts',
+    test: 'replication/transport/message-codec.test.ts',
   },
   {
     name: 'groups-mixed-up-in-the-log',
@@ -352,7 +352,7 @@ export const storeMutations: readonly Mutation[] = [
     find: "return { type: 'entry', group, entry: decodeEntry(reader.bytes()) }",
     replace: "return { type: 'entry', group: 1, entry: decodeEntry(reader.bytes()) }",
     source: 'many groups in one write-ahead log',
-    test: 'replication/node-storage.test.ts',
+    test: 'replication/storage/node-storage.test.ts',
   },
   {
     name: 'quota-not-asked',
@@ -372,7 +372,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'access-not-checked',
-    file: 'engines/cluster/session-access.ts',
+    file: 'engines/cluster/serving/session-access.ts',
     find: 'if (this.control.isEnabled) authorizeRead(this.#rights(principal), range)',
     replace: '',
     source: 'etcd CVE-2026-44283: reads inside of transactions that nobody checked',
@@ -418,7 +418,7 @@ export const storeMutations: readonly Mutation[] = [
     find: 'kept?.hardState ?? ',
     replace: '',
     source: 'paper figure 2: term and vote are never forgotten',
-    test: 'replication/node-storage.test.ts',
+    test: 'replication/storage/node-storage.test.ts',
   },
   {
     name: 'gets-a-copy-before-it-gave-up-the-last',
@@ -472,11 +472,11 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'log-cut-for-a-snapshot-in-the-cache',
-    file: 'replication/group-folders.ts',
+    file: 'replication/storage/group-folders.ts',
     find: 'await this.#latch.guard(() => this.#disk.syncDirectory(path))',
     replace: '',
     source: 'a rename survives a loss of power once its folder is synced',
-    test: 'replication/node-storage.test.ts',
+    test: 'replication/storage/node-storage.test.ts',
   },
   {
     name: 'lease-believed-after-its-end',
