@@ -2,6 +2,7 @@ import { sharedAbortController } from '../../base/shared-abort.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
+import { firstToFollow } from './first-to-follow.ts'
 import { refusedFlowControl } from './flow-control.ts'
 import { protocolBytes } from './nats-capabilities.ts'
 import { natsError } from './nats-errors.ts'
@@ -77,6 +78,10 @@ export class NatsLog implements SharedLog {
   }
 
   follow(from: number, handler: LogHandler): () => void {
+    return firstToFollow(this.#options.world.timers, (each) => this.#consume(from, each), handler)
+  }
+
+  #consume(from: number, handler: LogHandler): () => void {
     const { world, connection, manager, streams } = this.#options
     const consumer = new NatsConsumer({
       world,
