@@ -1,4 +1,4 @@
-import type { NodeServerOptions } from '../../node/node-server.ts'
+import type { NodeServer, NodeServerOptions } from '../../node/node-server.ts'
 import { namingOptions } from '../address-options.ts'
 import { durationMs } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
@@ -56,19 +56,27 @@ export async function runNodeServer(
       electionTimeoutMs: durationMs('--election-timeout', options.electionTimeout),
     },
   }
-  const server = await namingOptions(addresses, () => startNotedNode(serverOptions))
+  const starting = namingOptions(addresses, () => startNotedNode(serverOptions))
+  stopOnSigterm(starting, drainMs)
+  const server = await starting
   const { node } = server
   process.stdout.write(
     `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, dns: server.dnsAddress })}\n`,
   )
-  const stop = (): void => void server.close()
-  process.once('SIGTERM', () => {
-    process.once('SIGTERM', stop)
-    node.drain(drainMs).then(stop, stop)
-  })
-  process.once('SIGINT', stop)
+  process.once('SIGINT', () => void server.close())
   const failure = await node.closed
   // A node that has failed still has its HTTP face, which would keep the process alive.
   await server.close()
   if (failure !== undefined) throw failure
+}
+
+/** A node votes and serves before its HTTP face is up, so it listens from the start. Until then, a second signal kills it. */
+function stopOnSigterm(starting: Promise<NodeServer>, drainMs: number): void {
+  const drain = (server: NodeServer): void => {
+    const stop = (): void => void server.close()
+    process.once('SIGTERM', stop)
+    server.node.drain(drainMs).then(stop, stop)
+  }
+  // The caller reports a start that failed.
+  process.once('SIGTERM', () => void starting.then(drain, () => undefined))
 }
