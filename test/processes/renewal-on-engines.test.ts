@@ -51,8 +51,9 @@ const cases: readonly EngineCase[] = [
     unavailable: etcdUnavailable(),
     // Of several members before 3.4.31 and 3.5.13 a leader that stood still may end leases: here it is killed, and ends none.
     accept: ['lease-survives-failover'],
-    ttlMs: 3_000,
-    blockedMs: 8_000,
+    // Room for a split vote, and for a renewal that was on its way to the dead leader.
+    ttlMs: 10_000,
+    blockedMs: 13_000,
     start: async () => {
       const servers = await EtcdServers.start({ members: 3, flags: quickElections })
       return {
