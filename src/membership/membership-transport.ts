@@ -1,4 +1,6 @@
+import { parseHostPort } from '../contracts/address.ts'
 import { invalidArgument } from '../contracts/errors.ts'
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import type { Datagrams, DatagramSocket, Random } from '../contracts/world.ts'
 import { type DatagramSeal, OpenDatagrams, SealedDatagrams } from './datagram-seal.ts'
 
@@ -8,6 +10,8 @@ export interface MembershipTransport {
   readonly address: string
   /** No larger message is given to `send`. */
   readonly messageBytesMax: number
+  /** Whether a message could be sent to an address of this form. Absent: any text will do. */
+  isAddress?(text: string): boolean
   /** Set once, before anything is sent. `from` is fit to be given to `send`. */
   handle(handler: (message: Uint8Array, from: string) => void): void
   /** Never throws, and tells nobody whether it arrived. */
@@ -38,6 +42,7 @@ export async function openDatagramTransport(
   { datagrams, random }: { readonly datagrams: Datagrams; readonly random: Random },
   options: DatagramTransportOptions,
 ): Promise<MembershipTransport> {
+  warnOfUnknownOptions(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])
   const seal = createSeal(random, options)
   const socket = await datagrams.bind(options.listen)
   return new DatagramTransport(socket, seal, options.advertise)
@@ -64,6 +69,10 @@ class DatagramTransport implements MembershipTransport {
     this.messageBytesMax = packetBytesMax - seal.overheadBytes
   }
 
+  isAddress(text: string): boolean {
+    return (parseHostPort(text)?.port ?? 0) > 0
+  }
+
   handle(handler: (message: Uint8Array, from: string) => void): void {
     this.#socket.handle((packet, from) => {
       const message = this.#seal.open(packet)
@@ -72,7 +81,8 @@ class DatagramTransport implements MembershipTransport {
   }
 
   send(message: Uint8Array, to: string): void {
-    this.#socket.send(this.#seal.seal(message), to)
+    // The socket would throw, and `to` may be what another member advertises.
+    if (this.isAddress(to)) this.#socket.send(this.#seal.seal(message), to)
   }
 
   close(): Promise<void> {

@@ -1,7 +1,8 @@
 import type { Duration } from '../base/duration.ts'
-import { hostOf } from '../contracts/address.ts'
+import { hostOf, hostPortForm } from '../contracts/address.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
+import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { abortedError } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { decodeSwimMessage, encodeSwimMessage } from '../protocols/membership/message-codec.ts'
@@ -77,6 +78,16 @@ export class Membership {
 
   /** Takes part at once, alone until {@link join}, or until others join it. Throws `invalid-argument`. */
   constructor({ world, transport }: MembershipDependencies, options: MembershipOptions) {
+    warnOfUnknownOptions(options, [
+      'id',
+      'tags',
+      'probeInterval',
+      'probeTimeout',
+      'suspicionAlpha',
+      'indirectProbes',
+      'forgetAfter',
+      'membersMax',
+    ])
     this.#world = world
     this.#transport = transport
     const probeIntervalMs = durationArgument('probeInterval', options.probeInterval ?? 1_000)
@@ -103,7 +114,7 @@ export class Membership {
     })
     transport.handle((bytes, from) => this.#receive(bytes, from))
     const { address } = transport
-    if (['0.0.0.0', '[::]'].includes(hostOf(address)))
+    if (['0.0.0.0', '[::]'].includes(hostOf(address)) || transport.isAddress?.(address) === false)
       world.logger.log('warn', 'other machines cannot reach this member: set `advertise`', { address })
   }
 
@@ -150,12 +161,15 @@ export class Membership {
     { timeout = waitMsDefault, signal }: WaitOptions = {},
   ): Promise<void> {
     this.#assertOpen()
+    if (typeof addresses === 'string') throw invalidArgument('addresses', addresses, 'a list')
     if (addresses.length > seedsMax)
       throw invalidArgument('addresses', addresses.length, `at most ${seedsMax}`)
     for (const address of addresses) checkMemberAddress('addresses', address)
     const timeoutMs = durationArgument('timeout', timeout)
     if (signal?.aborted === true) throw abortedError(signal)
     const others = addresses.filter((address) => address !== this.#transport.address)
+    const unusable = others.find((address) => this.#transport.isAddress?.(address) === false)
+    if (unusable !== undefined) throw invalidArgument('addresses', unusable, hostPortForm)
     if (others.length === 0) return
     const failure = await new Promise<AlthingError | undefined>((resolve) => {
       const settle = (error?: AlthingError): void => {

@@ -6,11 +6,11 @@ import { createNodeWorld } from '../world/node-world.ts'
 import { Membership } from './membership.ts'
 import { openDatagramTransport } from './membership-transport.ts'
 
-function joined(bed: TestBed, host: string, id = host): Promise<Membership> {
+function joined(bed: TestBed, host: string, id = host, tags = {}): Promise<Membership> {
   const member = createDeferred<Membership>()
   bed.spawn(host, async ({ world }) => {
     const transport = await openDatagramTransport(world, { listen: `${host}:7946`, isInsecure: true })
-    const membership = new Membership({ world, transport }, { id })
+    const membership = new Membership({ world, transport }, { id, tags })
     await membership.join(['a:7946'])
     member.resolve(membership)
   })
@@ -79,3 +79,72 @@ test.each([
     expect(logged.filter((message) => message.includes('advertise'))).toHaveLength(count)
   }),
 )
+
+// swim-js#14
+test('a member that returns after it failed is seen with its new tags', () =>
+  simulate(async ({ world }, bed) => {
+    const [a, b] = [await joined(bed, 'a'), await joined(bed, 'b')]
+    b.setTags({ release: 'old' })
+    await eventually(world, () => expect(a.member('b')?.tags).toEqual({ release: 'old' }))
+    bed.process('b').crash()
+    await eventually(world, () => expect(a.member('b')?.state).toBe('failed'), 60_000)
+    await joined(bed, 'c', 'b', { release: 'new' })
+    await eventually(world, () => expect(a.member('b')?.tags).toEqual({ release: 'new' }))
+  }))
+
+// akka.net#2419, memberlist#311
+test('members that restart at once, one after the other, are all live and listed once', () =>
+  simulate(async ({ world }, bed) => {
+    const a = await joined(bed, 'a')
+    for (const host of ['b', 'c']) {
+      const member = await joined(bed, host)
+      for (let i = 0; i < 100; i++) member.setTags({ change: `${i}` })
+    }
+    await sleep(world, 5_000)
+    for (const host of ['b', 'c']) {
+      bed.process(host).crash()
+      bed.process(host).start()
+    }
+    await sleep(world, 30_000)
+    expect(a.members()).toMatchObject(['a', 'b', 'c'].map((id) => ({ id, state: 'alive' })))
+    expect(a.members().flatMap(({ tags }) => Object.keys(tags))).toEqual([])
+  }))
+
+// scalecube-cluster#132
+test('a new member at the address of a dead one does not keep that one alive', () =>
+  simulate(async ({ world }, bed) => {
+    const a = await joined(bed, 'a')
+    for (const id of ['old', 'new']) {
+      const transport = await openDatagramTransport(world, { listen: 'app:7946', isInsecure: true })
+      const member = new Membership({ world, transport }, { id })
+      await member.join(['a:7946'])
+      await settle(world)
+      if (id === 'old') await member.close()
+    }
+    await eventually(world, () => expect(a.member('old')?.state).toBe('failed'), 60_000)
+    expect(a.member('new')?.state).toBe('alive')
+  }))
+
+// memberlist#191
+test('tags that are too large are refused with the limit, and the old ones stay', () =>
+  simulate(async (_, bed) => {
+    const a = await joined(bed, 'a', 'a', { role: 'web' })
+    expect(() => a.setTags({ role: 'x'.repeat(600) })).toThrow('400 bytes')
+    expect(a.self.tags).toEqual({ role: 'web' })
+  }))
+
+test.each(['127.0.0.1', '127.0.0.1:0'])('the address %s ends no process', async (address) => {
+  const logged: string[] = []
+  const logger = { log: (_: string, message: string): void => void logged.push(message) }
+  const { clock, timers, random, datagrams } = createNodeWorld({ dataFolder: '.' })
+  const transport = await openDatagramTransport(
+    { random, datagrams },
+    { listen: '127.0.0.1:0', advertise: address },
+  )
+  await using member = new Membership({ world: { clock, timers, random, logger }, transport }, { id: 'a' })
+  // Others send to what a member advertises, from a timer: nobody could catch an error there.
+  expect(() => transport.send(new Uint8Array(1), address)).not.toThrow()
+  expect(logged).toEqual([expect.stringContaining('advertise')])
+  for (const seeds of [[address.replace('.1', '.2')], '127.0.0.1:1' as never])
+    await expect(member.join(seeds)).rejects.toMatchObject({ details: { field: 'addresses' } })
+})
