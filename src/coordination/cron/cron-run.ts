@@ -129,9 +129,11 @@ function timedOut(name: string, id: string, timeoutMs: number): AlthingError {
 function resultText(result: unknown): string | undefined {
   if (result === undefined) return undefined
   try {
-    return JSON.stringify(result)?.slice(0, textCharsMax)
+    return JSON.stringify(result, (_, value: unknown) =>
+      typeof value === 'bigint' ? String(value) : value,
+    )?.slice(0, textCharsMax)
   } catch {
-    // A circle, or a bigint: its kind must do.
+    // A circle: its kind must do.
     return Object.prototype.toString.call(result)
   }
 }

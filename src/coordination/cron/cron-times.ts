@@ -13,6 +13,8 @@ export interface CronTimes {
 }
 
 const nicknames = new Set(['@hourly', '@daily', '@midnight', '@weekly', '@monthly', '@yearly', '@annually'])
+const fullNames =
+  /\b(january|february|march|april|june|july|august|september|october|november|december|(sun|mon|tues|wednes|thurs|fri|satur)day)\b/gi
 const charsMax = 256
 const dayMs = 86_400_000
 
@@ -118,14 +120,16 @@ function parse(schedule: string): { readonly calendar: Cron; readonly isFixed: b
     "a cron expression of five fields ('0 3 * * *': minute, hour, day, month, weekday), six with seconds in front, or '@daily'"
   if (typeof schedule !== 'string' || schedule.length > charsMax)
     throw invalidArgument('schedule', schedule, allowed)
-  const text = schedule.trim()
+  const text = schedule.trim().replace(fullNames, (name) => name.slice(0, 3))
   const parts = text.split(/\s+/)
   const isNickname = parts.length === 1 && nicknames.has(text.toLowerCase())
   if (!isNickname && parts.length !== 5 && parts.length !== 6)
     throw invalidArgument('schedule', schedule, allowed)
   try {
-    const { isFixedTime } = new CronPattern(text, undefined, { fixedTimeRule: 'no-wildcard' })
-    return { calendar: new Cron(text, { utcOffset: 0 }), isFixed: isFixedTime }
+    // `sloppyRanges` allows a step from a number, such as `5/15`.
+    const syntax = { fixedTimeRule: 'no-wildcard', sloppyRanges: true } as const
+    const { isFixedTime } = new CronPattern(text, undefined, syntax)
+    return { calendar: new Cron(text, { ...syntax, utcOffset: 0 }), isFixed: isFixedTime }
   } catch (error) {
     const why = errorText(error)
     throw invalidArgument('schedule', schedule, `${allowed}; ${why.replace(/^CronPattern: /, '')}`)
