@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { refusal } from '../../contracts/errors.ts'
 import { answerHttp } from '../../testing/world/probe-port.ts'
-import { eventually, overriding, settle, simulate } from '../test-bed.test-support.ts'
+import { eventually, overriding, settle, simulate, sleep } from '../test-bed.test-support.ts'
 import { CheckDuty } from './check-duty.ts'
 import { Discovery } from './discovery.ts'
 import { HostedRegistrations } from './hosted-registrations.ts'
@@ -52,6 +52,63 @@ test('the wait behind the checks of hanging instances does not count against a h
     await using _ = new CheckDuty({ ...app, candidate: 'a' })
     await eventually(app.world, () => expect(states).toContain('healthy'))
     expect(states).not.toContain('unhealthy')
+  }))
+
+// consul#913, consul#5456
+test.each(['self', 'cluster'] as const)('a check by %s ends with its instance, and no other does', (by) =>
+  simulate(async (app) => {
+    const asked: number[] = []
+    const discovery = new Discovery(app)
+    const register = async (port: number) => {
+      await answerHttp(app.world, `app:${port}`, () => {
+        asked.push(port)
+        return well
+      })
+      return await discovery.register({ ...api, id: `${port}`, check: { http: `http://app:${port}/`, by } })
+    }
+    const [first] = [await register(80), await register(8080)]
+    await using _ = new CheckDuty({ ...app, candidate: 'a' })
+    await eventually(app.world, () => expect(new Set(asked).size).toBe(2))
+    await first.deregister()
+    await settle(app.world)
+    asked.length = 0
+    await sleep(app.world, 20_000)
+    expect(new Set(asked)).toEqual(new Set([8080]))
+  }),
+)
+
+// nacos#139, nacos#60
+test.each(['round-robin', 'weighted', 'random', 'consistent-hash'] as const)(
+  '%s picks no instance of weight 0, and forgets the last one that leaves',
+  (policy) =>
+    simulate(async (app) => {
+      const discovery = new Discovery(app)
+      await discovery.register({ ...api, id: 'idle', weight: 0 })
+      const last = await discovery.register(api)
+      const balancer = await discovery.balancer('api', { policy })
+      for (let i = 0; i < 10; i++) expect(balancer.pick().instance.id).toBe('one')
+      await last.deregister()
+      await settle(app.world)
+      expect(() => balancer.pick()).toThrow('can be picked')
+    }),
+)
+
+// nacos#190, nacos#11890
+test('an instance that registers again after an outage keeps its weight, metadata and drain', () =>
+  simulate(async (app, bed) => {
+    const discovery = new Discovery(app)
+    const registration = await discovery.register({ ...api, ttl: '2s' })
+    const changes = { weight: 7, metadata: { shard: '3' } }
+    await registration.update(changes)
+    await registration.drain()
+    const before = registration.instance.registrationRevision
+    const heal = bed.isolate('app')
+    await sleep(app.world, 10_000)
+    heal()
+    await eventually(app.world, () =>
+      expect(registration.instance.registrationRevision).toBeGreaterThan(before),
+    )
+    expect(await discovery.instances('api')).toMatchObject([{ ...changes, state: 'draining' }])
   }))
 
 test('a listener that throws keeps no change from the others', () =>
