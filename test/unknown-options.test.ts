@@ -1,5 +1,6 @@
 import { type Althing, open } from 'althing'
 import { createMemoryCache } from 'althing/cache'
+import { Membership, openDatagramTransport } from 'althing/membership'
 import { createGateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -17,6 +18,19 @@ const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   retryCount: ({ locks }, wrong) => locks.acquire('a', wrong),
   id: ({ elections }, wrong) => elections.campaign('a', wrong),
   checks: ({ discovery }, wrong) => discovery.register({ service: 'a', address: '127.0.0.1:1', ...wrong }),
+  method: ({ discovery }, wrong) =>
+    discovery.register({ service: 'a', address: '127.0.0.1:1', check: { run() {}, ...wrong } }),
+  meta: async ({ discovery }, wrong) =>
+    (await discovery.register({ service: 'a', address: '127.0.0.1:1' })).update(wrong),
+  strategy: ({ discovery }, wrong) => discovery.balancer('a', wrong),
+  gossipInterval: async ({ world }, wrong) => {
+    const transport = await openDatagramTransport(world, { listen: '127.0.0.1:0' })
+    await new Membership({ world, transport }, { id: 'a', ...wrong }).close()
+  },
+  secretKey: async ({ world }, wrong) =>
+    (await openDatagramTransport(world, { listen: '127.0.0.1:0', ...wrong })).close(),
+  epoch: ({ ids }, wrong) => ids.snowflake('a', { layout: wrong }),
+  type: ({ bus }, wrong) => bus.exchange('a', wrong),
   cacheDir: ({ config }, wrong) => config.open('a', wrong).ready,
   secrets: ({ config }, wrong) => config.set('a', { pool: 1 }, { author: 'ada', ...wrong }),
   // node-cron issue 107.

@@ -5,7 +5,7 @@ import type { World } from '../contracts/world.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
 import { leaseTtlMs, shortText, wholeNumber } from '../coordination/names.ts'
 import { Service, type ServiceOptions } from '../coordination/service.ts'
-import { layoutOf, type SnowflakeLayout } from '../protocols/snowflake/layout.ts'
+import { defaultLayout, layoutOf, type SnowflakeLayout } from '../protocols/snowflake/layout.ts'
 import { explainIdIn, type IdExplanation, layoutConflict } from './explain-id.ts'
 import { FixedWorker } from './fixed-worker.ts'
 import { LeasedWorkers } from './leased-workers.ts'
@@ -64,7 +64,7 @@ export class IdService extends Service {
       'signal',
       ...Object.keys(snowflakeDefaults),
     ])
-    const layout = layoutOf(options.layout)
+    const layout = givenLayout(options.layout)
     const timing = timingOf(options)
     const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? snowflakeDefaults.ttl)
@@ -184,10 +184,15 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
     ...Object.keys(snowflakeDefaults),
   ])
   const { world, directory } = options
-  const layout = layoutOf(options.layout)
+  const layout = givenLayout(options.layout)
   const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
   const worker = wholeNumber('worker', options.worker, 0, 2 ** layout.workerBits - 1)
   if (directory === '') throw invalidArgument('directory', directory, 'the path of a folder')
   const source = new FixedWorker(world, worker, directory)
   return await TenuredGenerator.open({ world, source, layout, datacentre, timing: timingOf(options) })
+}
+
+function givenLayout(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
+  warnOfUnknownOptions(layout, Object.keys(defaultLayout))
+  return layoutOf(layout)
 }

@@ -14,6 +14,21 @@ export const checkDefaults: CheckTiming = {
   flapWindowMs: 60_000,
 }
 
+export const checkFields = [
+  'run',
+  'http',
+  'tcp',
+  'script',
+  'expectStatus',
+  'interval',
+  'timeout',
+  'unhealthyAfter',
+  'healthyAfter',
+  'flap',
+  'by',
+  'removeAfter',
+]
+
 const targetCharsMax = 1_024
 const argumentsMax = 32
 /** A check more often than this burdens who is checked. */

@@ -13,7 +13,7 @@ import type {
   WatchServiceOptions,
 } from './discovery-types.ts'
 import type { Requirements } from '../guarantees.ts'
-import { checkSpec, checkTiming } from './check-plan.ts'
+import { checkFields, checkSpec, checkTiming } from './check-plan.ts'
 import { HealthTracker } from './health-tracker.ts'
 import {
   decodeInstance,
@@ -66,6 +66,7 @@ export class Discovery extends Service implements ServiceDirectory {
     ])
     const { check, signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
+    if (check !== undefined) warnOfUnknownOptions(check, checkFields)
     const spec = check === undefined ? undefined : checkSpec(check)
     const tracker = new HealthTracker(check === undefined ? 'healthy' : 'unknown', checkTiming(check ?? {}))
     const nonce = randomId(this.world)
@@ -150,6 +151,17 @@ export class Discovery extends Service implements ServiceDirectory {
     service: string,
     options: BalancerOptions & WatchServiceOptions = {},
   ): Promise<ServiceBalancer> {
+    warnOfUnknownOptions(options, [
+      'policy',
+      'zone',
+      'zoneShareMin',
+      'version',
+      'picksPerInstanceMax',
+      'loadFactor',
+      'failuresMax',
+      'staleAfter',
+      'signal',
+    ])
     assertBalancerOptions(options)
     const liveSet = this.watch(service, options)
     try {

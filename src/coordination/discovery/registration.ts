@@ -2,6 +2,7 @@ import { durationArgument } from '../../contracts/duration-argument.ts'
 import { Backoff } from '../../base/backoff.ts'
 import type { Duration } from '../../base/duration.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { abortedError, pause } from '../../contracts/waiting.ts'
 import { runActiveCheck } from './active-check.ts'
 import { checkTiming } from './check-plan.ts'
@@ -93,6 +94,7 @@ export class RegistrationHandle implements Registration {
 
   async update(changes: InstanceUpdate): Promise<void> {
     this.#assertOpen()
+    warnOfUnknownOptions(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
     this.#entry.wanted = changeInstance(this.#entry.wanted, changes)
     await this.#entry.sync()
   }

@@ -167,6 +167,7 @@ export class BusService extends Service {
   /** Puts messages into queues, as they are bound. It publishes only where the store can carry queues (`missing-guarantee`). */
   exchange(name: string, options: ExchangeOptions = {}): Exchange {
     this.assertOpen()
+    warnOfUnknownOptions(options, ['kind'])
     const exchange = new Exchange(this.store, name, options, (queue) => this.#queueService().open(queue))
     const key = `${exchange.kind} ${name}`
     const known = this.#exchanges.get(key) ?? exchange
