@@ -177,6 +177,8 @@ export function asAlthingError(error: unknown): AlthingError {
 
 function show(value: unknown): string {
   if (typeof value === 'bigint') return `${value}n`
+  // JSON would show NaN and Infinity as null.
+  if (typeof value === 'number') return String(value)
   try {
     return JSON.stringify(value) ?? String(value)
   } catch {

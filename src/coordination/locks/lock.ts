@@ -19,7 +19,14 @@ import type {
   MultiLock,
 } from './lock-types.ts'
 import { MultiLockHandle, namesWanted } from './multi-lock.ts'
-import { orNullIfTaken, turnDefaults, TurnTaker, type TurnTakerOptions, waitOf } from './turn-taker.ts'
+import {
+  orNullIfTaken,
+  turnDefaults,
+  TurnTaker,
+  type TurnTakerOptions,
+  waitOf,
+  type WithArguments,
+} from './turn-taker.ts'
 
 export const lockRequirements: Requirements = {
   recipe: 'lock',
@@ -92,7 +99,8 @@ export class LockService extends TurnTaker {
    * Runs `body` under the lock and releases it afterwards. Rejects with `lost` when the lock was lost before `body` had ended, whatever its
    * result: the work may have overlapped with another's. `body` should stop when `lock.lost` fires.
    */
-  async with<T>(name: string, options: AcquireOptions, body: (lock: Lock) => T | Promise<T>): Promise<T> {
+  async with<T>(name: string, ...rest: WithArguments<AcquireOptions, Lock, T>): Promise<T> {
+    const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
     return await this.runUnder(`lock "${name}"`, await this.acquire(name, options), body)
   }
 

@@ -96,3 +96,16 @@ test('closing at any moment of a campaign leaves no key', () =>
       expect(await keysUnder(app.store, '/althing/elections/')).toEqual([])
     }
   }))
+
+test('`with` needs no options', () =>
+  simulate(async (app) => {
+    const locks = new LockService(app)
+    expect(await locks.with('a', (lock) => lock.isHeld)).toBe(true)
+    expect(await locks.list()).toEqual([])
+  }))
+
+test('an error shows a number that JSON lacks as it was given', () =>
+  simulate(async (app) => {
+    const acquiring = new LockService(app).acquire('a', { waitTimeout: Number.POSITIVE_INFINITY })
+    await expect(acquiring).rejects.toThrow('waitTimeout is Infinity')
+  }))

@@ -168,3 +168,8 @@ function lostDuringWork(what: string, hold: Hold): unknown {
   if (hold.lost.aborted) return hold.lost.reason
   return refusal('lost', `${what} was not held any more when its work had ended`, { what, token: hold.token })
 }
+
+/** What `with` takes after the name: the options may be left out. */
+export type WithArguments<Options, Held, T> =
+  | [body: (held: Held) => T | Promise<T>]
+  | [options: Options, body: (held: Held) => T | Promise<T>]

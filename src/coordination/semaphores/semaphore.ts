@@ -5,7 +5,14 @@ import type { ForceReleaseOptions } from '../locks/forced-release.ts'
 import type { Line } from '../locks/line.ts'
 import type { TurnRequest } from '../locks/lock-queue.ts'
 import { entryReads, entryView } from '../locks/place.ts'
-import { orNullIfTaken, turnDefaults, TurnTaker, type TurnTakerOptions, waitOf } from '../locks/turn-taker.ts'
+import {
+  orNullIfTaken,
+  turnDefaults,
+  TurnTaker,
+  type TurnTakerOptions,
+  waitOf,
+  type WithArguments,
+} from '../locks/turn-taker.ts'
 import { wholeNumber } from '../names.ts'
 import { PermitHandle } from './permit-handle.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
@@ -65,7 +72,8 @@ export class SemaphoreService extends TurnTaker {
    * Runs `body` with the permits and releases them afterwards. Rejects with `lost` when they were lost before `body` had ended, whatever its result. `body`
    * should stop when `permit.lost` fires.
    */
-  async with<T>(name: string, options: PermitOptions, body: (permit: Permit) => T | Promise<T>): Promise<T> {
+  async with<T>(name: string, ...rest: WithArguments<PermitOptions, Permit, T>): Promise<T> {
+    const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
     return await this.runUnder(`semaphore "${name}"`, await this.acquire(name, options), body)
   }
 
