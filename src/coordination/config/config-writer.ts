@@ -131,9 +131,14 @@ function newRecord(world: World): ConfigRecord {
   return { lineage: randomId(world), latest: 0, stable: emptyVersion }
 }
 
-function signatureOf(world: World, { author, message = '' }: ConfigWriteOptions): Signature {
+/** Throws `invalid-argument`, also when a caller without types has left the options out. */
+export function assertAuthor(options: ConfigWriteOptions | undefined): void {
+  const author = options?.author
   if (typeof author !== 'string' || author.length === 0 || author.length > 128)
     throw invalidArgument('author', author, '1..128 characters: who changes it')
+}
+
+function signatureOf(world: World, { author, message = '' }: ConfigWriteOptions): Signature {
   return { author, message: shortText('message', message, 1_024) ?? '', atMs: world.clock.wallMs() }
 }
 

@@ -41,7 +41,13 @@ import type {
   ScopeSummary,
 } from './config-types.ts'
 import { chosenVersions } from './config-view.ts'
-import { type ConfigWriteOptions, readRecord, type WriterParts, writeConfig } from './config-writer.ts'
+import {
+  assertAuthor,
+  type ConfigWriteOptions,
+  readRecord,
+  type WriterParts,
+  writeConfig,
+} from './config-writer.ts'
 import { decodeReport, InstanceReporter } from './instance-reporter.ts'
 import { type JsonSchema, JsonSchemaCheck, jsonSchemaFrom } from './json-schema.ts'
 import type { JsonValue } from '../../base/json-value.ts'
@@ -162,6 +168,7 @@ export class ConfigService extends Service {
    * `stale-token`, `too-large`; nothing has changed then.
    */
   async change(scope: string, change: ConfigChange, options: ConfigChangeOptions): Promise<ConfigDocument> {
+    assertAuthor(options)
     const set = Object.entries(change.set ?? {}).map(
       ([key, value]) => [checkedKey('key', key), jsonValue(key, value)] as const,
     )
@@ -179,22 +186,24 @@ export class ConfigService extends Service {
   }
 
   /** {@link change} with values to set. */
-  set(
+  async set(
     scope: string,
     values: Readonly<Record<string, unknown>>,
     options: ConfigChangeOptions & Pick<ConfigChange, 'instance' | 'secret'>,
   ): Promise<ConfigDocument> {
+    assertAuthor(options)
     const { instance, secret } = options
-    return this.change(scope, { set: values, instance, secret }, options)
+    return await this.change(scope, { set: values, instance, secret }, options)
   }
 
   /** {@link change} with keys to take away. */
-  unset(
+  async unset(
     scope: string,
     keys: readonly string[],
     options: ConfigChangeOptions & Pick<ConfigChange, 'instance'>,
   ): Promise<ConfigDocument> {
-    return this.change(scope, { unset: keys, instance: options.instance }, options)
+    assertAuthor(options)
+    return await this.change(scope, { unset: keys, instance: options.instance }, options)
   }
 
   /** Stores a schema with the scope, or takes it away: a version of its own with the same values, which must fit it. */
@@ -217,6 +226,7 @@ export class ConfigService extends Service {
 
   /** Makes a version with exactly the values of an older one. `not-found` when it is not kept any more. */
   async rollback(scope: string, to: number, options: ConfigChangeOptions): Promise<ConfigDocument> {
+    assertAuthor(options)
     const { values, instances } = await this.#version(scope, to, options)
     return await this.#write(
       scope,
@@ -364,6 +374,7 @@ export class ConfigService extends Service {
     step: Parameters<typeof writeConfig>[3],
   ): Promise<ConfigDocument> {
     this.assertOpen()
+    assertAuthor(options)
     warnOfUnknownOptions(options, [
       'author',
       'message',

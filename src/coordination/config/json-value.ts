@@ -21,7 +21,7 @@ export function jsonValue(field: string, value: unknown, depth = 0): JsonValue {
     case 'object':
       return value === null ? null : jsonContainer(field, value, depth)
     default:
-      throw invalidArgument(field, `a ${typeof value}`, 'a JSON value')
+      throw invalidArgument(field, value === undefined ? value : `a ${typeof value}`, 'a JSON value')
   }
 }
 

@@ -105,3 +105,17 @@ test('a staged value stays when the layer below it has had the same value', () =
     await settle(world)
     expect(reader.current).toMatchObject({ globalVersion: 3, values: { pool: 2 } })
   }))
+
+test.each([
+  ['set', { pool: 1 }],
+  ['unset', ['pool']],
+  ['change', { set: { pool: 1 } }],
+  ['rollback', 1],
+  ['promote', undefined],
+] as const)('%s without options asks for an author', (method, argument) =>
+  simulate(async (app) => {
+    const config = new ConfigService(app)
+    const call = config[method].bind(config) as (...given: unknown[]) => Promise<unknown>
+    await expect(call('orders', argument)).rejects.toThrow('author is undefined')
+  }),
+)
