@@ -171,6 +171,8 @@ test.each<readonly [string, Partial<GatewayRule>]>([
   ['routes[0].host', { host: 'a.*.test' }],
   ['routes[0].path', { path: 'orders' }],
   ['routes[0].path', { path: '/orders/*' }],
+  ['routes[0].path', { path: '/orders/:id' }],
+  ['routes[0].path', { path: '/orders/{id}/items' }],
   ['routes[0].methods', { methods: ['GET /'] }],
   ['routes[0].setRequestHeaders', { setRequestHeaders: { 'Content-Length': '3' } }],
   ['routes[0].setReplyHeaders.x-a', { setReplyHeaders: { 'x-a': 'a\r\nx-b: b' } }],

@@ -210,6 +210,9 @@ function rulePath(field: string, path: string): string {
   const normal = isPath ? normalPath(path.replace(/[^\u0000-\u007f]+/g, encodeURIComponent)) : undefined
   if (normal === undefined)
     throw invalidArgument(field, path, 'a path that starts with /, without * and ?; it fits all below it too')
+  // Routers write a parameter so. Here it would be plain text, and fit no request.
+  if (/\/[:{]/.test(path))
+    throw invalidArgument(field, path, 'a path without parameters such as :id; it fits all below it too')
   return pathKey(normal)
 }
 
