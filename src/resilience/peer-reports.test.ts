@@ -1,7 +1,13 @@
 import { getEventListeners } from 'node:events'
-import { expect, test } from 'vitest'
+import { createServer, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { gzipSync } from 'node:zlib'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { refusal } from '../contracts/errors.ts'
 import { pause } from '../contracts/waiting.ts'
+import { open } from '../node/althing.ts'
 import { createPolicy } from './index.ts'
 import { inVirtualTime } from './policy-bed.test-support.ts'
 import { Policy } from './policy.ts'
@@ -97,6 +103,16 @@ test.each([0, 777, 123_456_789])(
   },
 )
 
+// failsafe#400
+test('calls that gave up waiting cost no place in the bulkhead', () =>
+  inVirtualTime(async (world) => {
+    const policy = new Policy(world, 'orders', { bulkhead: { calls: 1, queue: 5, wait: '1s' } })
+    const slow = policy.run(() => pause(world, 3_000))
+    await expect(policy.run(() => 'late')).rejects.toMatchObject({ code: 'overloaded' })
+    await slow
+    expect(await policy.run(() => 'order')).toBe('order')
+  }))
+
 test('a wrapped method keeps its object', async () => {
   const find = createPolicy('orders').wrap(function (this: { prefix: string }, id: number) {
     return this.prefix + id
@@ -118,4 +134,89 @@ test.each([
   [{ bulkhead: { calls: 5, queueSize: 5 } }, 'queueSize'],
 ])('refuses the rules %j', (rules, name) => {
   expect(() => createPolicy('orders', rules as never)).toThrow(name)
+})
+
+describe('a call to a service', () => {
+  const echo: RequestListener = async (request, response) => {
+    const { url, headers } = request
+    response.setHeader('content-type', 'application/json')
+    response.end(JSON.stringify({ url, headers, body: await text(request) }))
+  }
+
+  async function clientOf(answer = echo) {
+    const althing = await open('memory:')
+    const server = createServer(answer)
+    onTestFinished(async () => {
+      await althing.close()
+      server.closeAllConnections()
+      server.close()
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+    await althing.discovery.register({ service: 'orders', address })
+    return althing.calls.to<Record<string, { query?: object; body?: unknown }>>('orders', {
+      rules: { deadline: '1m', timeout: '1m' },
+    })
+  }
+
+  // openapi-typescript#1472, vercel/fetch#44
+  test('sends forms and bytes as fetch does, and refuses a stream', async () => {
+    const orders = await clientOf()
+    const form = new FormData()
+    form.set('item', 'lamp')
+    for (const [body, type] of [
+      [form, 'multipart/form-data; boundary='],
+      [new URLSearchParams({ item: 'lamp' }), 'application/x-www-form-urlencoded'],
+      [new Blob(['lamp'], { type: 'text/csv' }), 'text/csv'],
+      [new TextEncoder().encode('lamp').buffer, undefined],
+    ] as const)
+      expect(await orders.call('POST /orders', { body })).toMatchObject({
+        headers: type === undefined ? {} : { 'content-type': expect.stringContaining(type) },
+        body: expect.stringContaining('lamp'),
+      })
+    await expect(orders.call('POST /orders', { body: Readable.from(['lamp']) })).rejects.toThrow('stream')
+  })
+
+  // orval#2203, openapi-typescript#1935
+  test.each([
+    ['/orders', { from: new Date(0) }, '/orders?from=1970-01-01T00%3A00%3A00.000Z'],
+    ['/orders', { tags: [], ids: [1, undefined, null] }, '/orders?ids=1'],
+    ['/orders?v=2', new URLSearchParams('id=1&id=2'), '/orders?v=2&id=1&id=2'],
+  ])('writes a query that the service can read (%#)', async (path, query, url) => {
+    expect(await (await clientOf()).call(`GET ${path}`, { query })).toMatchObject({ url })
+  })
+
+  // openapi-typescript#2376
+  test.each(['', null, {}])('does not ask for another path when a parameter is %j', async (id) => {
+    const call = (await clientOf()).call('GET /orders/{id}', { params: { id } } as never)
+    await expect(call).rejects.toThrow('params.id')
+  })
+
+  // ky#45
+  test('keeps to a Retry-After that is a date', async () => {
+    const headers = { date: new Date(0).toUTCString(), 'retry-after': new Date(3_600_000).toUTCString() }
+    let requests = 0
+    const orders = await clientOf((_, response) => response.writeHead(429, headers).end(String(++requests)))
+    await expect(orders.call('GET /orders')).rejects.toMatchObject({ details: { retryAfterMs: 3_600_000 } })
+    expect(requests).toBe(1)
+  })
+
+  test('leaves out nothing that it was given', async () => {
+    const orders = await clientOf()
+    const headers = new Headers({ Authorization: 'ada' })
+    expect(await orders.call('GET /orders', { headers })).toMatchObject({ headers: { authorization: 'ada' } })
+    await expect(orders.call('GET /orders', { query: { filter: { id: 1 } } })).rejects.toThrow('query.filter')
+    await expect(orders.call('POST /orders', { json: {} } as never)).rejects.toThrow('json')
+    await expect(orders.send({ path: '/orders', query: {} } as never)).rejects.toThrow('query')
+  })
+
+  test('by a library that accepts gzip gives an answer that it can read', async () => {
+    const orders = await clientOf(({ headers }, response) =>
+      headers['accept-encoding'] === undefined
+        ? response.end('lamp')
+        : response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync('lamp')),
+    )
+    const answer = await orders.fetch('/orders', { headers: { 'accept-encoding': 'gzip' } })
+    expect(await answer.text()).toBe('lamp')
+  })
 })

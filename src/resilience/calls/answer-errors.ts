@@ -78,6 +78,9 @@ function ownError(text: string): AlthingError | undefined {
   }
 }
 
-function retryAfterMsIn({ 'retry-after': field }: HttpHeaders): number {
-  return typeof field === 'string' && /^\d{1,6}$/.test(field) ? Number(field) * 1_000 : 0
+/** A date counts from the answer's own, so the clocks need not agree. */
+function retryAfterMsIn({ 'retry-after': field, date }: HttpHeaders): number {
+  if (typeof field !== 'string') return 0
+  if (/^\d{1,6}$/.test(field)) return Number(field) * 1_000
+  return field.endsWith('GMT') ? Date.parse(field) - Date.parse(String(date)) || 0 : 0
 }

@@ -3,6 +3,7 @@ import { withAnySignal } from '../../base/any-signal.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../contracts/http-client.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ServiceBalancer } from '../../coordination/discovery/service-balancer.ts'
 import type { CallContext } from '../attempt.ts'
@@ -15,7 +16,7 @@ import { bodyOf, fieldsOf, isRepeatable, pathOf } from './request-form.ts'
 import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
 
 export interface CallOptions {
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>> | Headers
   readonly signal?: AbortSignal
   /** `consistent-hash`: calls of the same key go to the same instance. */
   readonly key?: string
@@ -28,7 +29,7 @@ export interface ServiceRequest extends CallOptions {
   readonly method?: string
   /** Path and query: `/orders?customer=42`. */
   readonly path: string
-  /** An object is sent as JSON. */
+  /** Texts, bytes and forms are sent as they are, other values as JSON. */
   readonly body?: unknown
 }
 
@@ -46,6 +47,10 @@ export interface ServiceClientParts {
   readonly policy: Policy
   readonly balancer: () => Promise<ServiceBalancer>
 }
+
+const callOptions = ['body', 'headers', 'signal', 'key', 'repeatable']
+const operationOptions = ['params', 'query', ...callOptions]
+const requestOptions = ['method', 'path', ...callOptions]
 
 /** Calls one service: each attempt goes to an instance that discovery knows, under the service's policy. */
 export class ServiceClient<Api extends object = ServiceApi> {
@@ -67,6 +72,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
       ? [input?: CallInput<Api, Operation> & CallOptions]
       : [input: CallInput<Api, Operation> & CallOptions]
   ): Promise<CallAnswer<Api, Operation>> {
+    assertKnownOptions(input ?? {}, operationOptions)
     const { params, query, ...rest } = (input ?? {}) as {
       readonly params?: Readonly<Record<string, string | number>>
       readonly query?: object
@@ -92,6 +98,8 @@ export class ServiceClient<Api extends object = ServiceApi> {
   readonly fetch = async (input: string | URL | Request, init?: RequestInit): Promise<Response> => {
     const request = new Request(input instanceof Request ? input : new URL(input, 'http://service'), init)
     const { pathname, search } = new URL(request.url)
+    // Libraries count on `fetch` to decompress the answer, which this one does not do.
+    request.headers.delete('accept-encoding')
     const bytes = new Uint8Array(await request.arrayBuffer())
     const { status, headers, body } = await this.send({
       method: request.method,
@@ -145,10 +153,11 @@ export class ServiceClient<Api extends object = ServiceApi> {
   }
 
   async #send<T>(request: ServiceRequest, read: (answer: HttpAnswer) => Promise<T>): Promise<T> {
+    assertKnownOptions(request, requestOptions)
     const { path: target, signal, key } = request
     if (!target.startsWith('/')) throw invalidArgument('path', target, 'a path that starts with /')
     const method = (request.method ?? 'GET').toUpperCase()
-    const body = bodyOf(request.body)
+    const body = await bodyOf(request.body)
     const own = { ...body?.headers, ...fieldsOf(request.headers) }
     const { repeatable = isRepeatable(method, own) } = request
     const attempt = async ({ address, ...at }: InstanceContext): Promise<T> => {
