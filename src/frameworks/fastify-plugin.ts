@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { endWith, webRequestOf } from './node-middleware.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
-import { Visit, type WebReply } from './visit.ts'
+import { bodyFields, Visit, type WebReply } from './visit.ts'
 
 /** A plugin for Fastify. */
 export type FastifyMiddleware = Drainable &
@@ -17,7 +17,9 @@ export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
     const send = ({ status, headers, body }: WebReply): void => {
-      if (!reply.sent && !reply.raw.headersSent) reply.code(status).headers(headers).send(body)
+      if (reply.sent || reply.raw.headersSent) return
+      for (const name of bodyFields) reply.removeHeader(name)
+      reply.code(status).headers(headers).send(body)
     }
     const admission = await guard.enter(webRequestOf(request.raw), request as Native)
     if (!(admission instanceof Visit)) {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { createDeferred } from '../base/deferred.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
-import { Visit, type WebReply, type WebRequest } from './visit.ts'
+import { bodyFields, Visit, type WebReply, type WebRequest } from './visit.ts'
 
 /** Of Hono's context, what the middleware needs. */
 export interface HonoContext {
@@ -10,7 +10,7 @@ export interface HonoContext {
     header(name: string): string | undefined
     readonly routePath?: string
   }
-  readonly res?: { readonly status: number }
+  readonly res?: { readonly status: number; readonly headers: Headers }
   readonly env: unknown
   header(name: string, value?: string, options?: { append?: boolean }): void
 }
@@ -29,7 +29,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     next: () => Promise<void>,
   ): Promise<Response | undefined> => {
     const admission = await guard.enter(webRequestOf(context), context as Native)
-    if (!(admission instanceof Visit)) return responseOf(admission)
+    if (!(admission instanceof Visit)) return responseOf(context, admission)
     const { signal } = context.req.raw
     const leave = (): void => admission.end(true)
     if (signal.aborted) leave()
@@ -40,7 +40,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     handled.catch(() => {})
     try {
       const reply = await Promise.race([handled, late.promise])
-      if (reply !== undefined) return responseOf(reply)
+      if (reply !== undefined) return responseOf(context, reply)
     } finally {
       signal.removeEventListener('abort', leave)
       // The route that answered, once it has.
@@ -66,6 +66,10 @@ export function webRequestOf({ req, env }: HonoContext): WebRequest {
   }
 }
 
-function responseOf({ status, headers, body }: WebReply): Response {
-  return new Response(new Uint8Array(body), { status, headers })
+/** With the fields that earlier middleware has set, as for CORS. */
+function responseOf(context: HonoContext, { status, headers, body }: WebReply): Response {
+  // Hono lets the fields of the context win over those of the response.
+  for (const name of [...bodyFields, ...Object.keys(headers)]) context.header(name, undefined)
+  const earlier = Object.fromEntries(context.res?.headers ?? [])
+  return new Response(new Uint8Array(body), { status, headers: { ...earlier, ...headers } })
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { replaceResponse } from '../cache/http/response-capture.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
-import { Visit, type WebRequest } from './visit.ts'
+import { bodyFields, Visit, type WebRequest } from './visit.ts'
 
 /** For frameworks whose handlers get the request and the response of Node.js: Express, Connect, NestJS. */
 export type NodeMiddleware<Native extends IncomingMessage = IncomingMessage> = {
@@ -31,6 +31,7 @@ export function createNodeMiddleware<Native extends IncomingMessage = IncomingMe
       () => next(),
       (reply) => {
         if (response.headersSent) return
+        for (const name of bodyFields) response.removeHeader(name)
         replaceResponse(response, reply)
         detach(response)
       },

@@ -59,6 +59,9 @@ export class RequestLimit<Native> implements RequestStep<Native> {
     const id: unknown = await this.#by?.(native)
     if (id === undefined || id === null || id === '')
       return `address ${networkOf(clientAddress(request, this.#trustedProxies))}`
+    // As text, all such objects would be the same client.
+    if (typeof id === 'object' && String(id) === '[object Object]')
+      throw invalidArgument('the result of limit.by', typeof id, 'a text, such as the id of the user')
     return `id ${createHash('sha256').update(String(id)).digest('base64url')}`
   }
 }

@@ -111,6 +111,18 @@ export class Visit<Native> implements CallScope {
   }
 }
 
+/** A handler may have set these for an answer that never came. They would misdescribe the reply that is sent in its place. */
+export const bodyFields = [
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'content-location',
+  'content-range',
+  'etag',
+  'last-modified',
+  'transfer-encoding',
+] as const
+
 export function tooLate(): AlthingError {
   return refusal('timeout', 'the time for this request was up before its answer')
 }

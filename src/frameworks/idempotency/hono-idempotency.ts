@@ -30,7 +30,7 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
     const { status, headers, body } = instead
     context.res = new Response(body.length === 0 ? null : new Uint8Array(body), {
       status,
-      headers: headers as Record<string, string>,
+      headers: { ...Object.fromEntries(context.res.headers), ...(headers as Record<string, string>) },
     })
   }
 }

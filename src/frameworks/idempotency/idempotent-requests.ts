@@ -14,7 +14,7 @@ export interface IdempotencyOptions<Native> {
   /** From `open()`. */
   readonly althing: Pick<Althing, 'world' | 'transactions'>
   /** Who sends the request, such as a user's id. A key without a caller gets 401. */
-  readonly caller: (request: Native) => string | number | undefined
+  readonly caller: (request: Native) => string | number | undefined | Promise<string | number | undefined>
   /** What tells two requests to one URL apart. Default: the parsed body. Needed for uploads. */
   readonly fingerprint?: (request: Native) => unknown
   /** Answers 400 to a change without a key. Default false. */
@@ -87,10 +87,10 @@ export class IdempotentRequests<Native> {
     const key = String(headers['idempotency-key'] ?? '').replace(/^"(.*)"$/, '$1')
     if (!/^[ -~]{1,255}$/.test(key))
       return refuse(400, invalidArgument('Idempotency-Key', key, '1 to 255 printable ASCII characters'))
-    const caller: unknown = this.#options.caller(native) ?? ''
+    const caller: unknown = (await this.#options.caller(native)) ?? ''
     if (caller === '')
       return refuse(401, refusal('unauthenticated', 'an Idempotency-Key needs a known caller'))
-    // As text, all objects and promises would be the same caller.
+    // As text, all objects would be the same caller.
     if (typeof caller !== 'string' && typeof caller !== 'number')
       throw invalidArgument('the result of caller', typeof caller, 'a text or a number')
     const isUpload = /^multipart\//i.test(String(headers['content-type']))
@@ -151,7 +151,7 @@ function storable({ status, headers, body }: HttpResponse) {
 }
 
 function replayOf({ status, headers, body }: ReturnType<typeof storable>): HttpResponse {
-  const lost = `the request was done with status ${status}, but its answer was too large to keepFor`
+  const lost = `the request was done with status ${status}, but its answer was too large to keep`
   if (body === null) return refuse(410, refusal('too-large', lost))
   return { status, headers: { ...headers, 'idempotent-replayed': 'true' }, body: Buffer.from(body, 'base64') }
 }

@@ -89,6 +89,7 @@ const behaviours: Readonly<Record<string, (sessions: Sessions, app: App) => Prom
       1,
     ])
   },
+  // connect-redis#321
   async 'a session whose cookie has ended already is deleted'(sessions, app) {
     await sessions.set('a', { one: 1 })
     await sessions.set('a', { one: 1, cookie: cookie(app, -1) })
@@ -106,6 +107,7 @@ const behaviours: Readonly<Record<string, (sessions: Sessions, app: App) => Prom
     await sessions.touch('a', { cookie: cookie(app, 2_000) })
     expect(await sessions.length()).toBe(0)
   },
+  // connect-redis#328
   async 'a request that began before does not bring back a session that was ended'(sessions, app) {
     const session = { user: 'ada', cookie: cookie(app, 60_000) }
     await sessions.set('a', session)

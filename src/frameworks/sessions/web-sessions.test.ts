@@ -119,6 +119,7 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     expect(await ask(0, 'show')).toEqual({})
   })
 
+  // connect-redis#75
   test('a slow request that changes nothing does not undo what others changed meanwhile', async () => {
     const { ask, entered, goOn } = await started()
     await ask(0, 'login')
