@@ -5,6 +5,8 @@ import { traceHeaders } from '../contracts/trace-context.ts'
 import { annotate, currentTrace, traceOperation } from '../contracts/tracing.ts'
 import { SeededRandom } from '../testing/world/seeded-random.ts'
 import { explain } from './analysis/bottleneck.ts'
+import { CollectedLogger } from './logs/collected-logger.ts'
+import type { LogLine } from './logs/log-line.ts'
 import { writtenLine } from './logs/written-line.ts'
 import { decodeSpans } from './otlp/otlp-codec.ts'
 import { toOtlpLogs } from './otlp/otlp-logs.ts'
@@ -110,3 +112,49 @@ test("tracestate and baggage travel on with the program's own SDK too", () => {
   api.trace.disable()
   expect(sent).toMatchObject({ tracestate: 'v=1', baggage: 'user=7' })
 })
+
+function logged(fields: Readonly<Record<string, unknown>>): LogLine['fields'] | undefined {
+  const lines: LogLine[] = []
+  const world = { clock: { monotonicMs: () => 0, wallMs: () => 0 }, logger: { log: nothing } }
+  new CollectedLogger(world, origin, (line) => void lines.push(line)).log('error', 'not paid', fields)
+  return lines[0]?.fields
+}
+
+// nest-winston#450
+test('a field that JSON cannot hold is readable, and never makes logging throw', () => {
+  const circle = Object.assign(Object.create(null), { id: 7 })
+  circle.self = circle
+  expect(
+    logged({ order: { id: 7n }, tags: new Set(['new']), stock: new Map([['lamp', 2]]), circle }),
+  ).toEqual({
+    order: '{"id":"7"}',
+    tags: '["new"]',
+    stock: '[["lamp",2]]',
+    circle: expect.stringContaining('id: 7'),
+  })
+})
+
+// winston#2446 and #1007
+test('an error keeps its message and its causes, in a log line and in a span', () => {
+  const error = new Error('fetch failed', { cause: new Error('no such host') })
+  const text = 'fetch failed: no such host'
+  expect(logged({ error, last: { error } })).toEqual({ error: text, last: JSON.stringify({ error: text }) })
+  const kept = keptSpans()
+  expect(() =>
+    trace('pay', () => {
+      throw error
+    }),
+  ).toThrow(error)
+  expect(kept).toMatchObject([{ error: text }])
+})
+
+// winston-syslog#33
+test.each(['emerg', 'alert', 'crit', 'err', 'CRITICAL'])('a line of the level %s is an error', (level) => {
+  expect(writtenLine(JSON.stringify({ level }), origin, 1).level).toBe('error')
+})
+
+// pino-opentelemetry-transport#171
+test.each(['2027-01-15T08:00:00.000Z', 1_800_000_000_000, 1_800_000_000])(
+  'each of the time formats of pino is understood: %s',
+  (time) => expect(writtenLine(JSON.stringify({ time }), origin, 1).atMs).toBe(1_800_000_000_000),
+)

@@ -7,6 +7,7 @@ import type { LogLine } from './log-line.ts'
 const atMsMax = 2 ** 63 / 1_000_000
 
 const levels: Readonly<Record<string, LogLevel>> = {
+  silly: 'debug',
   trace: 'debug',
   debug: 'debug',
   verbose: 'debug',
@@ -14,7 +15,14 @@ const levels: Readonly<Record<string, LogLevel>> = {
   warn: 'warn',
   warning: 'warn',
   error: 'error',
+  err: 'error',
   fatal: 'error',
+  crit: 'error',
+  critical: 'error',
+  alert: 'error',
+  emerg: 'error',
+  emergency: 'error',
+  panic: 'error',
 }
 
 /** A line as a logger writes it: JSON by the names that pino, bunyan and winston use. Any other text is a message. */
@@ -61,6 +69,8 @@ function parsed(text: string): Readonly<Record<string, unknown>> {
 }
 
 function timeOf(value: unknown): number | undefined {
+  // Ten digits are seconds, as pino's `unixTime` writes them. As milliseconds they would be in 1970.
+  if (typeof value === 'number' && value >= 1e9 && value < 9e9) return value * 1_000
   const ms = typeof value === 'string' ? Date.parse(value) : value
   return typeof ms === 'number' && ms >= 0 && ms < atMsMax ? ms : undefined
 }

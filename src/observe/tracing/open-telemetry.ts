@@ -1,5 +1,4 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { errorText } from '../../base/error-text.ts'
 import { type CountedFigure, takeFigures } from '../../contracts/figures.ts'
 import type { TraceContext } from '../../contracts/trace-context.ts'
 import {
@@ -9,6 +8,7 @@ import {
   type TracedOperation,
 } from '../../contracts/tracing.ts'
 import type { Clock } from '../../contracts/world.ts'
+import { textOf } from '../plain-fields.ts'
 
 interface OtelSpanContext {
   readonly traceId: string
@@ -154,7 +154,7 @@ export class OpenTelemetryBridge {
 function end({ name, subject, attributes, outcome, error }: TracedOperation, span: OtelSpan): void {
   span.updateName(name)
   span.setAttributes(subject === undefined ? attributes : { 'althing.subject': subject, ...attributes })
-  if (outcome === 'failed') span.setStatus({ code: failed, message: errorText(error) })
+  if (outcome === 'failed') span.setStatus({ code: failed, message: textOf(error) })
   span.end()
 }
 

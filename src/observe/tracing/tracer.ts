@@ -1,5 +1,4 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { errorText } from '../../base/error-text.ts'
 import type { TraceContext } from '../../contracts/trace-context.ts'
 import {
   type AttributeValue,
@@ -8,6 +7,7 @@ import {
   untraced,
 } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
+import { textOf } from '../plain-fields.ts'
 import { waitAttributes } from '../analysis/bottleneck.ts'
 import { FewPerSecond } from './few-per-second.ts'
 import { KnownTraces } from './known-traces.ts'
@@ -184,7 +184,7 @@ export class Tracer implements TraceHome {
       instance: this.#options.instance,
       startMs: this.#originMs + startedMs,
       durationMs,
-      ...(operation.outcome === 'failed' ? { error: errorText(error) } : {}),
+      ...(operation.outcome === 'failed' ? { error: textOf(error) } : {}),
       attributes: this.#attributesOf(operation),
       links: linksOf(operation, above === undefined ? cause?.context : undefined),
     }
