@@ -1,5 +1,5 @@
 import { createHash, createHmac } from 'node:crypto'
-import { AlthingError } from '../../../contracts/errors.ts'
+import { AlthingError, asAlthingError } from '../../../contracts/errors.ts'
 import type { World } from '../../../contracts/world.ts'
 import type { Alert } from '../../../observe/alerts/alert-judge.ts'
 
@@ -36,7 +36,16 @@ export async function tellWebhook(
     'webhook-timestamp': timestamp,
   }
   if (secret !== undefined) headers['webhook-signature'] = signatureOf(secret, `${id}.${timestamp}.${body}`)
-  const { status } = await world.probes.http({ url, method: 'POST', headers, body }, { timeoutMs, signal })
+  const { status } = await world.probes
+    .http({ url, method: 'POST', headers, body }, { timeoutMs, signal })
+    .catch((error: unknown) => {
+      // The failure is logged, and the URL of a chat's webhook is its password.
+      const { code, message } = asAlthingError(error)
+      throw new AlthingError(
+        code,
+        message.replaceAll(url, URL.canParse(url) ? new URL(url).origin : 'the webhook'),
+      )
+    })
   if (status < 200 || status > 299)
     throw new AlthingError('unavailable', `the webhook answered with status ${status}`)
 }
