@@ -115,6 +115,40 @@ test('empty partitions can be read, and be the input of another job', () =>
     expect(await (await compute.mapReduce('small', { input })).toArray()).toEqual([[0, 1]])
   }))
 
+// piscina#805
+test('the next task starts after a waiting and a running one were cancelled', () =>
+  simulate(async (app) => {
+    const compute = new ComputeService(app)
+    const hold = (isLast: boolean, { signal }: TaskContext) => isLast || aborted(signal)
+    await compute.work({ tasks: { hold }, cpu: 1 })
+    const running = await compute.submit('hold', false)
+    await sleep(app.world, 1_000)
+    const waiting = await compute.submit('hold', false)
+    const last = await compute.submit('hold', true)
+    for (const task of [waiting, running]) await task.cancel()
+    expect(await last.result()).toBe(true)
+  }))
+
+// ray#8192
+test('fractions of a core add up to whole ones', () =>
+  simulate(async (app) => {
+    const compute = new ComputeService(app)
+    await compute.work({ tasks: { one: () => 1 }, cpu: 0.3 })
+    const gang = await compute.gang('one', numbers(3), { cpu: 0.1 })
+    expect(await Promise.all(gang.map((task) => task.result()))).toEqual([1, 1, 1])
+    expect(await compute.run('one', 0, { cpu: 0.3 })).toBe(1)
+  }))
+
+test.each<[string, MapReduceJob<number, number>]>([
+  ['map', { map: (n) => [n, 1] }],
+  ['reduce', { map: (n, emit) => emit(n, 1), reduce: (_, values) => values.length }],
+])('a %s that returns its results does not end in an empty data set', (name, job) =>
+  simulate(async (app) => {
+    const compute = await poolWith(app, { job })
+    await expect(compute.mapReduce('job', { input: [1] })).rejects.toThrow(`${name} returned`)
+  }),
+)
+
 test("options under another product's names are refused", () =>
   simulate(async (app) => {
     const compute = new ComputeService(app)

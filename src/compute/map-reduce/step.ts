@@ -94,11 +94,13 @@ class Step {
     const partitions = Array.from({ length: count }, (): Segment[] => [])
     const buffer = new SortBuffer(job)
     const context = { params: this.#input.params, input }
+    const lacksEmit = job.map.length === 1
     for await (const items of this.#itemsOf(split)) {
       signal.throwIfAborted()
       for (let at = 0; at < items.length; ) {
-        do job.map(items[at++], buffer.emit, context)
-        while (at < items.length && !buffer.hasGrown)
+        do {
+          if (job.map(items[at++], buffer.emit, context) !== undefined && lacksEmit) throw notEmitted('map')
+        } while (at < items.length && !buffer.hasGrown)
         if (buffer.estimateBytes() > memory * bufferShare) await buffer.spill(this.#writer, partitions)
       }
     }
@@ -145,7 +147,8 @@ class Step {
     const endKey = (): void => {
       if (values.length === 0) return
       if (reduce === undefined) writer.add(key, values[0])
-      else reduce(key as Key, values, emit, this.#input.params)
+      else if (reduce(key as Key, values, emit, this.#input.params) !== undefined && reduce.length === 2)
+        throw notEmitted('reduce')
       values = []
     }
     for await (const pairs of merge(segments.map((segment) => this.#read(segment)))) {
@@ -165,4 +168,12 @@ class Step {
   #read(segment: Segment): AsyncGenerator<Pairs> {
     return readSegment((file, index) => this.#parts.services.fetch(file, index), segment)
   }
+}
+
+/** Other products take what these functions return. Here the job would succeed with no results. */
+function notEmitted(name: 'map' | 'reduce'): Error {
+  const parameters = name === 'map' ? 'item, emit' : 'key, values, emit'
+  return new Error(
+    `${name} returned a value, but only emitted ones count: write ${name}(${parameters}) and call emit`,
+  )
 }
