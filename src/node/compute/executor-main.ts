@@ -70,8 +70,11 @@ const giveUp = (error: unknown): void => void end('broken', failed(error))
 process.on('uncaughtException', giveUp)
 process.on('disconnect', () => process.exit(1))
 import(moduleUrl).then((loaded: Readonly<Record<string, unknown>>) => {
-  // CommonJS has its exports in the default one.
-  const exports = { ...(typeof loaded['default'] === 'object' ? loaded['default'] : {}), ...loaded }
+  // CommonJS has its exports in the default one, which may itself be a function.
+  const common = ['object', 'function'].includes(typeof loaded['default'])
+    ? (loaded['default'] as object)
+    : {}
+  const exports = { ...common, ...loaded }
   const performer = { exports, files: inputFiles(folders) }
   const parent: { on(event: 'message', take: (message: ToExecutor) => void): unknown } = parentPort ?? process
   parent.on('message', (message: ToExecutor) => take(performer, message))
