@@ -111,3 +111,21 @@ test("options under another product's names are refused", () =>
     await expect(service.saga('a').start(0, options)).rejects.toThrow('workflowId')
     await expect(service.once('a', { ...options, key: 'k' }, () => 1)).rejects.toThrow('workflowId')
   }))
+
+test('a misspelt option does not leave a step without its compensation or its time limit', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const options: object = { undo: () => {} }
+    const bodies = [
+      (saga: Saga) => saga.step('book', () => 1, options),
+      (saga: Saga) => saga.waitFor('approval', options),
+      (saga: Saga) => saga.lock('room', options),
+    ]
+    for (const [i, body] of bodies.entries())
+      await expect(
+        service.saga<null, unknown>(`trip-${i}`, body).run(null, { timeout: '5s' }),
+      ).rejects.toThrow('undo is not')
+    expect(() => service.choreography('trip', ['book'], { book: { ...options, run: () => 1 } })).toThrow(
+      'undo',
+    )
+  }))

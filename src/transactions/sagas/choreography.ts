@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { checkedName } from '../../coordination/names.ts'
 import type { StepContext, StepOptions } from './saga.ts'
 import { valueIn } from './saga-record.ts'
@@ -24,6 +25,7 @@ export function checkOrder(
   for (const [name, step] of Object.entries(own)) {
     if (!order.includes(name)) throw invalidArgument('steps', name, `one of ${order.join(', ')}`)
     if (typeof step?.run !== 'function') throw invalidArgument(`steps.${name}.run`, step?.run, 'a function')
+    assertKnownOptions(step, ['run', 'compensate', 'attempts', 'timeout'])
   }
 }
 
@@ -41,7 +43,8 @@ export function choreographed<Input>(
           .map((each) => [each.name, valueIn(each.result)]),
       )
     await saga.step(name, (context) => step.run(input, { ...context, results: results() }), {
-      ...step,
+      attempts: step.attempts,
+      timeout: step.timeout,
       compensate:
         step.compensate && ((_, context) => step.compensate?.(input, { ...context, results: results() })),
     })

@@ -3,6 +3,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { textFromBytes } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { traceOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import type { Fence } from '../../coordination/fencing.ts'
@@ -99,6 +100,7 @@ export class SagaRun implements Saga {
     options: StepOptions<Result> & Pick<Work, 'compensatesRejected'> = {},
   ): Promise<Result> {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
+    assertKnownOptions({ ...options, compensatesRejected: undefined }, ['compensate', 'attempts', 'timeout'])
     const attempts = wholeNumber('attempts', options.attempts ?? 3, 1, 1e6)
     const timeoutMs = durationArgument('timeout', options.timeout ?? stepTimeoutMs)
     return this.#at(name, 'step', async (step) => {
@@ -130,7 +132,9 @@ export class SagaRun implements Saga {
     })
   }
 
-  waitFor<Value>(name: string, { timeout }: { readonly timeout?: Duration } = {}): Promise<Value> {
+  waitFor<Value>(name: string, options: { readonly timeout?: Duration } = {}): Promise<Value> {
+    assertKnownOptions(options, ['timeout'])
+    const { timeout } = options
     const forMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
     return this.#at(name, 'wait', async (step) => {
       if (step.state !== 'open') return
@@ -151,7 +155,9 @@ export class SagaRun implements Saga {
     if (!this.#goesOn()) await this.#branches.halt()
   }
 
-  lock(name: string, { waitTimeout = '30s' }: { readonly waitTimeout?: Duration } = {}): Promise<Fence> {
+  lock(name: string, options: { readonly waitTimeout?: Duration } = {}): Promise<Fence> {
+    assertKnownOptions(options, ['waitTimeout'])
+    const { waitTimeout = '30s' } = options
     const key = keys.locks + keySegment('name', name)
     const waitMs = durationArgument('waitTimeout', waitTimeout)
     return this.#at(`lock ${name}`, 'step', async (step) => {
