@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Latency',
     about:
-      'How long requests take by route, what the slow ones waited for, and which service calls which. Made of the newest traces that are kept, so slow and failed requests have a larger share than in truth.',
+      'How long requests take by route, what the slow ones waited for, and which service calls which. The figures come from the newest traces, so slow and failed requests are overrepresented.',
     service: 'Service',
     none: 'No trace is kept yet. Programs send theirs if they are told to:',
     noneMatches: 'No trace matches.',
