@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 
 const depthMax = 3
 
-/** What a user's function threw, with its causes. Only this text is stored, and `fetch failed` alone helps nobody. */
+/** What a user's function threw, with its causes. `fetch failed` alone helps nobody. */
 export function failureText(thrown: unknown, depth = 0): string {
   if (typeof thrown !== 'object' || thrown === null) return String(thrown)
   const { message, cause, errors } = thrown as Partial<AggregateError>

@@ -1,8 +1,8 @@
 import { inspect } from 'node:util'
+import { failureText } from '../base/failure-text.ts'
 import type { AttributeValue } from '../contracts/tracing.ts'
 
 const textMax = 4_096
-const causesMax = 3
 
 export function bounded(text: string): string {
   return text.slice(0, textMax)
@@ -24,7 +24,7 @@ function plainValue(value: unknown): AttributeValue {
 
 export function textOf(value: unknown): string {
   if (typeof value === 'string') return value
-  if (value instanceof Error) return withCauses(value)
+  if (value instanceof Error) return failureText(value)
   if (typeof value !== 'object') return String(value)
   try {
     return JSON.stringify(value, readable) ?? String(value)
@@ -35,17 +35,7 @@ export function textOf(value: unknown): string {
 
 /** JSON writes errors, maps and sets as `{}`, and throws at a bigint. */
 function readable(_: string, value: unknown): unknown {
-  if (value instanceof Error) return withCauses(value)
+  if (value instanceof Error) return failureText(value)
   if (value instanceof Map || value instanceof Set) return [...value]
   return typeof value === 'bigint' ? String(value) : value
-}
-
-/** `fetch failed` alone helps nobody. */
-function withCauses(
-  { message, cause }: { readonly message: unknown; readonly cause?: unknown },
-  depth = 0,
-): string {
-  const own = String(message)
-  const more = cause instanceof Error && depth < causesMax ? withCauses(cause, depth + 1) : ''
-  return own.includes(more) ? own : `${own}: ${more}`
 }

@@ -241,3 +241,11 @@ describe('reports of similar products', () => {
     expect(await counts.toArray()).toEqual([['a', 2]])
   })
 })
+
+test('tasks are found on a CommonJS module that exports a function', async () => {
+  const module = join(scratchFolder('tasks'), 'tasks.cjs')
+  writeFileSync(module, 'module.exports = Object.assign(() => 0, { double: (value) => 2 * value })')
+  const compute = await embedded({ tasks: module })
+  expect((await compute.dryRun('double')).reason).toBe('starting')
+  expect(await compute.run('double', 21)).toBe(42)
+})

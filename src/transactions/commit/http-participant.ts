@@ -7,7 +7,7 @@ import { checkedDocument } from '../../coordination/checked-document.ts'
 import { currentTraceparent } from '../../messaging/message.ts'
 import { reject, wishOf } from '../../messaging/queues/job-errors.ts'
 import { branchCalls, type BranchState, branchStates } from '../../protocols/commit/branch-rules.ts'
-import { failureText } from '../failure-text.ts'
+import { failureText } from '../../base/failure-text.ts'
 import type { Branch, Participant } from './participant.ts'
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>

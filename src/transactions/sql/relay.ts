@@ -7,7 +7,7 @@ import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import { pause } from '../../contracts/waiting.ts'
 import { wholeNumber } from '../../coordination/names.ts'
 import { wishOf } from '../../messaging/queues/job-errors.ts'
-import { failureText } from '../failure-text.ts'
+import { failureText } from '../../base/failure-text.ts'
 import { withinTime } from '../within-time.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
