@@ -41,7 +41,7 @@ const stateOf = (id: string): string | undefined =>
 const gone = (id: string): Promise<unknown> =>
   eventually(`${id} is gone`, () => stateOf(id) === undefined || undefined)
 
-describe('an instance', () => {
+describe.concurrent('an instance', () => {
   test('that is killed is gone', async () => {
     const child = await instance('killed')
     child.signal('SIGKILL')

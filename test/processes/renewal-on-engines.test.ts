@@ -7,7 +7,7 @@ import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { slowness } from '../engines/slowness.ts'
-import { Child, fixture, killAllChildren } from './support/child.ts'
+import { Child, fixture } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { timeout, world } from './support/node-cluster.ts'
 
@@ -80,9 +80,11 @@ const cases: readonly EngineCase[] = [
 ]
 
 for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of cases) {
-  describe.skipIf(unavailable !== undefined)(`the holder of a lock on ${engine}`, () => {
+  // The engines wait side by side. The tests of one engine take turns, since the first kills a server.
+  describe.skipIf(unavailable !== undefined).concurrent(`the holder of a lock on ${engine}`, () => {
     let servers: Servers
     let other: Althing
+    const children: Child[] = []
 
     beforeAll(async () => {
       servers = await start()
@@ -91,16 +93,18 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
 
     afterAll(async () => {
       await other?.close()
-      await killAllChildren()
+      await Promise.all(children.map((child) => child.kill()))
       await servers?.stop()
     })
 
     function hold(name: string, ttlOfLockMs: number): Child {
       const args = ['lock', servers.url, name, String(ttlOfLockMs * slow), '10m', ...accept]
-      return Child.script(fixture('right-holder'), args)
+      const child = Child.script(fixture('right-holder'), args)
+      children.push(child)
+      return child
     }
 
-    test('keeps it by the thread that renews it while its event loop is blocked, though the leader dies', async () => {
+    test.sequential('keeps it by the thread that renews it while its event loop is blocked, though the leader dies', async () => {
       const child = hold('blocked', ttlMs)
       await child.event({ event: 'held' })
       child.say(`block ${blockedMs * slow}`)
@@ -119,7 +123,7 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
       await child.event({ event: 'written' })
     })
 
-    test('loses it to the next when it dies', async () => {
+    test.sequential('loses it to the next when it dies', async () => {
       const child = hold('dead', 2_000)
       const { token } = await child.event({ event: 'held' })
       await child.kill()
