@@ -81,7 +81,10 @@ test('a member is drained and taken back, and one that is invited gets the comma
   await row.getByRole('button', { name: /^Drain/ }).click()
   await row.locator('.badge', { hasText: 'Draining' }).waitFor()
   await page.locator('[data-test=state][data-state=degraded]', { hasText: /^Degraded: / }).waitFor()
-  await page.getByRole('link', { name: /^Health/ }).click()
+  await page
+    .getByRole('navigation')
+    .getByRole('link', { name: /^Health/ })
+    .click()
   await page.locator('[data-check=leadership]', { hasText: `althing drain ${served} --undo` }).waitFor()
   await page.getByRole('link', { name: /^Members/ }).click()
   await row.getByRole('button', { name: /^End the drain/ }).click()
@@ -106,7 +109,10 @@ test('reads and writes are drawn, and what is in order is listed with its figure
   await cluster.put('drawn', 'x')
   await keys.filter({ hasText: /^writes[1-90.]+\/s$/ }).waitFor()
   await keys.filter({ hasText: /^reads[0-9.]+\/s$/ }).waitFor()
-  await page.getByRole('link', { name: /^Health/ }).click()
+  await page
+    .getByRole('navigation')
+    .getByRole('link', { name: /^Health/ })
+    .click()
   await keys
     .filter({ hasText: /^slowest node.+ m?s$/ })
     .first()
@@ -504,7 +510,10 @@ test('a leader that is killed in the fault panel goes, another leads, and it com
   await page.getByRole('link', { name: /^Overview/ }).click()
   await page.locator(`[data-member="${leader}"]`, { hasText: 'No answer' }).waitFor()
   await page.locator('.verdict[data-level=warn]', { hasText: 'They stop if one more node fails' }).waitFor()
-  await page.getByRole('link', { name: /^Health/ }).click()
+  await page
+    .getByRole('navigation')
+    .getByRole('link', { name: /^Health/ })
+    .click()
   const silent = page.locator('[data-severity=problem][data-check=cluster]')
   await silent.filter({ hasText: `althing member replace ${leader}` }).waitFor()
   await page.getByRole('link', { name: /^Overview/ }).click()

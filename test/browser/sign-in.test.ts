@@ -56,7 +56,10 @@ test('opens with a token, stays open over a reload, and changes what the user ma
   await dialog.getByLabel('Copies').fill('1')
   await dialog.getByRole('button', { name: 'New group' }).click()
   await page.locator('[data-group=mine] .badge.accent').waitFor()
-  await page.getByRole('link', { name: /^Health/ }).click()
+  await page
+    .getByRole('navigation')
+    .getByRole('link', { name: /^Health/ })
+    .click()
   await page.locator('[data-check=access]', { hasText: 'access control is on' }).waitFor()
 })
 
