@@ -12,6 +12,11 @@ import { takeOrders } from './take-orders.ts'
 const say = (event: object): void => void process.stdout.write(`${JSON.stringify(event)}\n`)
 
 function failed(what: string, error: unknown): void {
+  // In an outage, `await using` fails twice: in its block, and while it gives up what it holds.
+  if (error instanceof Error && 'suppressed' in error && 'error' in error) {
+    failed(what, error.suppressed)
+    return failed(what, error.error)
+  }
   if (!isAlthingError(error)) throw error
   say({ event: 'failed', what: `${what}: ${error.code}`, message: error.message })
 }
