@@ -11,6 +11,6 @@ try {
   await lock.release()
 }
 
-const sum = await althing.locks.with('orders/42', {}, async ({ lost }) => (lost.aborted ? 0 : 1 + 1))
+const sum = await althing.locks.with('orders/42', async ({ lost }) => (lost.aborted ? 0 : 1 + 1))
 console.log(sum)
 await althing.close()

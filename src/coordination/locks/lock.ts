@@ -95,10 +95,13 @@ export class LockService extends TurnTaker {
     )
   }
 
+  /** With the default options. */
+  with<T>(name: string, body: (lock: Lock) => T | Promise<T>): Promise<T>
   /**
    * Runs `body` under the lock and releases it afterwards. Rejects with `lost` when the lock was lost before `body` had ended, whatever its
    * result: the work may have overlapped with another's. `body` should stop when `lock.lost` fires.
    */
+  with<T>(name: string, options: AcquireOptions, body: (lock: Lock) => T | Promise<T>): Promise<T>
   async with<T>(name: string, ...rest: WithArguments<AcquireOptions, Lock, T>): Promise<T> {
     const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
     return await this.runUnder(`lock "${name}"`, await this.acquire(name, options), body)

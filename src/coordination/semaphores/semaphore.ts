@@ -68,10 +68,13 @@ export class SemaphoreService extends TurnTaker {
     )
   }
 
+  /** With the default options. */
+  with<T>(name: string, body: (permit: Permit) => T | Promise<T>): Promise<T>
   /**
    * Runs `body` with the permits and releases them afterwards. Rejects with `lost` when they were lost before `body` had ended, whatever its result. `body`
    * should stop when `permit.lost` fires.
    */
+  with<T>(name: string, options: PermitOptions, body: (permit: Permit) => T | Promise<T>): Promise<T>
   async with<T>(name: string, ...rest: WithArguments<PermitOptions, Permit, T>): Promise<T> {
     const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
     return await this.runUnder(`semaphore "${name}"`, await this.acquire(name, options), body)
