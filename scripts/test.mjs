@@ -128,8 +128,8 @@ async function everything() {
   if (!isQuick) await onOtherRuntime()
 }
 
-const howToRunAll = 'Everything, in about 25 minutes: CI=true npm test'
-if (isQuick) line(`Quick run, about 7 minutes. ${howToRunAll}`)
+const howToRunAll = 'Everything, in under an hour: CI=true npm test'
+if (isQuick) line(`Quick run. ${howToRunAll}`)
 try {
   await everything()
 } finally {
