@@ -1,5 +1,6 @@
 import type { ByteString } from '../base/bytes.ts'
 import type { AlthingError } from './errors.ts'
+import type { Log } from './log.ts'
 import type { ThreadEntry } from './world.ts'
 
 /**
@@ -44,6 +45,8 @@ export interface Store {
   readonly renewal?: RenewalSource
   /** Where the engine can pass messages on without storing them. */
   readonly broadcast?: Broadcast
+  /** Where the engine keeps topics too. Every call gives a log of its own, which the caller closes before the store. */
+  openLog?(): Promise<Log>
   /** Ends watches and calls under way (`closed`). Idempotent. */
   close(): Promise<void>
 }

@@ -1,0 +1,145 @@
+// What every engine checks before it asks a server. Each function throws `invalid-argument`, `too-large` or `missing-guarantee`.
+import { invalidArgument, refusal } from './errors.ts'
+import {
+  type AppendRequest,
+  type LogCapabilities,
+  logLimits,
+  type NewRecord,
+  type Partition,
+  type ProducerStamp,
+  type ReadRequest,
+  type TopicSettings,
+  type TransactionMarker,
+} from './log.ts'
+
+const topicName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
+const producerCharsMax = 200
+
+export function checkTopicName(name: unknown): string {
+  if (typeof name === 'string' && topicName.test(name)) return name
+  throw invalidArgument(
+    'topic',
+    name,
+    "1 to 200 of A-Z, a-z, 0-9, '.', '_' and '-', the first a letter or digit",
+  )
+}
+
+/** Returns the settings as {@link Log.topics} lists them: nothing else, and nothing that is the default. */
+export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities): TopicSettings {
+  const { name, partitions, retentionMs, retentionBytes, compact = false } = topic
+  checkTopicName(name)
+  checkWhole('partitions', partitions, 1, logLimits.partitionsMax)
+  if (retentionMs !== undefined) checkWhole('retentionMs', retentionMs, 1)
+  if (retentionBytes !== undefined) checkWhole('retentionBytes', retentionBytes, 1)
+  if (typeof compact !== 'boolean') throw invalidArgument('compact', compact, 'true or false')
+  if (compact && !capabilities.compaction) throw lacking('compact topics by key')
+  if (retentionBytes !== undefined && !capabilities.retentionBySize) throw lacking('limit topics by size')
+  return {
+    name,
+    partitions,
+    ...(retentionMs !== undefined && { retentionMs }),
+    ...(retentionBytes !== undefined && { retentionBytes }),
+    ...(compact && { compact }),
+  }
+}
+
+export function checkPartition({ topic, partition }: Partition): void {
+  checkTopicName(topic)
+  checkWhole('partition', partition, 0)
+}
+
+export function checkAppend(request: AppendRequest, capabilities: LogCapabilities): void {
+  const { records, acks = 'quorum', compression = 'none', producer, transaction, original } = request
+  checkOneOf('acks', acks, ['none', 'leader', 'quorum'])
+  checkOneOf('compression', compression, ['none', 'gzip'])
+  checkRecords(records)
+  if (producer !== undefined) checkStamp(producer)
+  if (transaction !== undefined) {
+    if (capabilities.transactions !== 'markers') throw lacking('end transactions with markers')
+    checkWhole('transaction', transaction, 1)
+    if (producer === undefined) throw invalidArgument('producer', producer, 'given in a transaction')
+    if (acks !== 'quorum') throw invalidArgument('acks', acks, "'quorum' in a transaction")
+  }
+  if (original === undefined) return
+  if (!capabilities.restoresOffsets) throw lacking('restore records at their former offsets')
+  checkWhole('original.offset', original.offset, 0, 2 ** 52)
+  checkWhole('original.timeMs', original.timeMs, 0)
+}
+
+/** Returns the request with its defaults. */
+export function checkRead(request: ReadRequest): Required<ReadRequest> {
+  const { offset, bytesMax = logLimits.readBytesDefault, waitMs = 0 } = request
+  checkWhole('offset', offset, 0)
+  checkWhole('bytesMax', bytesMax, 1, logLimits.readBytesMax)
+  checkWhole('waitMs', waitMs, 0, 2 ** 30)
+  return { offset, bytesMax, waitMs }
+}
+
+export function checkMarker({ producer, transaction, outcome }: TransactionMarker): void {
+  checkProducer('producer', producer)
+  checkWhole('transaction', transaction, 1)
+  checkOneOf('outcome', outcome, ['commit', 'abort'])
+}
+
+/** For offsets and times. */
+export function checkWhole(field: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): void {
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return
+  const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`
+  throw invalidArgument(field, value, `a whole number from ${min}${upTo}`)
+}
+
+/** What a record counts towards {@link logLimits.batchBytesMax}. */
+export function recordBytes({ key, value, headers }: NewRecord): number {
+  let bytes = logLimits.recordOverheadBytes + (key?.byteLength ?? 0) + (value?.byteLength ?? 0)
+  if (headers === undefined) return bytes
+  for (const [name, text] of Object.entries(headers))
+    bytes += 8 + Buffer.byteLength(name) + Buffer.byteLength(text)
+  return bytes
+}
+
+function checkRecords(records: readonly NewRecord[]): void {
+  if (!Array.isArray(records) || records.length === 0)
+    throw invalidArgument('records', records, 'a list of one or more records')
+  let bytes = 0
+  for (const record of records as readonly NewRecord[]) {
+    checkRecord(record)
+    bytes += recordBytes(record)
+  }
+  if (bytes > logLimits.batchBytesMax)
+    throw refusal(
+      'too-large',
+      `the records have ${bytes} bytes, but an append at most ${logLimits.batchBytesMax}`,
+    )
+}
+
+function checkRecord(record: NewRecord): void {
+  if (typeof record !== 'object' || record === null) throw invalidArgument('record', record, 'an object')
+  const { key, value, headers } = record
+  if (key !== undefined && !(key instanceof Uint8Array)) throw invalidArgument('key', key, 'a Uint8Array')
+  if (value !== undefined && !(value instanceof Uint8Array))
+    throw invalidArgument('value', value, 'a Uint8Array')
+  if (headers === undefined) return
+  const isObject = typeof headers === 'object' && headers !== null && !Array.isArray(headers)
+  if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
+    throw invalidArgument('headers', headers, 'an object whose values are texts')
+}
+
+function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
+  checkProducer('producer.id', id)
+  checkWhole('producer.epoch', epoch, 0)
+  checkWhole('producer.sequence', sequence, 0)
+}
+
+function checkProducer(field: string, id: string): void {
+  if (typeof id !== 'string' || id.length === 0 || id.length > producerCharsMax)
+    throw invalidArgument(field, id, `a text of 1 to ${producerCharsMax} characters`)
+}
+
+function checkOneOf(field: string, value: string, allowed: readonly string[]): void {
+  if (!allowed.includes(value))
+    throw invalidArgument(field, value, `one of ${allowed.map((each) => `'${each}'`).join(', ')}`)
+}
+
+function lacking(what: string): Error {
+  return refusal('missing-guarantee', `this engine cannot ${what}`)
+}
