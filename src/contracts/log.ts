@@ -43,7 +43,7 @@ export interface Log {
 export interface LogCapabilities {
   /** Where records are before `acks: 'quorum'` is answered. `'buffered'`: with the servers, which sync their disks later. */
   readonly durability: 'memory' | 'buffered' | 'disk' | 'quorum-disk'
-  /** An append that is repeated with the same {@link ProducerStamp} is stored once. */
+  /** An append that is repeated with the same {@link ProducerStamp} is stored once. Without `fencing`, only when the same log repeats it. */
   readonly idempotence: boolean
   /** Appends of a producer's older epoch or sequence are refused. */
   readonly fencing: boolean
@@ -55,6 +55,8 @@ export interface LogCapabilities {
   readonly retentionBySize: boolean
   /** {@link AppendRequest.original} is possible. */
   readonly restoresOffsets: boolean
+  /** Two topics may have names that differ only in `.` and `_` (default true). Where not, creating the second is a `conflict`. */
+  readonly similarNames?: boolean
 }
 
 /** A setting that the engine cannot keep is refused with `missing-guarantee`. */

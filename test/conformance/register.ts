@@ -1,13 +1,18 @@
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import type { Log } from '../../src/contracts/log.ts'
+import type { Store } from '../../src/contracts/store.ts'
 import type { ConformanceBed, ConformanceOptions } from '../../src/testing/conformance/bed.ts'
+import type { ConformanceCase } from '../../src/testing/conformance/conformance-case.ts'
+import { logConformance } from '../../src/testing/conformance/log-conformance.ts'
+import type { LogConformanceOptions } from '../../src/testing/conformance/log-scene.ts'
 import { storeConformance } from '../../src/testing/conformance/store-conformance.ts'
 
 /** A bed that is closed when its cases are done. */
-export interface TestBed extends ConformanceBed, AsyncDisposable {}
+export interface TestBed<Client = Store> extends ConformanceBed<Client>, AsyncDisposable {}
 
 /** In place of {@link describeConformance} where the engine cannot be started here: `npm test` names it as not tested. */
-export function describeUntested(engine: string, why: string): void {
-  describe(`${engine} keeps the store contract`, () => {
+export function describeUntested(engine: string, why: string, contract: 'store' | 'log' = 'store'): void {
+  describe(`${engine} keeps the ${contract} contract`, () => {
     test('is not tested', ({ skip }) => skip(why))
   })
 }
@@ -18,18 +23,35 @@ export function describeConformance(
   options: ConformanceOptions,
   openBed: () => Promise<TestBed>,
 ): void {
-  describe(`${engine} keeps the store contract`, () => {
-    let bed: TestBed | undefined
+  describeCases(`${engine} keeps the store contract`, storeConformance(options), openBed)
+}
+
+/** The same for the engine's topics. */
+export function describeLogConformance(
+  engine: string,
+  options: LogConformanceOptions,
+  openBed: () => Promise<TestBed<Log>>,
+): void {
+  describeCases(`${engine} keeps the log contract`, logConformance(options), openBed)
+}
+
+function describeCases<Client>(
+  title: string,
+  cases: readonly ConformanceCase<Client, string>[],
+  openBed: () => Promise<TestBed<Client>>,
+): void {
+  describe(title, () => {
+    let bed: TestBed<Client> | undefined
     beforeAll(async () => {
       bed = await openBed()
     })
     afterAll(async () => {
       await bed?.[Symbol.asyncDispose]()
     })
-    for (const each of storeConformance(options)) {
+    for (const each of cases) {
       test(`${each.area}: ${each.name}`, async ({ skip }) => {
         if (each.absence !== undefined) skip(`declared absence: ${each.absence}`)
-        await each.run(bed as TestBed)
+        await each.run(bed as TestBed<Client>)
       })
     }
   })

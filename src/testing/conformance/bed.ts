@@ -6,14 +6,14 @@ import type { World } from '../../contracts/world.ts'
  * A server (or an embedded store) on which cases are played, one after the other. Cases keep to keys of their own, so the bed may be an old one and may be
  * used again; nobody else may write to it meanwhile. Close what is left of it when the cases are done.
  */
-export interface ConformanceBed {
+export interface ConformanceBed<Client = Store> {
   /** Measures time and waits. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /**
    * A client of the server; every one sees the same data. The case closes it. Without the ability `clients` there is one at a time, and opening the next
    * finds what is durable.
    */
-  open(): Promise<Store>
+  open(): Promise<Client>
   /** Ability `restart`: ends the server, or all of its members, and starts it on the same data. Resolves when it serves again. */
   restart?(): Promise<void>
   /** Ability `failover`: the member that leads dies, and another takes over; the dead one is back when the promise resolves. */

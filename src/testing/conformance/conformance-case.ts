@@ -1,4 +1,4 @@
-import type { StoreCapabilities } from '../../contracts/store.ts'
+import type { Store, StoreCapabilities } from '../../contracts/store.ts'
 import type { Guarantee } from '../../coordination/guarantees.ts'
 import type { ConformanceAbility, ConformanceBed, ConformanceOptions } from './bed.ts'
 import { Scene } from './scene.ts'
@@ -6,17 +6,17 @@ import { Scene } from './scene.ts'
 /** A claim of the engine's capabilities that a case proves. */
 export type ConformanceClaim = Guarantee | 'exactly-once' | 'watch-progress'
 
-export interface ConformanceCase {
+export interface ConformanceCase<Client = Store, Claim = ConformanceClaim> {
   /** A behaviour, unique in the suite. */
   readonly name: string
   /** The part of the contract. */
   readonly area: string
   /** What the engine claims and this case proves; absent where the contract demands it of every engine. */
-  readonly proves?: ConformanceClaim
+  readonly proves?: Claim
   /** Why the case does not apply: the engine does not claim it, or the bed cannot show it. To be listed with the result; the case need not be run. */
   readonly absence?: string
   /** Rejects when the behaviour is not shown. Leaves nothing open, and no keys or leases of its own unless it fails. */
-  run(bed: ConformanceBed): Promise<void>
+  run(bed: ConformanceBed<Client>): Promise<void>
 }
 
 type Play = (scene: Scene) => Promise<void>
@@ -55,7 +55,8 @@ const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabilities)
   'watch-progress': ({ watchProgressMsMin = 0 }) => watchProgressMsMin <= progressMsMax,
 }
 
-const lacking: Readonly<Record<ConformanceAbility, string>> = {
+/** Why a case that needs the ability is absent. */
+export const lacking: Readonly<Record<ConformanceAbility, string>> = {
   clients: 'has one client at a time',
   restart: 'cannot be restarted on the same data',
   failover: 'has no second member to take over',

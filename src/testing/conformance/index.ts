@@ -1,4 +1,4 @@
-/** The conformance suite of the store contract, for engines of Althing and of others. See `docs/blocks/conformance.md`. */
+/** The conformance suites of the store and log contracts, for engines of Althing and of others. See `docs/blocks/conformance.md`. */
 export type {
   ConformanceAbility,
   ConformanceBed,
@@ -18,5 +18,7 @@ export {
   differentialRun,
 } from './differential/differential-run.ts'
 export type { Difference } from './differential/play.ts'
+export { logConformance } from './log-conformance.ts'
+export type { LogAbility, LogClaim, LogConformanceOptions } from './log-scene.ts'
 export { type ConformanceReport, type ConformanceResult, runConformance } from './run-conformance.ts'
 export { storeConformance } from './store-conformance.ts'

@@ -14,20 +14,16 @@ import {
   type TxnReply,
   type WatchRequest,
 } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
 import { type ConformanceAbility, type ConformanceBed, type ConformanceOptions, lacksAbility } from './bed.ts'
 import { bytesOf, type PlainKeyValue, plainKeyValue } from './plain.ts'
-import { patienceMs, WatchedBatches } from './watched-batches.ts'
+import { Stage } from './stage.ts'
+import { WatchedBatches } from './watched-batches.ts'
 
-/** A case that takes longer has failed: what it waits for does not come. */
-const caseMsMax = 55_000
 /** Leases that must outlive their case. */
 const longTtlMs = 600_000
 
 /** One case on a bed: a client, keys of its own, and an end that leaves nothing behind. */
-export class Scene {
-  readonly bed: ConformanceBed
-  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+export class Scene extends Stage<Store> {
   readonly capabilities: StoreCapabilities
   readonly limits: StoreLimits
   /** All keys of the case begin with it. */
@@ -36,11 +32,9 @@ export class Scene {
   readonly #stores: Store[] = []
   readonly #leases: number[] = []
   readonly #watches: WatchedBatches[] = []
-  readonly #endings: (() => void)[] = []
 
   private constructor(bed: ConformanceBed, { capabilities, abilities = [] }: ConformanceOptions) {
-    this.bed = bed
-    this.world = bed.world
+    super(bed)
     this.capabilities = capabilities
     this.limits = limitsOf(capabilities)
     this.#abilities = abilities
@@ -54,13 +48,12 @@ export class Scene {
   ): Promise<void> {
     const scene = new Scene(bed, options)
     try {
-      await scene.#inTime(async () => {
+      await scene.inTime(async () => {
         await scene.open()
         await body(scene)
         await scene.#tidy()
       })
     } finally {
-      for (const end of scene.#endings) end()
       for (const watch of scene.#watches) watch.close()
       await scene.closeAll()
     }
@@ -93,16 +86,6 @@ export class Scene {
     if (!this.has('clients')) await this.closeAll()
     await this.bed.restart()
     if (!this.has('clients')) await this.open()
-  }
-
-  async failover(): Promise<void> {
-    if (this.bed.failover === undefined) throw lacksAbility('failover')
-    await this.bed.failover()
-  }
-
-  cut(): void {
-    if (this.bed.cut === undefined) throw lacksAbility('cut')
-    this.bed.cut()
   }
 
   key(name: string): ByteString {
@@ -183,41 +166,6 @@ export class Scene {
     const watch = this.watch(request)
     await watch.created()
     return watch
-  }
-
-  nowMs(): number {
-    return this.world.clock.monotonicMs()
-  }
-
-  sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.world.timers.after(delayMs, resolve)
-    })
-  }
-
-  /** Until `isSo` says yes, asked again and again. */
-  async eventually(what: string, isSo: () => Promise<boolean>, withinMs = patienceMs): Promise<void> {
-    const endMs = this.nowMs() + withinMs
-    while (!(await isSo())) {
-      check.ok(this.nowMs() < endMs, `within ${withinMs} ms: ${what}`)
-      await this.sleep(10)
-    }
-  }
-
-  /** Calls `end` when the case is over, however it ends: what goes on in the background stops. */
-  atEnd(end: () => void): void {
-    this.#endings.push(end)
-  }
-
-  async #inTime(body: () => Promise<void>): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.world.timers.after(caseMsMax, () => {
-        reject(new Error(`the case is not done after ${caseMsMax} ms`))
-      })
-      body()
-        .finally(() => timer.cancel())
-        .then(resolve, reject)
-    })
   }
 
   /** Leases and keys of the case go, so that none ends in the middle of another case. */

@@ -1,0 +1,179 @@
+import { strict as check } from 'node:assert'
+import { byteStringFromBytes } from '../../base/bytes.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
+import type {
+  AppendRequest,
+  Log,
+  LogCapabilities,
+  LogRecord,
+  NewRecord,
+  Partition,
+  TopicSettings,
+} from '../../contracts/log.ts'
+import { type ConformanceBed, lacksAbility } from './bed.ts'
+import { bytesOf } from './plain.ts'
+import { Stage } from './stage.ts'
+
+/** What a bed of logs has beyond what every one must. Each allows several logs at a time. */
+export type LogAbility =
+  /** Logs are closed before, and opened anew afterwards. */
+  | 'restart'
+  | 'failover'
+  | 'cut'
+  /** Retention and compaction act within 20 seconds, on a few megabytes. */
+  | 'prompt-upkeep'
+
+/** A claim of the engine's capabilities that a case proves. */
+export type LogClaim =
+  | 'durable'
+  | 'idempotence'
+  | 'fencing'
+  | 'markers'
+  | 'native-transactions'
+  | 'compaction'
+  | 'retention-by-size'
+  | 'restores-offsets'
+
+export interface LogConformanceOptions {
+  /** As the engine states them. A case compares them with the log's own. */
+  readonly capabilities: LogCapabilities
+  readonly abilities?: readonly LogAbility[]
+}
+
+type Play = (scene: LogScene) => Promise<void>
+
+export interface LogCaseDefinition {
+  readonly proves?: LogClaim
+  readonly needs?: LogAbility
+  readonly play: Play
+}
+
+/** Cases by their names. */
+export type LogCases = Readonly<Record<string, Play | LogCaseDefinition>>
+
+/** One case on a bed: a log, topics of its own, and an end that leaves nothing behind. */
+export class LogScene extends Stage<Log> {
+  readonly capabilities: LogCapabilities
+  /** The names of all topics of the case begin with it. */
+  readonly prefix: string
+  readonly #logs: Log[] = []
+  readonly #topics = new Set<string>()
+
+  private constructor(bed: ConformanceBed<Log>, capabilities: LogCapabilities) {
+    super(bed)
+    this.capabilities = capabilities
+    this.prefix = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}-`
+  }
+
+  static async play(bed: ConformanceBed<Log>, capabilities: LogCapabilities, body: Play): Promise<void> {
+    const scene = new LogScene(bed, capabilities)
+    try {
+      await scene.inTime(async () => {
+        await scene.open()
+        await body(scene)
+        await scene.#tidy()
+      })
+    } finally {
+      await scene.#closeAll()
+    }
+  }
+
+  /** The one opened first. */
+  get log(): Log {
+    const [log] = this.#logs
+    check.ok(log !== undefined, 'a log is open')
+    return log
+  }
+
+  async open(): Promise<Log> {
+    const log = await this.bed.open()
+    this.#logs.push(log)
+    return log
+  }
+
+  async restart(): Promise<void> {
+    if (this.bed.restart === undefined) throw lacksAbility('restart')
+    await this.#closeAll()
+    await this.bed.restart()
+    await this.open()
+  }
+
+  /** Makes a topic, and resolves with its first partition. `name` comes after the prefix. */
+  async topic({ name = 'a', ...settings }: Partial<TopicSettings> = {}): Promise<Partition> {
+    const topic = this.prefix + name
+    await this.log.create({ name: topic, partitions: 1, ...settings })
+    this.#topics.add(topic)
+    return { topic, partition: 0 }
+  }
+
+  /** The settings of the case's topics. */
+  async topics(): Promise<TopicSettings[]> {
+    return (await this.log.topics()).filter(({ name }) => name.startsWith(this.prefix))
+  }
+
+  /** One record for each character of `values`. Resolves with the offset of the first. */
+  async append(
+    to: Partition,
+    values: string,
+    rest: Partial<AppendRequest> = {},
+    log = this.log,
+  ): Promise<number> {
+    const { offset } = await log.append(to, { records: recordsOf(values), ...rest })
+    check.ok(offset !== undefined, 'an append that a quorum has acknowledged tells its offset')
+    return offset
+  }
+
+  /** All that can be read now, by default from the start. */
+  async records(of: Partition, from?: number): Promise<LogRecord[]> {
+    const all: LogRecord[] = []
+    for (let offset = from ?? (await this.log.state(of)).start; ; ) {
+      const { records, next, highWatermark } = await this.log.read(of, { offset })
+      check.ok(next >= offset && next <= highWatermark, `${offset} <= next ${next} <= ${highWatermark}`)
+      for (const record of records) {
+        check.ok(record.offset >= offset && record.offset < next, `offset ${record.offset} is in its place`)
+        offset = record.offset + 1
+        all.push(record)
+      }
+      if (next === highWatermark || (records.length === 0 && next === offset)) return all
+      offset = next
+    }
+  }
+
+  /** Their values, joined. */
+  async values(of: Partition, from?: number): Promise<string> {
+    return valuesOf(await this.records(of, from))
+  }
+
+  /** Start and high watermark. */
+  async span(of: Partition): Promise<[number, number]> {
+    const { start, highWatermark } = await this.log.state(of)
+    return [start, highWatermark]
+  }
+
+  async #closeAll(): Promise<void> {
+    for (const log of this.#logs.splice(0).reverse()) await log.close()
+  }
+
+  async #tidy(): Promise<void> {
+    await this.#closeAll()
+    const log = await this.open()
+    for (const topic of this.#topics) {
+      await log.remove(topic).catch((error: unknown) => {
+        if (!isAlthingError(error, 'not-found')) throw error
+      })
+    }
+  }
+}
+
+/** One record for each character. */
+export function recordsOf(values: string): NewRecord[] {
+  return values.split('').map((value) => ({ value: bytesOf(value) }))
+}
+
+export function valuesOf(records: readonly NewRecord[]): string {
+  return records.map(({ value }) => textOf(value)).join('')
+}
+
+export function textOf(bytes: Uint8Array | undefined): string | undefined {
+  return bytes === undefined ? undefined : byteStringFromBytes(bytes)
+}
