@@ -23,6 +23,9 @@ export interface GroupSnapshotsOptions {
   fail(cause: unknown): void
 }
 
+/** Entries that are kept for slow followers stay in memory: fewer are kept where they are large. */
+const keepBytesMax = 16 * 1024 * 1024
+
 /** When a group takes snapshots of its model: as its log grows and ages, and when it is told to. One at a time. */
 export class GroupSnapshots {
   readonly #options: GroupSnapshotsOptions
@@ -58,8 +61,9 @@ export class GroupSnapshots {
   takeWhenDue(appliedIndex: number): void {
     const { entriesMax, bytesMax, keepEntries } = this.#options
     if (this.#saving !== undefined) return
-    if (appliedIndex - (this.#newest?.index ?? 0) < entriesMax && this.#bytesSince < bytesMax) return
-    this.#takeNow(keepEntries)
+    const entries = appliedIndex - (this.#newest?.index ?? 0)
+    if (entries < entriesMax && this.#bytesSince < bytesMax) return
+    this.#takeNow(Math.min(keepEntries, Math.floor((entries * keepBytesMax) / Math.max(1, this.#bytesSince))))
   }
 
   /**

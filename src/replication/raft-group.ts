@@ -277,7 +277,7 @@ export class RaftGroup {
         this.#slowDisk.wrote(tookMs)
         this.#step({ type: 'persisted', sequence })
       },
-      fail: (cause) => this.#fail(cause),
+      fail: (cause) => this.fail(cause),
     })
   }
 
@@ -303,7 +303,7 @@ export class RaftGroup {
       isServing: () => this.#isServing,
       appliedOne: (entry) => this.#appliedOne(entry),
       applied: (index) => this.#applied(index),
-      fail: (cause) => this.#fail(cause),
+      fail: (cause) => this.fail(cause),
     })
   }
 
@@ -320,7 +320,7 @@ export class RaftGroup {
       keepEntries: this.#keepEntries,
       describe: () => this.#describeState(),
       saved: (snapshot, keepEntries) => this.#step({ type: 'compacted', snapshot, keepEntries }),
-      fail: (cause) => this.#fail(cause),
+      fail: (cause) => this.fail(cause),
     })
   }
 
@@ -330,9 +330,10 @@ export class RaftGroup {
       raft: this.raft,
       logger: this.#world.logger,
       send: (message) => this.#transport?.send(message),
+      prepare: this.#model.prepare?.bind(this.#model),
       install: (from, transferId, snapshot, chunks) =>
         this.#installSnapshot(from, transferId, snapshot, chunks),
-      fail: (cause) => this.#fail(cause),
+      fail: (cause) => this.fail(cause),
     })
   }
 
@@ -343,7 +344,7 @@ export class RaftGroup {
       world: this.#world,
       send: (message) => this.#transport?.send(message),
       finished: (to, index, ok) => this.#step({ type: 'snapshotSent', to, index, ok }),
-      fail: (cause) => this.#fail(cause),
+      fail: (cause) => this.fail(cause),
     })
   }
 
@@ -392,7 +393,7 @@ export class RaftGroup {
       }
     } catch (cause) {
       // A broken invariant: nothing that this node says can be trusted any more.
-      this.#fail(cause)
+      this.fail(cause)
     } finally {
       this.#isStepping = false
     }
@@ -449,7 +450,7 @@ export class RaftGroup {
       case 'snapshotProgress':
         return this.#outbox.progress(effect.message)
       case 'compactLog':
-        this.#storage.compact(effect.index).catch((cause: unknown) => this.#fail(cause))
+        this.#storage.compact(effect.index).catch((cause: unknown) => this.fail(cause))
     }
   }
 
@@ -568,7 +569,8 @@ export class RaftGroup {
     this.#step({ type: 'tick' })
   }
 
-  #fail(cause: unknown): void {
+  /** Stops for good: nothing that this copy says can be trusted any more. */
+  fail(cause: unknown): void {
     if (this.#failure !== undefined || this.#closed) return
     const reason = errorText(cause)
     const error = new AlthingError(

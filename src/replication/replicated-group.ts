@@ -3,6 +3,7 @@ import type { AlthingError } from '../contracts/errors.ts'
 import type { Configuration, LogPosition, NodeId, RaftStatus } from '../protocols/raft/types.ts'
 import type { ChangeCallback } from './configuration-changes.ts'
 import type { GroupModel } from './group-model.ts'
+import type { GroupFiles } from './storage/group-files.ts'
 import type { OpenedGroup } from './storage/node-storage.ts'
 import type { ProposalCallback } from './proposals.ts'
 import { type GroupObserver, RaftGroup, type RaftGroupOptions } from './raft-group.ts'
@@ -30,6 +31,7 @@ export interface ReplicatedGroup {
   transferLeadership(to: NodeId): void
   setEligible(isEligible: boolean): void
   giveUp(): LogPosition
+  fail(cause: unknown): void
   close(): void
 }
 
@@ -51,13 +53,14 @@ export interface CopyStart {
   readonly snapshot: AsyncIterable<Uint8Array> | undefined
   /** Up to here commands come from the log at the start. */
   readonly replayedIndex: number
+  readonly files: GroupFiles
   /** Sets the protocol up over the model; it runs when it is started. */
   replicate(model: GroupModel, events: ReplicationEvents): ReplicatedGroup
 }
 
 /** Opens a copy whose share of the storage is `opened`, with raft as its protocol. */
 export async function openCopy<Copy>(
-  { storage, restored }: OpenedGroup,
+  { storage, restored, files }: OpenedGroup,
   options: Omit<RaftGroupOptions, 'model' | 'storage' | 'restored' | 'configuration'>,
   open: (start: CopyStart) => Promise<Copy>,
 ): Promise<Copy> {
@@ -70,6 +73,7 @@ export async function openCopy<Copy>(
     return await open({
       snapshot: file?.chunks(),
       replayedIndex: restored.entries.at(-1)?.index ?? 0,
+      files,
       replicate: (model, events) =>
         new RaftGroup({
           ...options,

@@ -1,3 +1,4 @@
+import { errorText } from '../base/error-text.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Logger } from '../contracts/world.ts'
 import type { Raft } from '../protocols/raft/raft.ts'
@@ -11,6 +12,8 @@ export interface SnapshotInboxOptions {
   readonly raft: Raft
   readonly logger: Logger
   send(message: Message): void
+  /** See `GroupModel.prepare`. */
+  readonly prepare?: ((from: NodeId) => Promise<void>) | undefined
   /** The snapshot is whole and durable; `chunks` is its content. Resolves when the model stands at it: until then no other is taken. */
   install(
     from: NodeId,
@@ -109,12 +112,28 @@ export class SnapshotInbox {
       return
     }
     transfer.isFinishing = true
+    if (this.#options.prepare !== undefined && !(await this.#isPrepared(transfer))) return
     await transfer.receiver.finish()
     const chunks = await this.#content(transfer.snapshot)
     if (this.#transfer !== transfer) return
     if (chunks !== undefined)
       await this.#options.install(transfer.from, transfer.transferId, transfer.snapshot, chunks)
     if (this.#transfer === transfer) this.#transfer = undefined
+  }
+
+  async #isPrepared(transfer: Transfer): Promise<boolean> {
+    const { from } = transfer
+    try {
+      await this.#options.prepare?.(from)
+    } catch (cause) {
+      if (this.#transfer !== transfer) return false
+      this.#abandon()
+      this.#options.logger.log('warn', 'what a snapshot refers to cannot be fetched', {
+        from,
+        reason: errorText(cause),
+      })
+    }
+    return this.#transfer === transfer
   }
 
   async #content(snapshot: SnapshotMeta): Promise<Uint8Array[] | undefined> {

@@ -193,7 +193,8 @@ export class DiskNodeStorage implements NodeStorage {
     const saved = (meta: SnapshotMeta): void => log.snapshotted(group, meta.index)
     const snapshots: SnapshotStore = await folders.open(group, saved)
     if (restored.snapshot !== undefined) saved(restored.snapshot)
-    const opened = { storage: new GroupStorage({ group, log, snapshots, latch }), restored }
+    const files = folders.filesOf(group)
+    const opened = { storage: new GroupStorage({ group, log, snapshots, files, latch }), restored, files }
     this.groups.set(group, opened)
     return opened
   }

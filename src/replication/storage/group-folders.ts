@@ -1,12 +1,13 @@
 import type { Disk } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
+import { GroupFiles } from './group-files.ts'
 import { type GroupId, isGroupId } from '../group-id.ts'
 import { SnapshotStore } from '../snapshots/snapshot-store.ts'
 import type { FailureLatch } from '../wal/failure-latch.ts'
 import type { NodeImage } from '../wal/node-image.ts'
 import { removeTemporaries } from '../wal/segment-files.ts'
 
-/** Where the groups of a node have their snapshots: `groups/ID/`. */
+/** Where the groups of a node have their snapshots and other files: `groups/ID/`. */
 export class GroupFolders {
   readonly #disk: Disk
   readonly #directory: string
@@ -65,6 +66,10 @@ export class GroupFolders {
     const store = this.#store(path, saved)
     await store.load()
     return store
+  }
+
+  filesOf(id: GroupId): GroupFiles {
+    return new GroupFiles(this.#disk, this.#path(id), this.#latch)
   }
 
   async #list(): Promise<GroupId[]> {

@@ -3,6 +3,7 @@ import type { GroupId } from '../group-id.ts'
 import type { SnapshotReader } from '../snapshots/reader.ts'
 import type { SnapshotReceiver } from '../snapshots/receiver.ts'
 import type { SnapshotStore } from '../snapshots/snapshot-store.ts'
+import type { GroupFiles } from './group-files.ts'
 import type { RaftStorage } from './storage.ts'
 import { closedError, type FailureLatch } from '../wal/failure-latch.ts'
 import type { WriteAheadLog } from '../wal/write-ahead-log.ts'
@@ -11,6 +12,7 @@ export interface GroupStorageOptions {
   readonly group: GroupId
   readonly log: WriteAheadLog
   readonly snapshots: SnapshotStore
+  readonly files: GroupFiles
   readonly latch: FailureLatch
 }
 
@@ -66,8 +68,9 @@ export class GroupStorage implements RaftStorage {
   }
 
   async #close(): Promise<void> {
-    const { log, snapshots } = this.#options
+    const { log, snapshots, files } = this.#options
     await log.settle()
+    await files.close()
     await snapshots.close()
   }
 

@@ -33,7 +33,8 @@ export class MemoryNodeStorage implements NodeStorage {
     if (this.#isClosed) throw closedError()
     checkNewGroup(id, this.groups, this.#retired, this.#removed.has(id))
     const restored = newCopy(initial, this.#retired.get(id))
-    const opened = { storage: new MemoryStorage(restored.hardState), restored }
+    const storage = new MemoryStorage(restored.hardState)
+    const opened = { storage, restored, files: storage.files }
     this.groups.set(id, opened)
     return opened
   }

@@ -3,12 +3,14 @@ import { MemoryFiles } from '../snapshots/memory-files.ts'
 import type { SnapshotReader } from '../snapshots/reader.ts'
 import type { SnapshotReceiver } from '../snapshots/receiver.ts'
 import { SnapshotStore } from '../snapshots/snapshot-store.ts'
+import { GroupFiles } from './group-files.ts'
 import type { RaftStorage } from './storage.ts'
 import { closedError, FailureLatch } from '../wal/failure-latch.ts'
 
 /** A group's storage without a disk: the log is what the raft machine has in memory, and only snapshots are kept. */
 export class MemoryStorage implements RaftStorage {
-  readonly #snapshots = new SnapshotStore(new MemoryFiles(), 'memory', new FailureLatch('memory'))
+  readonly files = new GroupFiles(new MemoryFiles(), 'memory', new FailureLatch('memory'))
+  readonly #snapshots = new SnapshotStore(this.files.disk, this.files.directory, this.files.latch)
   #hardState: HardState
   #isClosed = false
 
@@ -57,6 +59,7 @@ export class MemoryStorage implements RaftStorage {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    await this.files.close()
     await this.#snapshots.close()
   }
 

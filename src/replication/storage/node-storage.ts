@@ -3,6 +3,7 @@ import type { World } from '../../contracts/world.ts'
 import type { LogPosition } from '../../protocols/raft/types.ts'
 import { type DiskNodeOptions, openDiskNode } from './disk-node-storage.ts'
 import type { GroupBeginning, RestoredCopy } from './group-beginning.ts'
+import type { GroupFiles } from './group-files.ts'
 import type { GroupId } from '../group-id.ts'
 import { MemoryNodeStorage } from './memory-node-storage.ts'
 import type { DiskStorageOptions, RaftStorage } from './storage.ts'
@@ -16,6 +17,7 @@ export interface OpenedGroup {
   readonly storage: RaftStorage
   /** What a raft machine starts from; entries may begin before the snapshot's end. */
   readonly restored: RestoredCopy
+  readonly files: GroupFiles
 }
 
 /** How much room the disk has. */
