@@ -119,6 +119,10 @@ export class BinaryReader {
     this.#end = bytes.byteLength
   }
 
+  get isAtEnd(): boolean {
+    return this.#at >= this.#end
+  }
+
   /** From here on the input is what stands from `start` to `end`. */
   narrow(start: number, end: number): void {
     this.#start = start
@@ -188,6 +192,12 @@ export class BinaryReader {
     const start = this.#at
     this.#at += length
     return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + start, length)
+  }
+
+  /** Passes over what {@link BinaryReader.bytes} would give. */
+  skipBytes(): void {
+    const length = this.count()
+    this.#at += length
   }
 
   /** Bytes that the store keeps; see {@link ValuesAre}. */

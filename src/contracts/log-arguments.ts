@@ -124,7 +124,7 @@ function checkRecord(record: NewRecord): void {
     throw invalidArgument('headers', headers, 'an object whose values are texts')
 }
 
-function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
+export function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
   checkProducer('producer.id', id)
   checkWhole('producer.epoch', epoch, 0)
   checkWhole('producer.sequence', sequence, 0)

@@ -28,6 +28,9 @@ import {
   type Plain,
 } from './operating/operator-calls.ts'
 import type { OperatorLinks } from './operating/operator-links.ts'
+import { TopicCatalog } from '../log/topic-catalog.ts'
+import { TopicRegistry } from './topics/topic-registry.ts'
+import { TopicServer } from './topics/topic-server.ts'
 import { SystemStore } from './system-store.ts'
 import { type GroupsView, TroubledGroups } from './operating/troubled-groups.ts'
 
@@ -69,6 +72,8 @@ export class ClusterDuties {
   readonly membership: Membership
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
+  readonly catalog: TopicCatalog
+  readonly topics: TopicServer
   readonly #options: ClusterDutiesOptions
   readonly #registry: GroupRegistry
   readonly #ledGroups: LedGroups
@@ -107,9 +112,14 @@ export class ClusterDuties {
       membership: this.membership,
       forward: (name, argument) => this.#forward(name, argument),
     })
-    const leaderCalls = { ...memberCalls.calls, ...this.#registry.calls, ...this.access.calls }
-    operators.register(this.#atLeader(leaderCalls))
-    operators.register(this.access.ownCalls)
+    this.catalog = new TopicCatalog(this.system)
+    const ofTopics = { ...shared, group: host.group, catalog: this.catalog, copies: groupHost.copies }
+    this.topics = new TopicServer(ofTopics)
+    const { leaderCalls, ownCalls } = new TopicRegistry({ ...ofTopics, registry: this.#registry })
+    operators.register(
+      this.#atLeader({ ...memberCalls.calls, ...this.#registry.calls, ...this.access.calls, ...leaderCalls }),
+    )
+    operators.register({ ...this.access.ownCalls, ...ownCalls })
   }
 
   start(): void {

@@ -9,6 +9,7 @@ import type { OpenCopy } from '../core/group-copy.ts'
 import type { StoreBounds } from '../core/store-admission.ts'
 import type { StoreHostOptions } from '../core/store-host.ts'
 import type { WatchHubBounds } from '../core/watch-hub.ts'
+import type { PartitionOptions } from '../log/partition-host.ts'
 import type { NodeAccessOptions } from './node-access.ts'
 import type { NodeVitals } from './node-status.ts'
 
@@ -46,7 +47,8 @@ export interface ClusterNodeOptions {
   readonly keepEntries?: number
   /** Bounds of each store of which this node has a copy. The same on all nodes: the leader's hold. */
   readonly store?: StoreNodeOptions
-  /** What groups can hold besides stores, by the name in their descriptor. The same on all nodes. */
+  readonly log?: PartitionOptions
+  /** What groups can hold besides stores and partitions, by the name in their descriptor. The same on all nodes. */
   readonly models?: Readonly<Record<string, OpenCopy>>
   /** Of group 1. */
   readonly observer?: GroupObserver

@@ -9,9 +9,11 @@ import { peerVersion } from '../../replication/transport/message-codec.ts'
 import type { NodeStorage, OpenedGroup } from '../../replication/storage/node-storage.ts'
 import { type Member, PeerTransport } from '../../replication/transport/peer-transport.ts'
 import type { GroupObserver } from '../../replication/raft-group.ts'
-import { openCopy } from '../../replication/replicated-group.ts'
+import { type CopyStart, openCopy } from '../../replication/replicated-group.ts'
 import type { GroupCopy, OpenCopy } from '../core/group-copy.ts'
 import { StoreHost, storeOf } from '../core/store-host.ts'
+import { PartitionHost } from '../log/partition-host.ts'
+import { logModel } from '../log/topic-catalog.ts'
 import { ClusterDuties } from './cluster-duties.ts'
 import {
   addressOf,
@@ -127,6 +129,7 @@ export class ClusterNode {
     })
     this.#models = {
       [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
+      [logModel]: (start, group) => this.#openPartition(start, group),
       ...options.models,
     }
     this.#groupHost = this.#makeGroupHost()
@@ -223,10 +226,11 @@ export class ClusterNode {
       knowsModel: (name) => this.#models[name] !== undefined,
       leaderStableMs,
     })
-    const { routes, admission, access } = this.#duties
+    const { routes, admission, access, topics } = this.#duties
     this.#server = new ClusterServer({
       ...shared,
       routes,
+      topics,
       access: access.control,
       limits: access.limits,
       nodeId: this.id,
@@ -386,11 +390,22 @@ export class ClusterNode {
       snapshotAgeMs,
       keepEntries,
     }
-    const copy = await openCopy(opened, replication, open)
+    const copy = await openCopy(opened, replication, (start) => open(start, id))
     this.#eligibility.apply(copy)
     if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)
     if (copy instanceof StoreHost) this.#operations.opened(id, copy)
     return copy
+  }
+
+  #openPartition(start: CopyStart, group: GroupId): Promise<PartitionHost> {
+    return PartitionHost.open(start, {
+      ...this.#options.log,
+      world: this.#world,
+      address: this.#advertised,
+      settings: () => this.#duties?.catalog.settingsOf(group),
+      fetch: async (from, offset) =>
+        (await this.#links.to(from).operate('segments.read', { group, offset })) as Uint8Array,
+    })
   }
 
   #observe(

@@ -46,6 +46,8 @@ export const methods = {
   readTxn: 12,
   /** body: [name of a group, one of `groupVerbs`, bytes], whatever the group holds; reply: bytes, and before them, of `follow`, others with status `more` */
   groupCall: 13,
+  /** body and reply: see `topicVerbs` */
+  topics: 14,
 } as const
 
 /** What a group of any model can be asked: see `GroupCopy`. */

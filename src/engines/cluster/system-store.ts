@@ -59,6 +59,11 @@ export class SystemStore {
     this.#host.watches.add(prefixRange(prefix), sink)
   }
 
+  /** Calls `changed` in the turn of the loop in which any of these keys changes, or the whole copy is replaced. */
+  onChange(changed: () => void): void {
+    this.#host.onSystemChange(changed)
+  }
+
   /**
    * Changes the keys together, or none of them: `false` when one has been changed by another meanwhile. On a node that does not lead it rejects with
    * `unavailable`.

@@ -1,4 +1,5 @@
 import type { AlthingError } from '../../contracts/errors.ts'
+import type { GroupId } from '../../replication/group-id.ts'
 import type { CopyStart, ReplicatedGroup } from '../../replication/replicated-group.ts'
 
 /** Called once, with one of the two. */
@@ -34,4 +35,4 @@ export interface GroupCopy {
 }
 
 /** How a member's copy of a group is made. */
-export type OpenCopy = (start: CopyStart) => Promise<GroupCopy>
+export type OpenCopy = (start: CopyStart, id: GroupId) => Promise<GroupCopy>

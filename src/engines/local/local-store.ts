@@ -1,6 +1,8 @@
 import { localCapabilities } from './local-capabilities.ts'
 import { createDeferred } from '../../base/deferred.ts'
-import type { AlthingError } from '../../contracts/errors.ts'
+import { lateModule } from '../../base/late-module.ts'
+import { type AlthingError, refusal } from '../../contracts/errors.ts'
+import type { Log } from '../../contracts/log.ts'
 import type {
   CallOptions,
   LeaseGrant,
@@ -38,6 +40,8 @@ import type { StoreBounds } from '../core/store-admission.ts'
 import type { Callback } from '../core/group-copy.ts'
 import { StoreHost } from '../core/store-host.ts'
 import { LocalBroadcast } from './local-broadcast.ts'
+import type { LocalTopics } from './local-topics.ts'
+import type { PartitionOptions } from '../log/partition-host.ts'
 import type { Watcher } from '../core/watch-hub.ts'
 import { WatchStream } from '../core/watch-stream.ts'
 
@@ -55,6 +59,7 @@ export interface LocalStoreOptions {
   readonly snapshotAgeMs?: number
   /** Sizes of the files on disk; see `DiskStorageOptions`. */
   readonly files?: Omit<DiskStorageOptions, 'identity'>
+  readonly log?: PartitionOptions
   /** Sees every step of the machine below: for the invariants of the simulator. */
   readonly observer?: GroupObserver
 }
@@ -72,10 +77,10 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
           ...options.files,
           identity: { clusterId: 'local', nodeId: 1 },
         })
+  let store: LocalStore | undefined
   try {
     const opened = node.groups.get(1) ?? (await node.createGroup(1, { voters: [1] }))
     const ready = createDeferred<void>()
-    let store: LocalStore | undefined
     const failed = (error: AlthingError): void => {
       ready.reject(error)
       store?.fail(error)
@@ -101,10 +106,17 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
     )
     host.group.start()
     await ready.promise
-    store = new LocalStore(world, host, directory === undefined ? 'memory' : 'disk', () => node.close())
+    const durability = directory === undefined ? 'memory' : 'disk'
+    const loadTopics = async (): Promise<LocalTopics> => {
+      const { LocalTopics } = await lateModule(() => import('./local-topics.ts'))
+      return new LocalTopics({ ...options, node, host, durability, failed })
+    }
+    store = new LocalStore(world, host, durability, () => node.close(), loadTopics)
+    // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
+    if (node.groups.size > 1) await store.openLog()
     return store
   } catch (error) {
-    await node.close()
+    await (store ?? node).close()
     throw error
   }
 }
@@ -116,7 +128,9 @@ export class LocalStore extends CommandStore implements Store {
   readonly host: StoreHost
   readonly #world: World
   readonly #release: () => Promise<void>
+  readonly #loadTopics: (() => Promise<LocalTopics>) | undefined
   readonly #streams = new Set<WatchStream>()
+  #topics: Promise<LocalTopics> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -124,11 +138,13 @@ export class LocalStore extends CommandStore implements Store {
     host: StoreHost,
     durability: StoreCapabilities['durability'],
     release: () => Promise<void>,
+    loadTopics?: () => Promise<LocalTopics>,
   ) {
     super()
     this.#world = world
     this.host = host
     this.#release = release
+    this.#loadTopics = loadTopics
     this.capabilities = localCapabilities(durability)
     this.broadcast = new LocalBroadcast(world, this.capabilities)
   }
@@ -206,6 +222,16 @@ export class LocalStore extends CommandStore implements Store {
     return stream
   }
 
+  async openLog(): Promise<Log> {
+    if (this.#closing !== undefined) throw closedError()
+    if (this.#loadTopics === undefined)
+      throw refusal('missing-guarantee', 'this store was made without topics')
+    this.#topics ??= this.#loadTopics()
+    const topics = await this.#topics
+    await topics.start()
+    return topics.openLog()
+  }
+
   /** The node below has failed for good: its watches end with the reason, as its calls do. */
   fail(error: AlthingError): void {
     for (const stream of this.#streams) stream.fail(error)
@@ -220,6 +246,10 @@ export class LocalStore extends CommandStore implements Store {
     for (const stream of this.#streams) stream.fail(closedError())
     this.broadcast.close()
     this.host.close()
+    await this.#topics?.then(
+      (topics) => topics.close(),
+      () => {},
+    )
     await this.#release()
   }
 

@@ -14,6 +14,10 @@ export interface CallRequest<T> {
   readonly body: unknown
   /** A mutating call's errors carry an outcome. Repeating it must be harmless: it carries a session stamp. */
   readonly isMutation: boolean
+  /** For a mutation without a stamp: it is not sent again once it may have been applied. */
+  readonly isOnce?: boolean
+  /** The address of the node to ask now, where that is not the leader of the pool's group. */
+  at?(): string | undefined
   /** Any node can answer from its own copy: the one that will probably be the first is asked, not the leader. */
   readonly isLocal?: boolean
   /** Reads the reply. May throw what the store refused. */
@@ -127,17 +131,23 @@ class Call<T> {
 
   #attempt(): void {
     if (this.#ended) return
-    const ready = this.#request.isLocal === true ? this.#pool.nearest() : this.#pool.ready()
+    const address = this.#request.at?.()
+    const ready = address === undefined ? this.#anyReady() : this.#pool.readyAt(address)
     if (ready !== undefined) {
       this.#send(ready)
       return
     }
-    this.#pool.connect().then(
+    const connecting = address === undefined ? this.#pool.connect() : this.#pool.connectTo(address)
+    connecting.then(
       (connection) => {
         if (!this.#ended) this.#send(connection)
       },
       (error: unknown) => this.#notSent(error as AlthingError),
     )
+  }
+
+  #anyReady(): RpcConnection | undefined {
+    return this.#request.isLocal === true ? this.#pool.nearest() : this.#pool.ready()
   }
 
   #send(connection: RpcConnection): void {
@@ -208,6 +218,10 @@ class Call<T> {
     this.#failure ??= { sinceMs: this.#world.clock.monotonicMs(), leader: this.#pool.leader }
     this.#isLeaderless ||= error.details?.['leader'] === 0
     this.#request.noticed?.(error)
+    if (this.#request.isOnce === true && this.#mayBeApplied) {
+      this.#reject(withOutcome(error, 'unknown'))
+      return
+    }
     const delayMs = this.#delayMs(error)
     if (error.code === 'overloaded' && this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) {
       // Told to wait for longer than the caller will: better that it learns why now.

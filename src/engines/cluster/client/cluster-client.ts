@@ -1,3 +1,5 @@
+import { lateModule } from '../../../base/late-module.ts'
+import type { Log } from '../../../contracts/log.ts'
 import {
   type AlthingError,
   asAlthingError,
@@ -74,6 +76,7 @@ export class ClusterStore extends CommandStore implements Store {
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
+  readonly #options: ClusterStoreOptions
   readonly #timeoutMs: number
   readonly #watches = new Set<ClusterWatch>()
   #stamps: CommandStamps | undefined
@@ -89,13 +92,8 @@ export class ClusterStore extends CommandStore implements Store {
     }
     this.#world = world
     this.#timeoutMs = options.timeoutMs ?? defaultTimeoutMs
-    this.#pool = new EndpointPool({
-      world,
-      endpoints: options.endpoints,
-      clusterId: options.clusterId ?? '',
-      greeting: { group: options.group, credentials: options.credentials },
-      node: options.node,
-    })
+    this.#options = options
+    this.#pool = this.#newPool(options.endpoints, options.group)
     if (renewal !== undefined) this.renewal = renewal
   }
 
@@ -157,6 +155,18 @@ export class ClusterStore extends CommandStore implements Store {
     return watch.stream
   }
 
+  /** Topics belong to the cluster: the stores of all its groups have the same ones. */
+  async openLog(): Promise<Log> {
+    const [{ BuiltInLog }, { ClusterTopics }] = await lateModule(() =>
+      Promise.all([import('../../log/built-in-log.ts'), import('./cluster-topics.ts')]),
+    )
+    if (this.#isClosed) throw closedError()
+    const pool = this.#newPool(this.addresses, undefined)
+    const listener = this.#pool.onClose(() => pool.close())
+    pool.onClose(() => this.#pool.offClose(listener))
+    return new BuiltInLog(this.#world, new ClusterTopics(this.#world, pool, this.#timeoutMs), 'quorum-disk')
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -168,6 +178,17 @@ export class ClusterStore extends CommandStore implements Store {
     const command = encodeCommand({ session: 0, sequence: 0, acknowledged: 0, ...txn })
     const reply = await this.#read(methods.readTxn, options, replyFrom, () => [command, 'serializable'])
     return unwrapReply(reply, 'txn').reply
+  }
+
+  #newPool(endpoints: readonly string[], group: string | undefined): EndpointPool {
+    const { clusterId = '', credentials, node } = this.#options
+    return new EndpointPool({
+      world: this.#world,
+      endpoints,
+      clusterId,
+      greeting: { group, credentials },
+      node,
+    })
   }
 
   async #read<T>(

@@ -132,6 +132,19 @@ export class EndpointPool {
     return leaderAddress === undefined ? undefined : this.#open.get(leaderAddress)?.connection
   }
 
+  readyAt(address: string): RpcConnection | undefined {
+    return this.#open.get(address)?.connection
+  }
+
+  /** Opens a connection to that node. Rejects as {@link connect}. */
+  async connectTo(address: string): Promise<RpcConnection> {
+    try {
+      return await this.#dialOrNote(address)
+    } catch (error) {
+      throw failureOf(new AggregateError([error]), [address])
+    }
+  }
+
   /** Opens the leader's connection, or gives another when that takes long. Rejects as {@link connect}. */
   async connectToLeader(): Promise<RpcConnection> {
     const first = this.ready() ?? (await this.connect())

@@ -42,6 +42,9 @@ export const groupKeys = {
   counter: '\0group-counter',
 } as const
 
+/** Groups in a cluster, partitions of topics among them. */
+export const groupsMax = 1_000
+
 /** What a group holds whose descriptor names no model. */
 export const storeModel = 'store'
 

@@ -1,6 +1,7 @@
 import { errorText } from '../../../base/error-text.ts'
 import { invalidArgument, refusal } from '../../../contracts/errors.ts'
 import type { World } from '../../../contracts/world.ts'
+import type { GroupId } from '../../../replication/group-id.ts'
 import type { NodeId, ReplicatedGroup } from '../../../replication/replicated-group.ts'
 import {
   conflict,
@@ -13,11 +14,12 @@ import {
 } from '../operating/call-fields.ts'
 import type { Membership } from '../membership/membership.ts'
 import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
-import type { SystemStore } from '../system-store.ts'
+import type { SystemChange, SystemStore } from '../system-store.ts'
 import {
   checkGroupName,
   type GroupDescriptor,
   groupKeys,
+  groupsMax,
   isSettled,
   released,
   ownGroupName,
@@ -37,10 +39,15 @@ export interface GroupRegistryOptions {
   knowsModel(name: string): boolean
 }
 
+interface NewGroups {
+  readonly names: readonly string[]
+  readonly replicas?: number
+  /** Absent: stores. */
+  readonly model?: string | undefined
+}
+
 const replicasDefault = 3
 const replicasMax = 9
-/** Groups in a cluster. */
-const groupsMax = 1_000
 /** The first version of the messages between nodes whose speakers read the model in a descriptor. Others would take the group for a store. */
 const modelsVersion = 4
 const writeAttempts = 8
@@ -86,6 +93,41 @@ export class GroupRegistry {
       .finally(() => (this.#isPlacing = false))
   }
 
+  /** Makes groups, and with them the changes that `more` gives for their ids. `undefined`: another change came between, and nothing was made. */
+  async add(
+    { names, replicas = replicasDefault, model }: NewGroups,
+    more: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
+  ): Promise<GroupDescriptor[] | undefined> {
+    const { system, groups: known, membership } = this.#options
+    if (model !== undefined) membership.assertAllSpeak(modelsVersion)
+    const taken = names.find((name) => known.named(name) !== undefined)
+    if (taken !== undefined) throw conflict(`there is a group ${taken} already`)
+    if (known.all.size + names.length > groupsMax)
+      throw conflict(`there are ${known.all.size} groups already, and may be ${groupsMax}`)
+    const counter = system.get<number>(groupKeys.counter)
+    const first = counter?.value ?? ownGroup + 1
+    const added: GroupDescriptor[] = []
+    for (const name of names) {
+      const members = placeGroup([...known.all.values(), ...added], this.places(), replicas)
+      added.push({
+        id: first + added.length,
+        name,
+        model,
+        replicas,
+        members,
+        founders: members,
+        placed: [],
+        former: [],
+      })
+    }
+    const isWritten = await system.change([
+      { key: groupKeys.counter, value: first + added.length, modRevision: counter?.modRevision ?? 0 },
+      ...added.map((value) => ({ key: groupKeys.descriptor(value.id), value, modRevision: 0 })),
+      ...more(added.map(({ id }) => id)),
+    ])
+    return isWritten ? added : undefined
+  }
+
   /** For operators, and for the nodes themselves. */
   get calls(): Readonly<Record<string, OperatorCall>> {
     return {
@@ -125,30 +167,10 @@ export class GroupRegistry {
     const name = checkGroupName(requiredText(fields, 'name'))
     const replicas = optionalWhole(fields, 'replicas') ?? replicasDefault
     if (replicas > replicasMax) throw conflict(`a group has at most ${replicasMax} replicas`)
-    const { system, groups: known } = this.#options
     const model = this.#modelFrom(fields)
     for (let attempt = 0; attempt < writeAttempts; attempt++) {
-      const groups = [...known.all.values()]
-      if (known.named(name) !== undefined) throw conflict(`there is a group ${name} already`)
-      if (groups.length >= groupsMax) throw conflict(`there are ${groupsMax} groups already`)
-      const members = placeGroup(groups, this.places(), replicas)
-      const counter = system.get<number>(groupKeys.counter)
-      const id = counter?.value ?? ownGroup + 1
-      const group: GroupDescriptor = {
-        id,
-        name,
-        model,
-        replicas,
-        members,
-        founders: members,
-        placed: [],
-        former: [],
-      }
-      const isWritten = await system.change([
-        { key: groupKeys.counter, value: id + 1, modRevision: counter?.modRevision ?? 0 },
-        { key: groupKeys.descriptor(id), value: group, modRevision: 0 },
-      ])
-      if (isWritten) return this.#created(group, optionalWhole(fields, 'waitMs') ?? waitMsDefault)
+      const [group] = (await this.add({ names: [name], replicas, model })) ?? []
+      if (group !== undefined) return this.#created(group, optionalWhole(fields, 'waitMs') ?? waitMsDefault)
     }
     throw contended('groups')
   }
@@ -159,7 +181,6 @@ export class GroupRegistry {
     const model = requiredText(fields, 'model')
     if (!this.#options.knowsModel(model))
       throw invalidArgument('model', model, 'the name of a model that this node has')
-    this.#options.membership.assertAllSpeak(modelsVersion)
     return model
   }
 
@@ -175,6 +196,7 @@ export class GroupRegistry {
     const { system, groups } = this.#options
     const group = groups.named(name)
     if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+    if (name.includes(':')) throw conflict(`group ${name} is a partition of a topic: remove the topic`)
     await system.change([{ key: groupKeys.descriptor(group.id), value: undefined }])
     return { id: group.id, name }
   }

@@ -21,6 +21,7 @@ const repeatable: ReadonlySet<string> = new Set([
   'member.remove',
   'member.updateAddress',
   'group.list',
+  'topic.create',
 ])
 
 /** Whether a call that failed so may be made again: surely nothing was done, or doing it twice is as good. */

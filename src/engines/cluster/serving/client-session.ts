@@ -43,6 +43,7 @@ import {
   type Request,
   type Welcome,
 } from '../protocol.ts'
+import type { TopicServer } from '../topics/topic-server.ts'
 import type { OwnedRequest, SessionAccess } from './session-access.ts'
 import { encodedPartsOf } from './watch-parts.ts'
 import { decodeWatchRequest } from '../watch-request.ts'
@@ -53,6 +54,7 @@ export interface ClientSessionOptions {
   /** The group that the connection is about. */
   readonly route: GroupRoute
   readonly routes: GroupRoutes
+  readonly topics: TopicServer
   /** The node was being drained when the client came. */
   readonly isTooLate: boolean
   readonly operators: OperatorCalls
@@ -219,6 +221,8 @@ export class ClientSession {
         return this.#operate(request)
       case methods.groupCall:
         return this.#groupCall(request)
+      case methods.topics:
+        return this.#topics(request)
       default:
         throw refusal('incompatible-peer', `this node knows no method ${request.method}`)
     }
@@ -493,6 +497,24 @@ export class ClientSession {
         }),
       )
     } else throw refusal('invalid-argument', `what group ${name} holds cannot do this`)
+  }
+
+  #topics({ id, body, ref }: OwnedRequest): void {
+    const { topics, operators, isTooLate } = this.#options
+    if (isTooLate) throw draining()
+    const access = this.#access
+    topics.serve(body, {
+      whenAllowed: (topic, right, work) =>
+        this.#whenAllowed(id, () => access.authorizeTopic(ref, topic, right), work),
+      may: (topic, right) => access.rehearse(() => access.authorizeTopic(ref, topic, right)) === undefined,
+      operate: (name, argument) => {
+        const caller = { name: access.nameOf(ref), remoteAddress: access.remoteAddress }
+        return auditedOperation(access.control.audit, { name, argument, caller }, () =>
+          operators.call([name, argument], caller),
+        )
+      },
+      done: (error, answer) => this.#reply(id, error, () => answer),
+    })
   }
 
   #push(id: number, parts: Iterable<Uint8Array>): boolean {

@@ -7,6 +7,7 @@ import type { NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
 import { peerVersionMin } from '../../../replication/transport/message-codec.ts'
 import type { PeerTransport } from '../../../replication/transport/peer-transport.ts'
+import type { TopicServer } from '../topics/topic-server.ts'
 import { ClientSession } from './client-session.ts'
 import type { GroupRoute, GroupRoutes } from '../groups/group-routes.ts'
 import type { NodeStatus } from '../node-status.ts'
@@ -17,6 +18,7 @@ import { refOf, SessionAccess } from './session-access.ts'
 export interface ClusterServerOptions {
   readonly world: World
   readonly routes: GroupRoutes
+  readonly topics: TopicServer
   readonly transport: PeerTransport
   readonly clusterId: string
   readonly nodeId: NodeId
@@ -191,7 +193,7 @@ export class ClusterServer {
   }
 
   #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
-    const { clusterId, nodeId, transport, world, operators, status, routes } = this.#options
+    const { clusterId, nodeId, transport, world, operators, status, routes, topics } = this.#options
     const { access: control, limits } = this.#options
     const named = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
     const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
@@ -201,6 +203,7 @@ export class ClusterServer {
       logger: world.logger,
       route,
       routes,
+      topics,
       isTooLate: this.#isDraining,
       operators,
       status,

@@ -151,6 +151,20 @@ export class SessionAccess {
     })
   }
 
+  /** The rights on a topic are those on one key of the default store, beside the keys of its groups. */
+  authorizeTopic(ref: PrincipalRef, topic: string, right: 'read' | 'write'): void {
+    if (ref[0] === 'node') return
+    this.#audited(ref, `topic.${right}`, (principal) => {
+      if (this.control.isEnabled)
+        needRange(principal.rightsIn(undefined), right, { key: `/althing/topics/${topic}/messages` })
+    })
+  }
+
+  /** For the audit log. */
+  nameOf(ref: PrincipalRef): string {
+    return this.#nameOf(ref) || hostOf(this.remoteAddress)
+  }
+
   authorizeLease(ref: PrincipalRef): void {
     if (ref[0] === 'node') return
     this.#audited(ref, 'lease', (principal) => {

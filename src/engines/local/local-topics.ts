@@ -1,0 +1,205 @@
+import { createDeferred } from '../../base/deferred.ts'
+import { AlthingError, refusal } from '../../contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../contracts/log.ts'
+import type { CallOptions } from '../../contracts/store.ts'
+import type { World } from '../../contracts/world.ts'
+import type { GroupId } from '../../replication/group-id.ts'
+import type { RaftGroupOptions } from '../../replication/raft-group.ts'
+import { openCopy } from '../../replication/replicated-group.ts'
+import type { NodeStorage, OpenedGroup } from '../../replication/storage/node-storage.ts'
+import { groupKeys, groupsMax } from '../cluster/groups/group-descriptor.ts'
+import { SystemStore } from '../cluster/system-store.ts'
+import { defaultTimeoutMs, type Settle, withDeadline } from '../core/deadline.ts'
+import type { StoreHost } from '../core/store-host.ts'
+import { BuiltInLog, type PartitionCall } from '../log/built-in-log.ts'
+import { PartitionHost, type PartitionOptions } from '../log/partition-host.ts'
+import { logModel, TopicCatalog } from '../log/topic-catalog.ts'
+
+export interface LocalTopicsOptions
+  extends Pick<RaftGroupOptions, 'snapshotEntries' | 'snapshotBytes' | 'snapshotAgeMs'> {
+  readonly world: World
+  readonly node: NodeStorage
+  /** Group 1, which keeps the list of topics. */
+  readonly host: StoreHost
+  readonly durability: 'memory' | 'disk'
+  readonly log?: PartitionOptions | undefined
+  failed(error: AlthingError): void
+}
+
+const diskLow = 'the disk is all but full: trim or remove topics, or make room on the disk'
+
+/** The topics of the embedded engine: each partition is a group of one, on the write-ahead log of the store. */
+export class LocalTopics {
+  readonly #options: LocalTopicsOptions
+  readonly #system: SystemStore
+  readonly #catalog: TopicCatalog
+  readonly #hosts = new Map<GroupId, PartitionHost>()
+  /** Topics are made and removed one after the other. */
+  #lastChange: Promise<unknown> = Promise.resolve()
+  #isClosed = false
+
+  constructor(options: LocalTopicsOptions) {
+    this.#options = options
+    this.#system = new SystemStore(options.host)
+    this.#catalog = new TopicCatalog(this.#system)
+  }
+
+  /** Runs the partitions that the list names. Rejects with `corrupt` or `disk-failed`. */
+  start(): Promise<void> {
+    return this.#change(async () => {})
+  }
+
+  openLog(): Log {
+    const { world, durability } = this.#options
+    const calls = new Set<() => void>()
+    const call = <T>(options: PartitionCall, start: (settle: Settle<T>) => void): Promise<T> => {
+      const outcome = options.kind === 'read' ? undefined : 'unknown'
+      const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
+      let end = (): void => {}
+      return withDeadline<T>(world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
+        end = () => settle.reject(new AlthingError('closed', 'the log has been closed', { outcome }))
+        calls.add(end)
+        if (this.#isClosed) settle.reject(closed())
+        else start(settle)
+      }).finally(() => calls.delete(end))
+    }
+    const change = (options: CallOptions | undefined, work: () => Promise<void>): Promise<void> =>
+      call<void>({ ...options, kind: 'change' }, ({ resolve, reject }) => {
+        this.#change(work).then(resolve, reject)
+      })
+    const link = {
+      create: (settings: TopicSettings, options?: CallOptions) =>
+        change(options, () => this.#create(settings)),
+      remove: (name: string, options?: CallOptions) => change(options, () => this.#remove(name)),
+      topics: (options?: CallOptions) =>
+        call<readonly TopicSettings[]>({ ...options, kind: 'read' }, ({ resolve }) =>
+          resolve(this.#catalog.all.map(({ settings }) => ({ ...settings }))),
+        ),
+      ask: (partition: Partition, request: Uint8Array, options: PartitionCall) =>
+        call<Uint8Array>(options, (settle) => this.#ask(partition, request, settle)),
+      close: async () => {
+        for (const end of calls) end()
+      },
+    }
+    return new BuiltInLog(world, link, durability)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const host of this.#hosts.values()) host.close()
+    await this.#lastChange
+  }
+
+  #ask(partition: Partition, request: Uint8Array, settle: Settle<Uint8Array>): void {
+    const { node } = this.#options
+    const ask = (): void => {
+      try {
+        this.#hostOf(partition).ask(request, (error, answer) => {
+          if (answer !== undefined) settle.resolve(answer)
+          else settle.reject(this.#whyNot(partition) ?? error)
+        })
+      } catch (error) {
+        settle.reject(error)
+      }
+    }
+    if (this.#catalog.has(partition.topic) && this.#isStarting(partition)) this.#lastChange.then(ask, ask)
+    else if (node.space.isLow) node.lookAtSpace().then(ask, ask)
+    else ask()
+  }
+
+  #isStarting({ topic, partition }: Partition): boolean {
+    return !this.#hosts.has(this.#catalog.named(topic).groups[partition] ?? 0)
+  }
+
+  #hostOf(partition: Partition): PartitionHost {
+    const host = this.#hosts.get(this.#catalog.groupOf(partition))
+    if (host === undefined) throw refusal('unavailable', `topic ${partition.topic} could not be started`)
+    host.refuseGrowth(this.#options.node.space.isLow ? diskLow : undefined)
+    return host
+  }
+
+  /** A copy knows only that it was closed under the call. */
+  #whyNot({ topic }: Partition): AlthingError | undefined {
+    const outcome = 'unknown'
+    if (this.#isClosed) return new AlthingError('closed', 'the store has been closed', { outcome })
+    if (this.#catalog.has(topic)) return undefined
+    return new AlthingError('not-found', `topic ${topic} has been removed`, { outcome })
+  }
+
+  async #create(settings: TopicSettings): Promise<void> {
+    if (this.#catalog.has(settings.name)) {
+      await this.#catalog.update(settings)
+      return
+    }
+    if (this.#hosts.size + settings.partitions > groupsMax)
+      throw refusal('conflict', `there are ${this.#hosts.size} partitions already, and may be ${groupsMax}`)
+    const first = this.#system.get<number>(groupKeys.counter)?.value ?? 2
+    const groups = Array.from({ length: settings.partitions }, (_, i) => first + i)
+    await this.#system.change([
+      { key: groupKeys.counter, value: first + groups.length },
+      this.#catalog.change(settings.name, { settings, groups }),
+    ])
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#catalog.named(name)
+    await this.#system.change([this.#catalog.change(name, undefined)])
+  }
+
+  /** The list first, and the groups after it: a process that dies in between does the rest at its next start. */
+  #change(work: () => Promise<void>): Promise<void> {
+    const result = this.#lastChange.then(async () => {
+      if (this.#isClosed) throw closed()
+      await work()
+      await this.#reconcile()
+    })
+    this.#lastChange = result.catch(() => undefined)
+    return result
+  }
+
+  async #reconcile(): Promise<void> {
+    const { node } = this.#options
+    const wanted = this.#catalog.all.flatMap(({ groups }) => groups)
+    for (const [id, { restored }] of [...node.groups]) {
+      if (restored.initialConfiguration.model !== logModel || wanted.includes(id)) continue
+      this.#hosts.get(id)?.close()
+      this.#hosts.delete(id)
+      await node.removeGroup(id)
+    }
+    for (const id of wanted) {
+      if (this.#hosts.has(id)) continue
+      await this.#run(
+        id,
+        node.groups.get(id) ?? (await node.createGroup(id, { voters: [1], model: logModel })),
+      )
+    }
+  }
+
+  async #run(id: GroupId, opened: OpenedGroup): Promise<void> {
+    const { world, log, snapshotEntries, snapshotBytes, snapshotAgeMs } = this.#options
+    const ready = createDeferred<void>()
+    const failed = (error: AlthingError): void => {
+      ready.reject(error)
+      this.#options.failed(error)
+    }
+    const observer = { leaderReady: () => ready.resolve(), failed }
+    const host = await openCopy(
+      opened,
+      { world, raft: { id: 1 }, keepEntries: 0, observer, snapshotEntries, snapshotBytes, snapshotAgeMs },
+      (start) => PartitionHost.open(start, { ...log, world, settings: () => this.#catalog.settingsOf(id) }),
+    )
+    host.group.start()
+    try {
+      await ready.promise
+      if (this.#isClosed) throw closed()
+    } catch (error) {
+      host.close()
+      throw error
+    }
+    this.#hosts.set(id, host)
+  }
+}
+
+function closed(): AlthingError {
+  return refusal('closed', 'the store has been closed')
+}
