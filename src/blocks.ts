@@ -2,6 +2,7 @@ import { cacheRequirements, CacheService } from './cache/cache-service.ts'
 import { computeRequirements, ComputeService } from './compute/compute-service.ts'
 import type { OpenMachine } from './compute/workers/machine.ts'
 import type { HttpClient } from './contracts/http-client.ts'
+import type { Log } from './contracts/log.ts'
 import type { Store } from './contracts/store.ts'
 import type { World } from './contracts/world.ts'
 import { configRequirements, ConfigService } from './coordination/config/config.ts'
@@ -25,6 +26,7 @@ import { callRequirements, CallService } from './resilience/calls/call-service.t
 import { resilienceRequirements, ResilienceService } from './resilience/resilience-service.ts'
 import { busRequirements, BusService } from './messaging/bus/bus.ts'
 import { queueRequirements, QueueService } from './messaging/queues/queue-service.ts'
+import { topicRequirements, TopicService } from './messaging/topics/topic-service.ts'
 import { sessionRequirements, SessionService } from './traffic/sessions/session-service.ts'
 import { transactionRequirements, TransactionService } from './transactions/transaction-service.ts'
 
@@ -42,6 +44,8 @@ export interface BlockParts {
   readonly http: HttpClient
   /** Where tasks run. Absent in the simulator. */
   readonly openMachine?: OpenMachine
+  /** Where topics are kept. Default: in the store's own log. */
+  readonly openLog?: () => Promise<Log>
   /** The policies of this program: other blocks add theirs. */
   resilience(): ResilienceService
 }
@@ -124,6 +128,11 @@ export const blocks = {
     create: (parts) => new QueueService(parts),
     operations: () => import('./messaging/queues/queue-operations.ts'),
     simulated: { queue: () => import('./testing/recipe-simulation/workloads/queue.ts') },
+  },
+  /** Partitioned, replayable logs with consumer groups. */
+  topics: {
+    needs: topicRequirements,
+    create: (parts) => new TopicService(parts),
   },
   caches: {
     needs: cacheRequirements,

@@ -83,6 +83,10 @@ const rows: Record<BlockName, Row> = {
     handles: ({ sessions }) => [sessions.open('a', chat)],
     isImmediate: true,
   },
+  topics: {
+    use: ({ topics }, name, call) => topics.topic(name).publish(1, call),
+    handles: ({ topics }) => [topics.topic('a').consume('b')],
+  },
   transactions: {
     use: ({ transactions }, name, call) => transactions.saga(name).start(1, call),
     handles: ({ transactions }) => [

@@ -135,7 +135,7 @@ function checkProducer(field: string, id: string): void {
     throw invalidArgument(field, id, `a text of 1 to ${producerCharsMax} characters`)
 }
 
-function checkOneOf(field: string, value: string, allowed: readonly string[]): void {
+export function checkOneOf(field: string, value: string, allowed: readonly string[]): void {
   if (!allowed.includes(value))
     throw invalidArgument(field, value, `one of ${allowed.map((each) => `'${each}'`).join(', ')}`)
 }

@@ -181,6 +181,8 @@ const producers: ReadonlySet<string> = new Set([
   'althing.queues.addMany',
   'althing.bus.publish',
   'althing.bus.request',
+  'althing.topics.publish',
+  'althing.topics.publishMany',
 ])
 
 function traced(name: string, call: Method): Method {

@@ -1,5 +1,5 @@
 import { parseTraceparent } from '../contracts/trace-context.ts'
-import { isTraced, traceOperation } from '../contracts/tracing.ts'
+import { isTraced, type OperationDetails, traceOperation } from '../contracts/tracing.ts'
 import type { MessageHeader } from './message.ts'
 
 export interface HandledMessage {
@@ -15,25 +15,25 @@ export interface HandledMessage {
 
 /** Has a message or job handled as a part of the trace in which it was sent. */
 export function handleTraced<T>(message: HandledMessage, handle: () => T): T {
-  if (!isTraced()) return handle()
+  return isTraced() ? traceOperation(handlingOf(message), handle) : handle()
+}
+
+export function handlingOf(message: HandledMessage): OperationDetails {
   const { id, header, destination, waitedMs = 0, isOneOfMany = false } = message
   const sender = header.traceparent === undefined ? undefined : parseTraceparent(header.traceparent)
-  return traceOperation(
-    {
-      name: `process ${destination}`,
-      subject: destination,
-      kind: 'consumer',
-      remote: isOneOfMany ? undefined : sender,
-      links: isOneOfMany && sender !== undefined ? [sender] : [],
-      earlierMs: waitedMs,
-      attributes: {
-        'messaging.system': 'althing',
-        'messaging.operation.type': 'process',
-        'messaging.destination.name': destination,
-        'messaging.message.id': id,
-        ...(waitedMs > 0 ? { 'althing.queue.waited_ms': waitedMs } : {}),
-      },
+  return {
+    name: `process ${destination}`,
+    subject: destination,
+    kind: 'consumer',
+    remote: isOneOfMany ? undefined : sender,
+    links: isOneOfMany && sender !== undefined ? [sender] : [],
+    earlierMs: waitedMs,
+    attributes: {
+      'messaging.system': 'althing',
+      'messaging.operation.type': 'process',
+      'messaging.destination.name': destination,
+      'messaging.message.id': id,
+      ...(waitedMs > 0 ? { 'althing.queue.waited_ms': waitedMs } : {}),
     },
-    handle,
-  )
+  }
 }

@@ -352,7 +352,7 @@ export class Transaction<Value> {
   }
 }
 
-function itemFrom<Value>(kv: KeyValue, codec: Codec<Value>): Item<Value> {
+export function itemFrom<Value>(kv: KeyValue, codec: Codec<Value>): Item<Value> {
   const key = textOfKey(kv.key)
   let value: Value
   try {
@@ -367,7 +367,7 @@ function itemFrom<Value>(kv: KeyValue, codec: Codec<Value>): Item<Value> {
   return { key, value, createRevision, modRevision, version, lease }
 }
 
-function keyFrom(key: string): string {
+export function keyFrom(key: string): string {
   if (typeof key !== 'string') throw invalidArgument('key', key, 'a text')
   // UTF-8 has no form for half a surrogate pair: two such keys would become one.
   if (loneSurrogate.test(key)) throw invalidArgument('key', key, 'well-formed Unicode (no lone surrogates)')
@@ -385,7 +385,7 @@ function textOfKey(key: ByteString): string {
   }
 }
 
-function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uint8Array {
+export function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uint8Array {
   try {
     return codec.encode(value)
   } catch (cause) {

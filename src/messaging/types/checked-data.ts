@@ -1,5 +1,9 @@
 import { AlthingError } from '../../contracts/errors.ts'
-import { issueFrom, type StandardSchema } from '../../coordination/config/standard-schema.ts'
+import {
+  issueFrom,
+  type SchemaResult,
+  type StandardSchema,
+} from '../../coordination/config/standard-schema.ts'
 
 /** The data as the schema gives them back. Throws `invalid-argument`, naming the field. */
 export async function checkedData<Data>(
@@ -7,7 +11,11 @@ export async function checkedData<Data>(
   data: unknown,
 ): Promise<Data> {
   if (schema === undefined) return data as Data
-  const result = await schema['~standard'].validate(data)
+  return acceptedData(await schema['~standard'].validate(data))
+}
+
+/** The same for a schema that has answered. */
+export function acceptedData<Data>(result: SchemaResult<Data>): Data {
   if (result.issues === undefined) return result.value
   const issues = result.issues.map(issueFrom)
   const [first] = issues

@@ -46,6 +46,14 @@ export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
     await latches.create(name, 1, { keepFor: '5m' })
     await Promise.all([latches.wait(name, { signal }), latches.countDown(name)])
   },
+  async topics({ topics }, name, signal) {
+    const visits = topics.topic<string>('visits', { retention: { time: '5m' } })
+    await using consumer = visits.consume(name, { from: 'end', signal })
+    await consumer.ready
+    await visits.publish(name, { signal })
+    for await (const { data } of consumer) if (data === name) break
+    await visits.removeGroup(name)
+  },
   async tree({ tree }, name) {
     await using session = await tree.session({ ttl: '10s' })
     await tree.create(`/${name}`, undefined, { kind: 'ephemeral', session })

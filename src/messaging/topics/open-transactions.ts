@@ -1,0 +1,71 @@
+// Transactions have no coordinator. A writer's decision is a key in the store, and anybody who needs it writes the markers.
+import { prefixRange } from '../../base/bytes.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
+import type { Log, Partition, TransactionMarker } from '../../contracts/log.ts'
+import type { CallOptions, Store } from '../../contracts/store.ts'
+import type { World } from '../../contracts/world.ts'
+import { deleteKey, readKeys, recordIn } from '../../coordination/key-operations.ts'
+import { readWholeRange } from '../../coordination/range-pages.ts'
+import { writerKeys, writersPrefix } from './topic-keys.ts'
+
+/** The last transaction that a writer committed; number 0 before the first. */
+export interface Decision {
+  readonly transaction: number
+  readonly partitions: readonly Partition[]
+}
+
+/** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */
+export async function resolveOpenTransactions(
+  { store, world, log }: { readonly store: Store; readonly world: World; readonly log: Log },
+  of: Partition,
+  signal: AbortSignal,
+): Promise<void> {
+  if (log.capabilities.transactions !== 'markers') return
+  try {
+    for (const { producer, transaction } of (await log.state(of, { signal })).open) {
+      const keys = writerKeys(producer)
+      const [alive, decision] = await readKeys(store, [keys.alive, keys.decision], { signal })
+      const isCommitted = decision !== undefined && recordIn<Decision>(decision).transaction === transaction
+      if (!isCommitted && alive !== undefined) continue
+      const outcome = isCommitted ? 'commit' : 'abort'
+      await writeMarkers(log, [of], { producer, transaction, outcome }, { signal })
+    }
+  } catch (error) {
+    const level = isAlthingError(error, 'permission-denied') ? 'warn' : 'debug'
+    world.logger.log(level, 'an open transaction cannot be ended for now', { ...of, error: String(error) })
+  }
+}
+
+export async function writeMarkers(
+  log: Log,
+  partitions: readonly Partition[],
+  marker: TransactionMarker,
+  call?: CallOptions,
+): Promise<void> {
+  await Promise.all(
+    partitions.map(async (of) => {
+      try {
+        await log.endTransaction?.(of, marker, call)
+      } catch (error) {
+        // Its topic was removed.
+        if (!isAlthingError(error, 'not-found')) throw error
+      }
+    }),
+  )
+}
+
+/** Deletes the decisions of dead writers. The markers come first: without its decision, a transaction counts as aborted. */
+export async function sweepDecisions(store: Store, log: Log, call: CallOptions): Promise<void> {
+  const { kvs } = await readWholeRange(store, prefixRange(writersPrefix), call)
+  const keys = new Set(kvs.map(({ key }) => key))
+  for (const kv of kvs) {
+    const producer = kv.key.slice(writersPrefix.length).split('/')[0] as string
+    const { alive, decision } = writerKeys(producer)
+    if (kv.key !== decision || keys.has(alive)) continue
+    const { transaction, partitions } = recordIn<Decision>(kv)
+    // Its markers belong in another log than this program's.
+    if (partitions.length > 0 && log.capabilities.transactions !== 'markers') continue
+    await writeMarkers(log, partitions, { producer, transaction, outcome: 'commit' }, call)
+    await store.txn({ then: [deleteKey(decision)] }, call)
+  }
+}
