@@ -13,6 +13,7 @@ import { type CopyStart, openCopy } from '../../replication/replicated-group.ts'
 import type { GroupCopy, OpenCopy } from '../core/group-copy.ts'
 import { StoreHost, storeOf } from '../core/store-host.ts'
 import { PartitionHost } from '../log/partition-host.ts'
+import { ReadPacer } from '../log/read-pacer.ts'
 import { logModel } from '../log/topic-catalog.ts'
 import { ClusterDuties } from './cluster-duties.ts'
 import {
@@ -127,9 +128,10 @@ export class ClusterNode {
       answered: (peer, frame) => this.#refusedBy(peer, frame),
       gossiped: (peer, message) => this.#watch.receive(peer, message),
     })
+    const pacer = new ReadPacer(world)
     this.#models = {
       [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
-      [logModel]: (start, group) => this.#openPartition(start, group),
+      [logModel]: (start, group) => this.#openPartition(start, group, pacer),
       ...options.models,
     }
     this.#groupHost = this.#makeGroupHost()
@@ -397,10 +399,11 @@ export class ClusterNode {
     return copy
   }
 
-  #openPartition(start: CopyStart, group: GroupId): Promise<PartitionHost> {
+  #openPartition(start: CopyStart, group: GroupId, pacer: ReadPacer): Promise<PartitionHost> {
     return PartitionHost.open(start, {
       ...this.#options.log,
       world: this.#world,
+      pacer,
       address: this.#advertised,
       settings: () => this.#duties?.catalog.settingsOf(group),
       fetch: async (from, offset) =>

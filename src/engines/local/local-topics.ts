@@ -13,6 +13,7 @@ import { defaultTimeoutMs, type Settle, withDeadline } from '../core/deadline.ts
 import type { StoreHost } from '../core/store-host.ts'
 import { BuiltInLog, type PartitionCall } from '../log/built-in-log.ts'
 import { PartitionHost, type PartitionOptions } from '../log/partition-host.ts'
+import { ReadPacer } from '../log/read-pacer.ts'
 import { logModel, TopicCatalog } from '../log/topic-catalog.ts'
 
 export interface LocalTopicsOptions
@@ -33,6 +34,7 @@ export class LocalTopics {
   readonly #options: LocalTopicsOptions
   readonly #system: SystemStore
   readonly #catalog: TopicCatalog
+  readonly #pacer: ReadPacer
   readonly #hosts = new Map<GroupId, PartitionHost>()
   /** Topics are made and removed one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve()
@@ -40,6 +42,7 @@ export class LocalTopics {
 
   constructor(options: LocalTopicsOptions) {
     this.#options = options
+    this.#pacer = new ReadPacer(options.world)
     this.#system = new SystemStore(options.host)
     this.#catalog = new TopicCatalog(this.#system)
   }
@@ -186,7 +189,13 @@ export class LocalTopics {
     const host = await openCopy(
       opened,
       { world, raft: { id: 1 }, keepEntries: 0, observer, snapshotEntries, snapshotBytes, snapshotAgeMs },
-      (start) => PartitionHost.open(start, { ...log, world, settings: () => this.#catalog.settingsOf(id) }),
+      (start) =>
+        PartitionHost.open(start, {
+          ...log,
+          world,
+          pacer: this.#pacer,
+          settings: () => this.#catalog.settingsOf(id),
+        }),
     )
     host.group.start()
     try {

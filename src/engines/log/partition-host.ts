@@ -18,6 +18,7 @@ import { makeFrame } from './frame.ts'
 import { PartitionReaders } from './partition-readers.ts'
 import { PartitionUpkeep } from './partition-upkeep.ts'
 import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
+import type { ReadPacer } from './read-pacer.ts'
 import { Segments } from './segments.ts'
 
 /** How a node keeps its partitions. */
@@ -30,6 +31,8 @@ export interface PartitionOptions {
 
 export interface PartitionHostOptions extends PartitionOptions {
   readonly world: World
+  /** The same for all partitions of a node. */
+  readonly pacer: ReadPacer
   /** The address of this node, for people. */
   readonly address?: string
   settings(): TopicSettings | undefined
@@ -132,8 +135,11 @@ export class PartitionHost implements GroupCopy {
     const command = this.#admitted(data)
     const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < hastyBytesMax
     let isAnswered = false
+    const { pacer } = this.#options
+    pacer.appendBegan()
     this.#uncommittedBytes += data.byteLength
     this.group.propose(data, command, (result) => {
+      pacer.appendEnded()
       this.#uncommittedBytes -= data.byteLength
       if (isAnswered) return
       isAnswered = true

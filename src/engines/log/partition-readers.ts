@@ -6,6 +6,7 @@ import type { ReplicatedGroup } from '../../replication/replicated-group.ts'
 import type { Callback } from '../core/group-copy.ts'
 import { type Frame, frameBytes } from './frame.ts'
 import { encodeFrames } from './queries.ts'
+import type { ReadPacer } from './read-pacer.ts'
 import type { Segments } from './segments.ts'
 
 export interface PartitionReadersOptions {
@@ -13,6 +14,7 @@ export interface PartitionReadersOptions {
   readonly model: PartitionModel
   readonly segments: Segments
   readonly group: ReplicatedGroup
+  readonly pacer: ReadPacer
 }
 
 interface Read extends Required<ReadRequest> {
@@ -85,15 +87,16 @@ export class PartitionReaders {
   }
 
   #serve(read: Read): void {
-    const { segments } = this.#options
+    const { segments, pacer } = this.#options
     const recent = segments.recent.from(read.offset)
     if (recent !== undefined) {
       this.#answer(read, recent)
       return
     }
     this.#readingFiles++
-    segments
-      .read(read.offset, read.bytesMax)
+    const fromFile = (): Promise<Frame[]> => segments.read(read.offset, read.bytesMax)
+    const reading = segments.isFarBehind(read.offset) ? pacer.inTurn(fromFile) : fromFile()
+    reading
       .finally(() => this.#readingFiles--)
       .then(
         (frames) => this.#answer(read, frames),

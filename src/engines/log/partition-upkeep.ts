@@ -64,7 +64,7 @@ export class PartitionUpkeep {
     const settings = this.#options.settings()
     if (settings !== undefined && group.isLeaderReady) await this.#retain(settings)
     if (settings?.compact !== true || this.#isClosed) return
-    this.#openRounds = segments.activeBase === undefined ? 0 : this.#openRounds + 1
+    this.#openRounds = segments.hasOpenSegment ? this.#openRounds + 1 : 0
     if (this.#openRounds >= openRoundsMax) segments.seal()
     await this.#compaction.run(world.clock.wallMs())
   }

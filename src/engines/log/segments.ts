@@ -70,9 +70,13 @@ export class Segments {
     return this.#all.filter((each) => each !== this.#active)
   }
 
-  /** The first offset of the segment that is being filled, if there is one. */
-  get activeBase(): number | undefined {
-    return this.#active?.base
+  get hasOpenSegment(): boolean {
+    return this.#active !== undefined
+  }
+
+  /** More than a whole segment lies between the offset and the end. */
+  isFarBehind(offset: number): boolean {
+    return offset < (this.#all.at(-3)?.end ?? 0)
   }
 
   /** Passes over a frame that is here already: it was fetched from the leader, or outlived a restart. */
