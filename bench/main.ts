@@ -23,6 +23,8 @@ import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
 import { benchScale } from './areas/scale.ts'
 import { benchStore } from './areas/store.ts'
+import { benchTopic } from './areas/topic.ts'
+import { benchTopicSize } from './areas/topic-size.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
 import { type BenchOptions, parseOptions, usage } from './options.ts'
@@ -50,6 +52,8 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'discovery') return benchDiscovery(ourCluster, etcd, options, print)
   if (area === 'lock') return benchLock(ourCluster, etcd, options, print)
   if (area === 'queue') return benchQueue(ourCluster, options, print)
+  if (area === 'topic') return benchTopic(options, print)
+  if (area === 'topic-size') return benchTopicSize(options, print)
   if (area === 'cache') return benchCache(ourCluster, options, print)
   if (area === 'cache-size') return benchCacheSize(print)
   if (area === 'queue-size') return benchQueueSize(print)

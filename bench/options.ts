@@ -14,6 +14,8 @@ export const areas = [
   'lock',
   'queue',
   'queue-size',
+  'topic',
+  'topic-size',
   'cache',
   'cache-size',
   'resilience',
@@ -81,6 +83,8 @@ Areas
   lock                acquire and release: three members beside etcd's lock, and the embedded engine beside redlock on one Redis
   queue               jobs added and done: the embedded engine and three members beside BullMQ on one Redis
   queue-size          the cost of a job while 1,000, 100,000 and 1,000,000 wait
+  topic               batches, single messages, consumption and delay: embedded, one node and three beside Redis Streams and NATS
+  topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
   cache               get, set and read-through hits beside lru-cache, bentocache and cacheable; loads of a hot key in 8 processes
   cache-size          memory and time of an entry in a cache of 1,000, 100,000 and 1,000,000, beside lru-cache
   resilience          what a policy adds to a call that succeeds, beside cockatiel

@@ -8,7 +8,6 @@ import { freePorts } from '../src/node/free-ports.ts'
 import { openOurs } from './our-driver.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../test/engines/servers/server-process.ts'
 
-const size = 3
 const readyWithinMs = 60_000
 const probeKey = 'bench/probe'
 const command = fileURLToPath(new URL('../src/cli/main.js', import.meta.url))
@@ -17,12 +16,16 @@ const command = fileURLToPath(new URL('../src/cli/main.js', import.meta.url))
 export const ourCluster: Contender = {
   name: 'althing',
   unavailable: () => (existsSync(command) ? undefined : 'this build has no node command'),
-  start: () => OurCluster.start(),
+  start: () => startOurs(3),
+}
+
+export function startOurs(size: number): Promise<Cluster> {
+  return OurCluster.start(size)
 }
 
 class OurCluster implements Cluster {
-  readonly size = size
-  readonly description = `althing, ${size} members, defaults`
+  readonly size: number
+  readonly description: string
   readonly #members: readonly ServerProcess[]
   readonly #addresses: readonly string[]
   readonly #httpAddresses: readonly string[]
@@ -34,13 +37,15 @@ class OurCluster implements Cluster {
     httpAddresses: readonly string[],
     removeData: () => void,
   ) {
+    this.size = members.length
+    this.description = `althing, ${members.length} members, defaults`
     this.#members = members
     this.#addresses = addresses
     this.#httpAddresses = httpAddresses
     this.#removeData = removeData
   }
 
-  static async start(): Promise<OurCluster> {
+  static async start(size: number): Promise<OurCluster> {
     const folder = temporaryFolder('althing')
     const all = (await freePorts(size * 2)).map((port) => `127.0.0.1:${port}`)
     const addresses = all.slice(0, size)

@@ -2,6 +2,7 @@ import type { Guarantee } from 'althing/coordination'
 import type { LoadTarget, Operation } from '../cluster.ts'
 import type { BareTarget } from '../engines/bare/bare-client.ts'
 import type { LockTarget } from '../locks/lock-driver.ts'
+import type { TopicTarget } from '../topics/topic-driver.ts'
 import type { QueueTarget } from '../queues/queue-driver.ts'
 
 /** What a load process is asked to do. Travels as JSON. */
@@ -12,6 +13,7 @@ export type LoadRequest =
   | EngineRecipeRequest
   | LocksRequest
   | QueuesRequest
+  | TopicsRequest
   | CacheRushRequest
 
 export interface ClosedLoopRequest {
@@ -135,6 +137,22 @@ export interface LocksReport {
 }
 
 /** Jobs added and done, by one process. */
+export interface TopicsRequest {
+  readonly kind: 'topics'
+  readonly target: TopicTarget
+  /** Of each way to publish. */
+  readonly measuredMs: number
+}
+
+/** Messages a second, and times from the call to the consumer. */
+export interface TopicsReport {
+  readonly batches: number
+  readonly singles: number
+  readonly consumed: number
+  readonly p50Ms: number
+  readonly p99Ms: number
+}
+
 export interface QueuesRequest {
   readonly kind: 'queues'
   readonly target: QueueTarget
@@ -185,7 +203,7 @@ export function durationMs(request: LoadRequest): number {
   if (request.kind === 'closed-loop') return request.warmupMs + request.measuredMs
   if (request.kind === 'fan-out' || request.kind === 'cache-rush') return 60_000
   // The last of those who wait for one lock has it a while after the end.
-  if (request.kind === 'queues') return 600_000
+  if (request.kind === 'queues' || request.kind === 'topics') return 600_000
   if (request.kind === 'locks') return 2 * (request.warmupMs + request.measuredMs) + 60_000
   const contenders = request.kind === 'engine-rates' ? request.bare.length + 1 : 1
   // A slice waits for the calls that it has begun.

@@ -18,6 +18,8 @@ import {
   type LocksRequest,
   type QueuesReport,
   type QueuesRequest,
+  type TopicsReport,
+  type TopicsRequest,
 } from './load.ts'
 
 const program = fileURLToPath(new URL('./load-process.js', import.meta.url))
@@ -30,6 +32,7 @@ export function runLoad(request: EngineRatesRequest): Promise<EngineRatesReport>
 export function runLoad(request: EngineRecipeRequest): Promise<EngineRecipeReport>
 export function runLoad(request: LocksRequest): Promise<LocksReport>
 export function runLoad(request: QueuesRequest): Promise<QueuesReport>
+export function runLoad(request: TopicsRequest): Promise<TopicsReport>
 export function runLoad(request: CacheRushRequest): Promise<CacheRushReport>
 export async function runLoad(request: LoadRequest): Promise<unknown> {
   const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(request)], {

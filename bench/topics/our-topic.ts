@@ -1,0 +1,28 @@
+import { bytesCodec, open } from 'althing'
+import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
+import type { TopicDriver } from './topic-driver.ts'
+
+export async function openOurTopic(url: string, name: string): Promise<TopicDriver> {
+  const folder = url === 'file:' ? temporaryFolder('topic') : undefined
+  const althing = await open(`${url}${folder?.path ?? ''}`, { timeout: '60s' })
+  const topic = althing.topics.topic(name, { partitions: 1, codec: bytesCodec })
+  return {
+    publish: (message) => topic.publish(message),
+    publishMany: (messages) => topic.publishMany(messages.map((data) => ({ data }))),
+    async consume(count, handle) {
+      await using consumer = topic.consume('bench', { commit: 'manual', from: 'start' })
+      let left = count
+      for await (const batch of consumer.batches()) {
+        for (const { data } of batch.messages) handle(data)
+        await consumer.commit(batch)
+        left -= batch.messages.length
+        if (left <= 0) return
+      }
+    },
+    async close() {
+      await topic.remove()
+      await althing.close()
+      folder?.remove()
+    },
+  }
+}
