@@ -41,6 +41,7 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
     [['3'], 'a leader in every part', 'a leader where a majority is'],
     ['node-1', true],
   ],
+  'exactly-once': [['7 so far']],
   'failure-detection': [
     [false, true],
     [false, true],
@@ -76,6 +77,7 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
   membership: [[['b alive', 'a alive']]],
   sessions: [['1: hello']],
   'simulate-your-code': [['failing seeds:', []]],
+  topics: [['ada', 7, 0]],
   tracing: [['ada has ordered, 6 are left']],
   tree: [['/workers/w-0000000000'], [1, 'children-changed'], [['w-0000000001']]],
   store: [

@@ -85,10 +85,11 @@ export class Feed<Message> {
 
   async #wait<Item>(take: (source: Source<Message>) => Item): Promise<IteratorResult<Item>> {
     const { clock, timers } = this.#world
-    if (clock.monotonicMs() >= this.#yieldAtMs)
+    if (clock.monotonicMs() >= this.#yieldAtMs) {
       await new Promise<void>((resolve) => timers.immediate(resolve))
-    for (;;) {
       this.#yieldAtMs = clock.monotonicMs() + yieldEveryMs
+    }
+    for (;;) {
       const result = this.#taken(take)
       if (result !== undefined) return result
       if (this.#end !== undefined) break

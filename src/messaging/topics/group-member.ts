@@ -40,8 +40,6 @@ export interface MemberParts<Data> {
   onSettled(): void
 }
 
-/** With their comparisons they fit one transaction of every engine. */
-const offsetsPerTxn = 50
 /** How long a member that leaves waits for the store to take its last commits. */
 const lastCommitMs = 5_000
 const releaseMs = 1_000
@@ -144,8 +142,9 @@ export class GroupMember<Data> {
         throw lostError('removed', `the member was removed from group '${keys.group}'`)
       const missing = allPartitions(topic).filter((partition) => !view.offsets.has(partition))
       const { plan } = view
-      if (missing.length > 0) await this.#begin(missing.slice(0, offsetsPerTxn))
-      else if (plan?.members.join() === members.join()) return { view, plan }
+      if (missing.length > 0) await this.#begin(missing)
+      else if (plan?.members.join() === members.join() && plan.owners.length === topic.partitions)
+        return { view, plan }
       else {
         const owners = assign(oldest.assignment, members, topic.partitions, plan?.owners)
         const then = [putJson(keys.plan, { members, owners } satisfies PlanRecord)]

@@ -1,5 +1,6 @@
+import { backoffMs } from '../../base/backoff.ts'
 import { type ErrorCode, isAlthingError } from '../../contracts/errors.ts'
-import { retry } from '../../contracts/waiting.ts'
+import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 
 export const outagePauses = { minMs: 50, maxMs: 2_000 }
@@ -19,11 +20,20 @@ export function isOutage(error: unknown): boolean {
 }
 
 /** Repeats a call through outages, until the signal fires or the time is up. The call must be safe to apply twice. */
-export function throughOutages<T>(
+export async function throughOutages<T>(
   world: World,
-  signal: AbortSignal | undefined,
+  signal: AbortSignal,
   call: () => Promise<T>,
   timeoutMs = Infinity,
 ): Promise<T> {
-  return retry(world, call, { timeoutMs, backoff: outagePauses, mayRepeat: isOutage, signal })
+  const endMs = world.clock.monotonicMs() + timeoutMs
+  for (let failures = 0; ; failures++) {
+    try {
+      return await call()
+    } catch (error) {
+      if (signal.aborted || !isOutage(error) || world.clock.monotonicMs() > endMs) throw error
+      // Unlike `retry`, this keeps the process alive: with all connections broken, nothing else would.
+      await pause(world, backoffMs(world.random, outagePauses, failures), signal, true)
+    }
+  }
 }

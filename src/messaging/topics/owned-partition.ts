@@ -281,7 +281,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
           : offset.moveTo(movedTo, { signal }),
       )
       isCommitted = true
-      if (this.#failedAt < Infinity) await pause(world, redeliveryPauseMs, signal)
+      if (this.#failedAt < Infinity) await pause(world, redeliveryPauseMs, signal, true)
       await throughOutages(world, signal, () => offset.release({ signal }))
       this.#end()
     } catch (error) {

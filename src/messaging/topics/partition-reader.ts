@@ -123,7 +123,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       await this.#buffer(reply, until)
       if (reply.next === offset) {
         if (offset < highWatermark) await resolveOpenTransactions({ store, world, log }, of, signal)
-        if (world.clock.monotonicMs() - beganMs < emptyPauseMs) await pause(world, emptyPauseMs, signal)
+        if (world.clock.monotonicMs() - beganMs < emptyPauseMs) await pause(world, emptyPauseMs, signal, true)
       }
       while (this.#chunks.length > 1 && !this.#isStopped) {
         this.#room = createDeferred()

@@ -57,8 +57,8 @@ export interface Changes {
 }
 
 const publishedBytesMax = 16 * 1024 * 1024
-/** The commit adds up to three comparisons and two writes of its own. */
-const ownOperations = 5
+/** The commit adds up to so many comparisons, and writes, of its own. */
+const ownOperations = 3
 
 /** One run of a transaction's function. */
 export class TransactionDraft implements TopicTransaction {
@@ -123,9 +123,9 @@ export class TransactionDraft implements TopicTransaction {
       this.#isEnded = true
     }
     const limit = limitsOf(this.#parts.store.capabilities).txnOperationsMax - ownOperations
-    const count = this.#reads.size + this.#writes.size
+    const count = Math.max(this.#reads.size, this.#writes.size)
     if (count > limit) {
-      const message = `the transaction has ${count} reads and writes of keys, but may have at most ${limit}`
+      const message = `the transaction reads or writes ${count} keys, but may read ${limit} and write as many`
       throw refusal('too-large', message, { limit })
     }
     const compare = await Promise.all(
