@@ -1,6 +1,7 @@
 import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { type ClientFault, ClientFaults } from '../store-simulation/client-faults.ts'
+import { sumOver } from '../store-simulation/reached.ts'
 import { StoreCluster } from '../store-simulation/store-cluster.ts'
 import { Survival } from '../store-simulation/survival.ts'
 import { countsOf } from '../store-simulation/run-report.ts'
@@ -112,6 +113,10 @@ export class ClusterBed implements RecipeBed {
     this.#next?.process.crash('kill')
   }
 
+  handOverPartitions(): void {
+    this.#cluster.handOverPartitions()
+  }
+
   faults(): Record<string, number> {
     return {
       ...countsOf(this.#injector.counts),
@@ -120,7 +125,13 @@ export class ClusterBed implements RecipeBed {
   }
 
   reached(): Record<string, number> {
-    return { restarts: this.#cluster.own.view.restarts }
+    const { own, groups, refusals } = this.#cluster
+    const { restarts } = own.view
+    if (groups.size === 1) return { restarts }
+    const partitionsFetched = sumOver(this.#cluster, (group) =>
+      group === own ? 0 : group.counts.snapshotsInstalled,
+    )
+    return { restarts, refusals, partitionsFetched }
   }
 
   #userHosts(): string[] {

@@ -82,6 +82,8 @@ export class LocalBed implements RecipeBed {
     this.#app?.restartWith([{ name: 'nobody', program: () => new Promise(() => {}) }])
   }
 
+  handOverPartitions(): void {}
+
   faults(): Record<string, number> {
     return countsOf(this.#injector?.counts ?? new Map())
   }
@@ -91,7 +93,7 @@ export class LocalBed implements RecipeBed {
   }
 
   async #open(world: World, failed: (error: unknown) => void): Promise<Store> {
-    const { snapshotEntries, snapshotAgeMs, keepRevisions, segmentBytes, snapshotBlockBytes } =
+    const { snapshotEntries, snapshotAgeMs, keepRevisions, segmentBytes, snapshotBlockBytes, log } =
       this.#options.configuration.store
     let store: LocalStore | undefined
     const observer = this.#group.observe(1, { model: () => store?.host.model, isFull: () => false })
@@ -101,6 +103,7 @@ export class LocalBed implements RecipeBed {
       snapshotEntries,
       snapshotAgeMs,
       keepRevisions,
+      log,
       files: { segmentBytes, snapshotBlockBytes, spaceLowBytes: segmentBytes },
       observer: { ...observer, failed },
     })

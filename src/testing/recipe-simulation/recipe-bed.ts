@@ -39,6 +39,8 @@ export interface RecipeBed {
   killFirst(): void
   /** Kills the next one too. The store goes on. */
   killNext(): void
+  /** Another copy of each partition takes the lead, where there is one: then its files are read. */
+  handOverPartitions(): void
   /** How often each class of faults really happened. */
   faults(): Record<string, number>
   reached(): Record<string, number>

@@ -110,6 +110,7 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     nowMs,
     after: (delayMs, action) => simulation.after(delayMs, action),
     random: (name) => simulation.random(name),
+    handOverPartitions: () => simulation.after(0, () => bed.handOverPartitions()),
   })
   return { simulation, configuration, bed, observations, workload, phase }
 }

@@ -15,6 +15,8 @@ export interface WorkloadStage {
   /** For what is outside of all processes, and dies with none of them: the browsers of clients. */
   after(delayMs: number, action: () => void): () => void
   random(name: string): SeededRandom
+  /** See `RecipeBed`. */
+  handOverPartitions(): void
 }
 
 /** One recipe at work: what its users do, what they record, and what must hold. */

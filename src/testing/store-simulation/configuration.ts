@@ -1,4 +1,5 @@
 import { withDefaults } from '../../base/with-defaults.ts'
+import type { PartitionOptions } from '../../engines/log/partition-host.ts'
 import { type FaultClass } from '../world/fault-classes.ts'
 import { drawFaultPlan, type FaultPlan, type FaultRate } from '../world/fault-plan.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
@@ -34,6 +35,8 @@ export interface StoreConfiguration {
   readonly keepEntries: number
   readonly segmentBytes: number
   readonly snapshotBlockBytes: number
+  /** Of the partitions of topics. */
+  readonly log: PartitionOptions
   readonly keyClients: number
   readonly watchClients: number
   readonly leaseClients: number
@@ -99,6 +102,7 @@ export function drawConfiguration(random: SeededRandom, options: StoreSimulation
     keepEntries: random.pick([0, 0, 5, 40]),
     segmentBytes: random.pick([8, 16, 64]) * 1024,
     snapshotBlockBytes: random.pick([1_024, 8_192]),
+    log: drawPartitionOptions(random.fork('log')),
     keyClients: random.integer(1, 3),
     watchClients: random.integer(1, 2),
     leaseClients: random.integer(0, 2),
@@ -120,6 +124,10 @@ export function drawConfiguration(random: SeededRandom, options: StoreSimulation
     hasQuota: !isLarge && random.chance(0.02),
   }
   return withDefaults(drawn, options.shape ?? {})
+}
+
+function drawPartitionOptions(random: SeededRandom): PartitionOptions {
+  return { segmentBytes: random.pick([300, 1_500, 20_000]), upkeepMs: random.pick([200, 1_000]) }
 }
 
 /** Bursts, or a steady trickle: about as many calls in either case. */

@@ -45,6 +45,11 @@ export async function judgeDamage(
   }
 }
 
+/** The records of topics are too many to be checked at a start: damage to them shows when they are read, or never. */
+export function isReadOnDemand({ path }: Damage): boolean {
+  return path.endsWith('.segment')
+}
+
 async function readSnapshots(node: NodeStorage): Promise<void> {
   for (const { storage } of node.groups.values()) {
     const reader = await storage.openSnapshot()
@@ -54,7 +59,8 @@ async function readSnapshots(node: NodeStorage): Promise<void> {
   }
 }
 
-function judgeRefusal(error: unknown, { path, byteOffset }: Damage): DamageVerdict {
+/** A node that stops for a damaged disk names the file and an offset. */
+export function judgeRefusal(error: unknown, { path, byteOffset }: Damage): 'refused' | InvariantViolation {
   // A fault of the same disk came in between: nothing is known, and the node stays out.
   if (isAlthingError(error, 'disk-failed')) return 'refused'
   if (!isAlthingError(error, 'corrupt')) {

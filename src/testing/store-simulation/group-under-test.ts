@@ -14,6 +14,8 @@ export interface GroupUnderTestOptions {
   readonly id: GroupId
   /** Its first configuration. */
   readonly founders: readonly NodeId[]
+  /** Default true. Of another model only the protocol is judged here, and {@link GroupUnderTest.log} stays empty. */
+  readonly holdsStore?: boolean
   nowMs(): number
   violated(violation: InvariantViolation): void
   /** Sees every step of every machine. */
@@ -109,7 +111,7 @@ export class GroupUnderTest {
     const step = this.view.stepped(nowMs, node, event, effects, raft)
     for (const effect of effects) {
       if (effect.type !== 'apply') continue
-      this.log.add(nowMs, effect.entries)
+      if (this.#options.holdsStore !== false) this.log.add(nowMs, effect.entries)
       for (const { index, kind, data } of effect.entries)
         if (kind === 'configuration' && index > this.#configurationIndex)
           this.#committed(decodeConfiguration(data), index)

@@ -15,7 +15,7 @@ import type { Damage } from '../world/simulated-disk.ts'
 import type { ProcessExit, SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
 import type { StoreConfiguration } from './configuration.ts'
-import { judgeDamage } from './damage.ts'
+import { isReadOnDemand, judgeDamage, judgeRefusal } from './damage.ts'
 import { GroupUnderTest } from './group-under-test.ts'
 import { SystemRecords } from './system-records.ts'
 
@@ -62,7 +62,7 @@ export class StoreCluster {
       id: i + 1,
       address: `node${i + 1}:7400`,
     }))
-    this.records = new SystemRecords(() => this.own.log.model)
+    this.records = new SystemRecords(() => this.own.log)
     this.group(ownGroup)
     for (const member of this.founders) this.#place(member, this.founders)
   }
@@ -86,6 +86,7 @@ export class StoreCluster {
       group = new GroupUnderTest({
         id,
         founders,
+        holdsStore: id === ownGroup || this.records.firstDescriptorOf(id)?.model === undefined,
         nowMs,
         violated,
         stepped: id === ownGroup ? stepped : undefined,
@@ -171,6 +172,16 @@ export class StoreCluster {
     }
   }
 
+  /** The leader of each partition hands it to the next copy. */
+  handOverPartitions(): void {
+    for (const node of this.nodes)
+      for (const [id, { group }] of node.copies) {
+        if (node.groups.has(id) || group.role !== 'leader') continue
+        const voters = group.configuration.voters.filter((voter) => this.processOf(voter)?.isRunning === true)
+        group.transferLeadership(voters[(voters.indexOf(node.id) + 1) % voters.length] ?? node.id)
+      }
+  }
+
   /** Compares what every running node has with the end of the logs. */
   checkReplicas(): InvariantViolation | undefined {
     for (const node of this.nodes) {
@@ -224,6 +235,7 @@ export class StoreCluster {
       snapshotAgeMs: configuration.snapshotAgeMs,
       keepEntries: configuration.keepEntries,
       keepRevisions: configuration.keepRevisions,
+      log: configuration.log,
       replicaCheckMs: configuration.replicaCheckMs,
       ...(configuration.hasQuota ? { store: { bounds: { quotaBytes: quotaBytesMin } } } : {}),
       ...this.#observersOf(place),
@@ -255,20 +267,31 @@ export class StoreCluster {
     const damage = this.#damaged.get(id)
     if (damage === undefined) return true
     const verdict = await judgeDamage(world, `node-${id}`, { clusterId, nodeId: id }, damage, this.#groups)
+    // It serves, and must stop before it gives out anything false. It counts as out all the same.
+    if (verdict === 'harmless' && isReadOnDemand(damage)) return true
     if (verdict === 'harmless') {
       this.#damaged.delete(id)
       this.#options.harmless(this.processOf(id) as SimulatedProcess)
       return true
     }
-    if (verdict === 'refused') this.#refusals++
-    else this.#options.violated(verdict)
+    this.#refused(verdict)
     return false
   }
 
-  /** A node may end by itself only because its disk failed it, or because it is no member any more, or does not look like the one that it was. */
+  #refused(verdict: 'refused' | InvariantViolation): void {
+    if (verdict === 'refused') this.#refusals++
+    else this.#options.violated(verdict)
+  }
+
+  /** A node may end by itself only because its disk failed it or was damaged, or because it is no member any more, or does not look like the one that it was. */
   #acceptExit(id: NodeId, { error }: ProcessExit): boolean {
     this.#nodes.delete(id)
     if (isDiskFailure(error)) return true
+    const [damage, corruption] = [this.#damaged.get(id), causeOf(error, 'corrupt')]
+    if (damage !== undefined && corruption !== undefined) {
+      this.#refused(judgeRefusal(corruption, damage))
+      return true
+    }
     if (isAlthingError(error, 'not-member') && this.#hasLeft(id)) return true
     // One that came by invitation shows its token again, which has been used.
     const isRefused = isAlthingError(error, 'incompatible-peer') || isAlthingError(error, 'permission-denied')
@@ -288,10 +311,14 @@ export class StoreCluster {
 
 /** A node may end by itself for this. */
 export function isDiskFailure(error: unknown): boolean {
+  return causeOf(error, 'disk-failed') !== undefined
+}
+
+function causeOf(error: unknown, code: 'disk-failed' | 'corrupt'): Error | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    if (isAlthingError(cause, 'disk-failed')) return true
+    if (isAlthingError(cause, code)) return cause
   }
-  return false
+  return undefined
 }
 
 function toViolation(id: NodeId, error: unknown): InvariantViolation {

@@ -1,18 +1,19 @@
 import { prefixEnd, textFromBytes } from '../../base/bytes.ts'
-import type { StoreModel } from '../../models/store/store-model.ts'
 import { type GroupDescriptor, groupKeys, isSettled } from '../../engines/cluster/groups/group-descriptor.ts'
 import { type MemberRecord, memberKeys } from '../../engines/cluster/membership/member-record.ts'
+import type { GroupId } from '../../replication/group-id.ts'
+import type { CommittedLog } from '../invariants/committed-log.ts'
 
 /** What the cluster has written down about itself, as its committed log says. */
 export class SystemRecords {
-  readonly #model: () => StoreModel
+  readonly #log: () => CommittedLog
 
-  constructor(model: () => StoreModel) {
-    this.#model = model
+  constructor(log: () => CommittedLog) {
+    this.#log = log
   }
 
   get<T>(key: string): T | undefined {
-    const [kv] = this.#model().range({ key }).kvs
+    const [kv] = this.#log().model.range({ key }).kvs
     return kv && (JSON.parse(textFromBytes(kv.value)) as T)
   }
 
@@ -24,6 +25,16 @@ export class SystemRecords {
     return this.#list<GroupDescriptor>(groupKeys.prefix)
   }
 
+  /** How a group began. It may have been removed since: a node that is behind still makes its copy. */
+  firstDescriptorOf(id: GroupId): GroupDescriptor | undefined {
+    const key = groupKeys.descriptor(id)
+    for (const { change } of this.#log().commands)
+      for (const event of change?.events ?? [])
+        if (event.type === 'put' && event.kv.key === key)
+          return JSON.parse(textFromBytes(event.kv.value)) as GroupDescriptor
+    return undefined
+  }
+
   /** Some change of members or places is not at its end. */
   get isChanging(): boolean {
     return (
@@ -32,7 +43,7 @@ export class SystemRecords {
   }
 
   #list<T>(prefix: string): T[] {
-    const { kvs } = this.#model().range({ key: prefix, end: prefixEnd(prefix) ?? null })
+    const { kvs } = this.#log().model.range({ key: prefix, end: prefixEnd(prefix) ?? null })
     return kvs.map(({ value }) => JSON.parse(textFromBytes(value)) as T)
   }
 }
