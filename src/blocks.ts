@@ -133,6 +133,10 @@ export const blocks = {
   topics: {
     needs: topicRequirements,
     create: (parts) => new TopicService(parts),
+    simulated: {
+      log: () => import('./testing/recipe-simulation/workloads/log.ts'),
+      topics: () => import('./testing/recipe-simulation/workloads/topics.ts'),
+    },
   },
   caches: {
     needs: cacheRequirements,

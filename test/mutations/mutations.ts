@@ -1,5 +1,6 @@
 import { coordinationMutations } from './coordination-mutations.ts'
 import { serviceMutations } from './service-mutations.ts'
 import { storeMutations } from './store-mutations.ts'
+import { topicMutations } from './topic-mutations.ts'
 
-export const mutations = [...storeMutations, ...coordinationMutations, ...serviceMutations]
+export const mutations = [...storeMutations, ...coordinationMutations, ...serviceMutations, ...topicMutations]
