@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import { formatReport, isPassed } from './report.ts'
 import { formatJobStorm, isSound, jobStorm } from '../processes/fire/job-storm.ts'
 import { wholeNumber } from '../../src/cli/arguments.ts'
+import { topicStorm } from '../processes/fire/topic-storm.ts'
 import { transactionStorm } from '../processes/fire/transaction-storm.ts'
 import { killAllChildren } from '../processes/support/child.ts'
 import { NodeCluster } from '../processes/support/node-cluster.ts'
@@ -16,6 +17,7 @@ const usage = `npm run soak [-- OPTIONS]
   --all-blocks     instead: a shop that uses every block, with nodes and instances killed; judges memory from 45 minutes on
   --jobs N         instead: N jobs of a queue, through processes that are killed at each step of a job's life
   --transactions N instead: N transfers over a cluster, PostgreSQL and HTTP, with kills before and after each kind of call
+  --topics         instead: a million messages consumed exactly once, with programs and nodes killed, cut off and out of disk
   --json           the summary as one JSON object on the last line
 
 Exit code 1 when a promise was broken or the memory of a node grew.
@@ -28,6 +30,7 @@ const { values: options } = parseArgs({
     'all-blocks': { type: 'boolean', default: false },
     jobs: { type: 'string' },
     transactions: { type: 'string' },
+    topics: { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -83,6 +86,7 @@ else {
   try {
     if (options.transactions !== undefined)
       conclude(await transactionStorm(wholeNumber('--transactions', options.transactions)))
+    else if (options.topics) conclude(await topicStorm({ messages: 1_000_000, rate: 10_000, report: tell }))
     else if (options['all-blocks'])
       conclude(await shopSoak({ minutes: minutesFrom(options.minutes), calmMs: 25_000, report: tell }))
     else await (options.jobs === undefined ? main() : soakJobs(options.jobs))
