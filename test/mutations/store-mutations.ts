@@ -448,8 +448,8 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'backup-of-a-copy-that-is-behind',
     file: 'engines/cluster/backup/backup-calls.ts',
-    find: "if (optionalFlag(fields, 'serializable') !== true) await readBarrier(found.host)",
-    replace: '',
+    find: "if (optionalFlag(fields, 'serializable') !== true) await readBarrier(copy)",
+    replace: 'if (false) {}',
     source: 'thesis section 6.4: a read of what was acknowledged before it',
     expected: ['real-time-order'],
   },

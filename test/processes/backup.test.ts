@@ -1,6 +1,7 @@
 // A backup of a cluster under load, and the cluster that is made of it, with the command as an operator uses it.
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { open } from 'althing'
 import { openClusterStore } from 'althing/engines'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { freePorts } from '../../src/node/free-ports.ts'
@@ -79,6 +80,7 @@ interface Taken {
 
 describe('a backup', () => {
   test('is taken under load, verified, and becomes a cluster that old members cannot join', async () => {
+    await publishOrders(old.url)
     const load = new Load(old)
     await eventually('some load', () => (load.acknowledged > 100 ? true : undefined))
     const acknowledged = load.acknowledged
@@ -111,6 +113,8 @@ describe('a backup', () => {
       expect(revision).toBeGreaterThanOrEqual(taken.groups[0].revision + 1_000_000)
     expect((await run(fresh.url, 'put', 'after', 'restore')).code).toBe(0)
     expect((await run(fresh.url, 'check', 'replicas')).out.match(/: the same/g)).toHaveLength(3)
+
+    expect(await nextOrder(fresh.url)).toMatchObject({ offset: 1, data: 'unread' })
 
     await refusesOldMember(fresh, restored.clusterId, ports, members)
     await fresh.stop()
@@ -145,6 +149,21 @@ describe('a backup', () => {
     expect(error).toMatch(/new\/node-1 already has the data of a node: .*\[conflict\]/)
   })
 })
+
+/** Two messages, of which the group `billing` has read one. */
+async function publishOrders(url: string): Promise<void> {
+  await using althing = await open(url, { timeout: '1m' })
+  const orders = althing.topics.topic('orders')
+  await orders.publishMany([{ data: 'read' }, { data: 'unread' }])
+  await orders.resetOffsets('billing', { to: { offsets: { 0: 1 } } })
+}
+
+async function nextOrder(url: string): Promise<unknown> {
+  await using althing = await open(url, { timeout: '1m' })
+  for await (const message of althing.topics.topic('orders', { create: false }).consume('billing'))
+    return message
+  return undefined
+}
 
 /** A member of the old cluster, started on a new member's address, gets nowhere with the two others. */
 async function refusesOldMember(

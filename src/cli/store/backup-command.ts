@@ -5,6 +5,7 @@ import type { World } from '../../contracts/world.ts'
 import { writeBackupFile } from '../../engines/cluster/backup/backup-file.ts'
 import { type TakenBackup, takeBackup } from '../../engines/cluster/backup/take-backup.ts'
 import type { NodeClient } from '../../engines/cluster/node-client.ts'
+import type { GroupStatus } from '../../engines/cluster/node-status.ts'
 import { openNode } from '../open-node.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
@@ -12,8 +13,8 @@ import { once, wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../node/diagnosis/member-answer.ts'
 import { askMembers } from '../cluster/ask-members.ts'
 import { addCommand, type Typed } from '../command-form.ts'
-import { planBackup, type BackupSource } from './backup-plan.ts'
-import { formatTaken } from './format-backup.ts'
+import { type BackupSource, type PartitionSource, planBackup, planPartition } from './backup-plan.ts'
+import { formatMissing, formatTaken } from './format-backup.ts'
 import { print, write } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { commandWorld, targetUrl } from '../target.ts'
@@ -21,10 +22,11 @@ import { registerVerifyCommand } from './verify-command.ts'
 
 const takes = {
   '<file>': 'file to write, or - for standard output',
-  '--group <name>': ['a group by name or number (default: the store, 1)', undefined, once],
+  '--group <name>': ['a group by name or number (default: the store, 1, with the topics)', undefined, once],
   '--all': 'every group',
   '--node <id>': 'read from this member (default: a ready follower)',
   '--without-access': 'leave out users, roles and tokens',
+  '--without-messages': 'save the settings and offsets of topics, but not their messages',
   '--serializable': 'read without the leader, if the cluster has lost its quorum',
 } as const
 
@@ -41,21 +43,33 @@ export function registerBackupCommand(program: Command): void {
 async function backup({ file, ...options }: Typed<typeof takes>): Promise<void> {
   const world = commandWorld()
   const url = await targetUrl(world, options)
+  const node = wholeNumber('--node', options.node)
   const sources = planBackup(await offersOf(world, url), {
     group: options.group,
     all: options.all === true,
-    node: wholeNumber('--node', options.node),
+    node,
   })
   const nodes = new Map<string, NodeClient>()
   const progress = countingProgress('Saving', options.json !== true && file !== '-', formatBytes)
+  const nodeAt = async (address: string): Promise<NodeClient> => {
+    nodes.set(address, nodes.get(address) ?? (await openNode(world, address, { timeoutMs: callTimeoutMs })))
+    return nodes.get(address) as NodeClient
+  }
+  // Asked after the stores were read, so that a topic made just before is there.
+  let copies: readonly PartitionSource[] | undefined
+  const nodeOf = async (group: number): Promise<NodeClient | undefined> => {
+    copies ??= await copiesOf(world, url, nodeAt)
+    const copy = planPartition(copies, group, node)
+    return copy && (await nodeAt(copy.address))
+  }
   try {
-    for (const { address } of sources)
-      if (!nodes.has(address))
-        nodes.set(address, await openNode(world, address, { timeoutMs: callTimeoutMs }))
+    for (const { address } of sources) await nodeAt(address)
     const bytes = takeBackup({
       groups: sources.map(({ group, address }) => ({ group, node: nodes.get(address) as NodeClient })),
       takenAtMs: world.clock.wallMs(),
       withoutAccess: options.withoutAccess === true,
+      withoutMessages: options.withoutMessages === true,
+      nodeOf,
       serializable: options.serializable === true,
       onProgress: progress.show,
     })
@@ -63,6 +77,7 @@ async function backup({ file, ...options }: Typed<typeof takes>): Promise<void> 
     progress.end()
     const isRecorded = await record(world, url, taken)
     if (file !== '-') await print(options.json, { file, ...taken }, formatTaken(file, taken))
+    else process.stderr.write(formatMissing(taken.missing))
     if (!isRecorded) process.stderr.write('althing: the cluster could not record this backup\n')
   } finally {
     progress.end()
@@ -102,6 +117,21 @@ async function offersOf(world: World, url: string): Promise<BackupSource[]> {
     }),
   )
   return offers.flat()
+}
+
+/** The copies of all groups on the members that answer. */
+async function copiesOf(
+  world: World,
+  url: string,
+  nodeAt: (address: string) => Promise<NodeClient>,
+): Promise<PartitionSource[]> {
+  const copies: PartitionSource[] = []
+  for (const { id: node, address, status } of await askMembers(world, url)) {
+    if (status === undefined) continue
+    const groups = (await (await nodeAt(address)).operate('node.groups')) as unknown as GroupStatus[]
+    copies.push(...groups.map(({ id, appliedIndex }) => ({ group: id, node, address, appliedIndex })))
+  }
+  return copies
 }
 
 /** So that the age of the last backup can be watched. A backup that is not of the cluster's own store, or not from a quorum, does not count. */

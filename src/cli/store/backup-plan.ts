@@ -28,6 +28,21 @@ export function planBackup(sources: readonly BackupSource[], choice: BackupChoic
   return wanted.map((group) => bestOf(offered.filter((source) => source.group === group)))
 }
 
+/** A copy of a partition on a member that answers. */
+export interface PartitionSource extends Pick<BackupSource, 'group' | 'node' | 'address'> {
+  readonly appliedIndex: number
+}
+
+/** The copy on the member that was asked for, if it has one; else the newest. */
+export function planPartition(
+  copies: readonly PartitionSource[],
+  group: number,
+  node: number | undefined,
+): PartitionSource | undefined {
+  const all = copies.filter((copy) => copy.group === group).sort((a, b) => b.appliedIndex - a.appliedIndex)
+  return all.find((copy) => copy.node === node) ?? all[0]
+}
+
 function everyGroup(sources: readonly BackupSource[]): number[] {
   return [...new Set(sources.map(({ group }) => group))].sort((a, b) => a - b)
 }

@@ -1,5 +1,9 @@
 import { formatBytes } from '../../contracts/byte-size.ts'
-import type { BackupGroup, BackupManifest } from '../../engines/cluster/backup/backup-format.ts'
+import type {
+  BackupGroup,
+  BackupManifest,
+  BackupPartition,
+} from '../../engines/cluster/backup/backup-format.ts'
 import type { TakenBackup } from '../../engines/cluster/backup/take-backup.ts'
 import type { VerifiedGroup } from '../../engines/cluster/backup/verify-backup.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
@@ -7,9 +11,10 @@ import { formatTime } from '../../base/format-time.ts'
 import { securityFlags } from '../access/security-flags.ts'
 import { textLines } from '../../base/text-lines.ts'
 
-export function formatTaken(file: string, { manifest, groups, bytes }: TakenBackup): string {
+export function formatTaken(file: string, taken: TakenBackup): string {
+  const { manifest, groups, bytes } = taken
   const head = `${file}: ${formatBytes(bytes)}, from node ${manifest.node} of ${manifest.clusterId}${notes(manifest)}`
-  return textLines([head, ...groups.map(groupLine)])
+  return textLines([head, ...groups.map(groupLine)]) + formatTopics(taken)
 }
 
 export function formatVerified(
@@ -19,6 +24,27 @@ export function formatVerified(
 ): string {
   const head = `${file}: valid; taken ${formatTime(manifest.takenAtMs)} from node ${manifest.node} of ${manifest.clusterId}${notes(manifest)}`
   return textLines([head, ...groups.map(groupLine)])
+}
+
+export function formatTopics({
+  partitions = [],
+  missing,
+}: Pick<TakenBackup, 'partitions' | 'missing'>): string {
+  const names = new Set(partitions.map(({ topic }) => topic))
+  const lines = [...names].map((name) =>
+    topicLine(
+      name,
+      partitions.filter(({ topic }) => topic === name),
+    ),
+  )
+  return textLines(lines) + formatMissing(missing)
+}
+
+export function formatMissing(missing: TakenBackup['missing'] = []): string {
+  const effect = 'is not in the backup. It is restored empty: reset the offsets of its groups'
+  return textLines(
+    missing.map(({ topic, partition }) => `Partition ${partition} of topic ${topic} ${effect}.`),
+  )
 }
 
 /** A new cluster whose folders lie ready. */
@@ -48,8 +74,13 @@ function groupLine({ group, name, revision, keys, leases }: BackupGroup): string
   return `  group ${group} (${name}): revision ${revision}, ${keys} keys, ${leases} leases`
 }
 
-function notes({ withoutAccess, serializable }: BackupManifest): string {
+function topicLine(name: string, partitions: readonly BackupPartition[]): string {
+  const offsets = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
+  return `  topic ${name}: ${partitions.length} partitions, ${offsets} offsets`
+}
+
+function notes({ withoutAccess, withoutMessages, serializable }: BackupManifest): string {
   const access = withoutAccess ? '; without users and tokens' : ''
   const quorum = serializable ? '; read from one copy without a quorum: the last writes may be missing' : ''
-  return access + quorum
+  return access + (withoutMessages === true ? '; without the messages of topics' : '') + quorum
 }

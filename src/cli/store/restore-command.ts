@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
@@ -9,6 +10,8 @@ import {
   type RestorePlan,
   restoreNode,
 } from '../../engines/cluster/backup/restore-backup.ts'
+import { type BackupPart, readBackup } from '../../engines/cluster/backup/backup-reader.ts'
+import { verifyBackup } from '../../engines/cluster/backup/verify-backup.ts'
 import { bumpRevisionDefault } from '../../engines/cluster/backup/restored-state.ts'
 import { tlsOf } from '../../node/client-security.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
@@ -18,11 +21,11 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
-import { formatRestored } from './format-backup.ts'
+import { formatMissing, formatRestored } from './format-backup.ts'
 import { parseMembers } from '../cluster/node-command.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
-import { readBackupFile } from './verify-command.ts'
+import { bytesOfFile } from './verify-command.ts'
 
 const takes = {
   '<file>': 'a backup; - reads standard input',
@@ -44,13 +47,27 @@ export function registerRestoreCommand(program: Command): void {
   addCommand(program, 'restore', { about, isLocal: true, takes, run: restore })
 }
 
-async function restore({ file, ...options }: RestoreOptions): Promise<void> {
+/** The records of topics are not kept in memory, so a backup is read more than once. Standard input is saved for that. */
+async function restore(options: RestoreOptions): Promise<void> {
+  if (options.file !== '-') return await restoreFile(options, options.file)
+  await mkdir(options.data, { recursive: true })
+  const folder = await mkdtemp(join(options.data, 'input-'))
+  try {
+    const file = join(folder, 'backup')
+    await writeFile(file, process.stdin)
+    await restoreFile({ ...options, file }, 'standard input')
+  } finally {
+    await rm(folder, { recursive: true })
+  }
+}
+
+async function restoreFile({ file, ...options }: RestoreOptions, name: string): Promise<void> {
   const { timers, random } = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('warn') })
   const members = parseMembers(options.members)
   const tls = tlsOf({})
   const chosen = membersToMake(members, options)
   const backup = await withSlowProgress(timers, 'Reading the backup', options.json !== true, () =>
-    readBackupFile(file),
+    verifyBackup(bytesOfFile(file), name),
   )
   const old = backup.manifest.clusterId
   const clusterId = options.clusterId ?? newClusterId(options.cluster ?? clusterNameOf(old), random)
@@ -65,17 +82,18 @@ async function restore({ file, ...options }: RestoreOptions): Promise<void> {
   for (const { folder } of folders) requireNew(folder)
   for (const { id, folder } of folders)
     await withSlowProgress(timers, `Making ${folder}`, options.json !== true, () =>
-      makeFolder(folder, clusterId, id, plan),
+      makeFolder(folder, { clusterId, nodeId: id }, plan, () => readBackup(bytesOfFile(file), name)),
     )
   const groups = plan.groups.map(({ id, name, state }) => ({
     group: id,
     name,
     revision: state.keys.revision,
   }))
+  const missing = plan.partitions.length === 0 ? [] : backup.missing
   await print(
     options.json,
-    { clusterId, groups, nodes: folders },
-    formatRestored({ clusterId, members: options.members, nodes: folders, tls }),
+    { clusterId, groups, nodes: folders, missing },
+    formatMissing(missing) + formatRestored({ clusterId, members: options.members, nodes: folders, tls }),
   )
 }
 
@@ -104,14 +122,14 @@ function requireNew(folder: string): void {
 
 async function makeFolder(
   folder: string,
-  clusterId: string,
-  nodeId: number,
+  identity: { readonly clusterId: string; readonly nodeId: number },
   plan: RestorePlan,
+  readAgain: () => AsyncIterable<BackupPart>,
 ): Promise<void> {
   const world = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('warn') })
-  const storage = await openNodeStorage(world, storeDirectory, { identity: { clusterId, nodeId } })
+  const storage = await openNodeStorage(world, storeDirectory, { identity })
   try {
-    await restoreNode(storage, nodeId, plan)
+    await restoreNode(storage, identity.nodeId, plan, readAgain)
   } finally {
     await storage.close()
   }

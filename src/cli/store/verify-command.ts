@@ -4,7 +4,7 @@ import { fileBytes } from '../../engines/cluster/backup/backup-file.ts'
 import { type VerifiedBackup, verifyBackup } from '../../engines/cluster/backup/verify-backup.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { formatVerified } from './format-backup.ts'
+import { formatTopics, formatVerified } from './format-backup.ts'
 import { print } from '../output.ts'
 
 /** `althing backup verify FILE` */
@@ -17,15 +17,21 @@ export function registerVerifyCommand(backup: Command): void {
     // The option is the parent's too, which would keep it for itself.
     .action(async (file: string, _: unknown, command: Command) => {
       const { json } = command.optsWithGlobals<{ readonly json?: boolean }>()
-      const { manifest, groups } = await readBackupFile(file)
+      const { manifest, groups, missing, ...backup } = await readBackupFile(file)
+      const partitions = backup.partitions.map(({ snapshot: _snapshot, ...partition }) => partition)
       const shown = groups.map(({ state: _state, ...group }) => group)
-      await print(json, { file, manifest, groups: shown }, formatVerified(file, manifest, shown))
+      const text = formatVerified(file, manifest, shown) + formatTopics({ partitions, missing })
+      await print(json, { file, manifest, groups: shown, partitions, missing }, text)
     })
 }
 
 /** Rejects with `not-found`, `corrupt` (with file and offset) or `incompatible-peer`. */
 export async function readBackupFile(file: string): Promise<VerifiedBackup> {
   if (file === '-') return verifyBackup(process.stdin as AsyncIterable<Uint8Array>, 'standard input')
+  return verifyBackup(bytesOfFile(file), file)
+}
+
+export function bytesOfFile(file: string): AsyncIterable<Uint8Array> {
   const { disk } = createNodeWorld({ dataFolder: dirname(file), logger: new NodeLogger('warn') })
-  return verifyBackup(fileBytes(disk, basename(file)), file)
+  return fileBytes(disk, basename(file))
 }

@@ -360,6 +360,7 @@ export class ClusterNode {
       hindrances: () => this.#eligibility.hindrances,
       access: () => this.#duties?.access,
       groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
+      copyOf: (group) => this.copies.get(group),
       troubled: () => this.#duties?.troubled.all ?? [],
       fail: (error) => void this.#close(error),
       replicaCheckMs,

@@ -15,6 +15,7 @@ import { PartitionModel, type PartitionReply } from '../../models/log/partition-
 import type { CopyStart, NodeId, ReplicatedGroup } from '../../replication/replicated-group.ts'
 import type { Callback, GroupCopy } from '../core/group-copy.ts'
 import { makeFrame } from './frame.ts'
+import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
 import { PartitionReaders } from './partition-readers.ts'
 import { PartitionUpkeep } from './partition-upkeep.ts'
 import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
@@ -59,6 +60,7 @@ export class PartitionHost implements GroupCopy {
   readonly #upkeep: PartitionUpkeep
   #noRoom: string | undefined
   #uncommittedBytes = 0
+  readonly #frozen = new Set<FrozenPartition>()
 
   /** Rejects with `corrupt` or `disk-failed`. */
   static async open(start: CopyStart, options: PartitionHostOptions): Promise<PartitionHost> {
@@ -98,7 +100,12 @@ export class PartitionHost implements GroupCopy {
     )
     const parts = { ...options, model, segments, group: this.group }
     this.#readers = new PartitionReaders(parts)
-    this.#upkeep = new PartitionUpkeep({ ...parts, files: start.files, upkeepMs: options.upkeepMs ?? 10_000 })
+    this.#upkeep = new PartitionUpkeep({
+      ...parts,
+      settings: () => (this.#frozen.size > 0 ? undefined : options.settings()),
+      files: start.files,
+      upkeepMs: options.upkeepMs ?? 10_000,
+    })
   }
 
   /** Takes a command or a query of a client; the bytes are this copy's from now on. Only the leader serves: the others say `unavailable`. */
@@ -119,6 +126,13 @@ export class PartitionHost implements GroupCopy {
     // The base is asked last: what a trim took away during the read must not pass for a gap.
     if (!this.group.isLeaderReady || segments.base > this.model.start) throw this.#notLeading()
     return encodeFrames(segments.base, segments.end, frames)
+  }
+
+  /** For a backup. Until it is released, this copy begins no compaction and no trim of its own. */
+  freeze(): FrozenPartition {
+    const frozen = freezePartition(this.model, this.#segments, () => this.#frozen.delete(frozen))
+    this.#frozen.add(frozen)
+    return frozen
   }
 
   refuseGrowth(reason: string | undefined): void {

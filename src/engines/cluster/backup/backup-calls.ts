@@ -1,10 +1,14 @@
 import { AlthingError, invalidArgument, refusal } from '../../../contracts/errors.ts'
 import type { Timer, World } from '../../../contracts/world.ts'
-import { writeSnapshot } from '../../../models/store/snapshot.ts'
+import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
+import type { GroupCopy } from '../../core/group-copy.ts'
 import type { StoreHost } from '../../core/store-host.ts'
+import type { FrozenPartition } from '../../log/frozen-partition.ts'
+import { PartitionHost } from '../../log/partition-host.ts'
 import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { backupState } from './backup-state.ts'
-import { fieldsOf, optionalFlag } from '../operating/call-fields.ts'
+import { partitionsIn } from './backup-topics.ts'
+import { fieldsOf, optionalFlag, requiredWhole } from '../operating/call-fields.ts'
 import { recordBackup } from './last-backup.ts'
 
 /** A group whose store this node has a copy of. */
@@ -21,6 +25,7 @@ export interface BackupCallsOptions {
   readonly clusterId: string
   readonly version: string
   groups(): readonly HostedGroup[]
+  copyOf(group: number): GroupCopy | undefined
   /** Resolves when the node serves no more. */
   readonly closed: Promise<unknown>
 }
@@ -30,13 +35,19 @@ export const backupsOpenMax = 4
 /** One that nobody reads from for so long is closed. */
 export const backupIdleMs = 60_000
 
+/** A partition's snapshot is cut into pieces of this size. */
+const pieceBytes = 256 * 1024
+
+/** `frames`: it holds records of a partition, and no snapshot. */
+type Chunk = { readonly data: Uint8Array; readonly frames?: boolean; readonly done?: boolean }
+
 interface OpenBackup {
-  readonly chunks: Iterator<Uint8Array>
+  readonly chunks: Iterator<Chunk> | AsyncIterator<Chunk>
+  readonly release: (() => void) | undefined
   /** Where the next chunk begins. */
   offset: number
   /** Given again when its answer was lost on the way. */
-  last: { readonly offset: number; readonly data: Uint8Array } | undefined
-  isDone: boolean
+  last: { readonly offset: number; readonly chunk: Promise<Chunk> } | undefined
   idle: Timer
 }
 
@@ -44,8 +55,9 @@ interface OpenBackup {
  * The calls with which a backup is read from a node:
  *
  *     backup.list                                       -> [{ group, name }] of which the node has a copy
- *     backup.begin  { group, withoutAccess, serializable } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases }
- *     backup.read   { id, offset }                      -> { data, done }
+ *     backup.begin  { group, withoutAccess, serializable } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, partitions }
+ *     backup.partition { group, withoutMessages, serializable } -> { id, clusterId, start, end }: as `begin`, for a partition of a topic
+ *     backup.read   { id, offset }                      -> { data, frames, done }
  *     backup.end    { id }
  *     backup.record { revision, bytes }                 on the leader: a whole backup has been taken now
  *
@@ -57,6 +69,7 @@ export function registerBackupCalls(operators: OperatorCalls, options: BackupCal
   operators.register({
     'backup.list': async () => options.groups().map(({ group, name }) => ({ group, name })),
     'backup.begin': (argument) => backups.begin(argument),
+    'backup.partition': (argument) => backups.beginPartition(argument),
     'backup.read': async (argument) => backups.read(argument),
     'backup.end': async (argument) => backups.end(argument),
     'backup.record': (argument) => recordBackup(options, argument),
@@ -79,35 +92,60 @@ class OpenBackups {
     const fields = fieldsOf(argument, ['group', 'withoutAccess', 'serializable'])
     const found = this.#find(fields['group'] ?? 1)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
-    if (optionalFlag(fields, 'serializable') !== true) await readBarrier(found.host)
-    else if (found.host.group.failure !== undefined) throw found.host.group.failure
-    if (this.#open.size >= backupsOpenMax)
-      throw new AlthingError('overloaded', `${backupsOpenMax} backups are being read from this node already`)
+    await this.#admit(found.host, fields)
     return this.#freeze(found, withoutAccess)
   }
 
-  read(argument: Plain): Plain {
+  async beginPartition(argument: Plain): Promise<Plain> {
+    const { nodeId, clusterId } = this.#options
+    const fields = fieldsOf(argument, ['group', 'withoutMessages', 'serializable'])
+    const group = requiredWhole(fields, 'group')
+    const withoutMessages = optionalFlag(fields, 'withoutMessages') ?? false
+    const copy = this.#options.copyOf(group)
+    if (!(copy instanceof PartitionHost))
+      throw refusal('not-found', `node ${nodeId} has no partition in group ${group}`)
+    await this.#admit(copy, fields)
+    const frozen = copy.freeze()
+    const { model } = frozen
+    if (withoutMessages) model.apply({ type: 'trim', offset: model.highWatermark })
+    const id = this.#add(partitionChunks(frozen), frozen.release)
+    return { id, clusterId, start: model.start, end: model.highWatermark }
+  }
+
+  async read(argument: Plain): Promise<Plain> {
     const { id, offset } = fieldsOf(argument, ['id', 'offset'])
     const backup = this.#backup(id)
     this.#touch(id as number, backup)
-    if (backup.last !== undefined && backup.last.offset === offset)
-      return { data: backup.last.data, done: backup.isDone }
-    if (backup.offset !== offset)
-      throw invalidArgument('offset', offset, `${backup.offset}: a backup is read once, from its beginning`)
-    const next = backup.chunks.next()
-    const data: Uint8Array = next.done === true ? new Uint8Array(0) : next.value
-    backup.isDone = next.done === true
-    backup.last = { offset: backup.offset, data }
-    backup.offset += data.byteLength
-    return { data, done: backup.isDone }
+    if (backup.last === undefined || backup.last.offset !== offset) {
+      if (backup.offset !== offset)
+        throw invalidArgument('offset', offset, `${backup.offset}: a backup is read once, from its beginning`)
+      backup.last = { offset: backup.offset, chunk: nextChunk(backup) }
+    }
+    return { done: false, ...(await backup.last.chunk) }
   }
 
   end(argument: Plain): Plain {
     const { id } = fieldsOf(argument, ['id'])
     const backup = this.#open.get(Number(id))
     backup?.idle.cancel()
+    backup?.release?.()
     this.#open.delete(Number(id))
     return null
+  }
+
+  async #admit(copy: GroupCopy, fields: ReturnType<typeof fieldsOf>): Promise<void> {
+    if (optionalFlag(fields, 'serializable') !== true) await readBarrier(copy)
+    else if (copy.group.failure !== undefined) throw copy.group.failure
+  }
+
+  #add(chunks: OpenBackup['chunks'], release?: () => void): number {
+    if (this.#open.size >= backupsOpenMax) {
+      release?.()
+      throw new AlthingError('overloaded', `${backupsOpenMax} backups are being read from this node already`)
+    }
+    const id = ++this.#lastId
+    this.#open.set(id, { chunks, release, offset: 0, last: undefined, idle: this.#idleTimer(id) })
+    return id
   }
 
   #find(group: unknown): HostedGroup {
@@ -124,19 +162,13 @@ class OpenBackups {
   #freeze({ group, name, host }: HostedGroup, withoutAccess: boolean): Plain {
     const { nodeId, clusterId, version } = this.#options
     const state = backupState(host.model.freeze(), withoutAccess)
-    const id = ++this.#lastId
-    const backup: OpenBackup = {
-      chunks: writeSnapshot(state)[Symbol.iterator](),
-      offset: 0,
-      last: undefined,
-      isDone: false,
-      idle: this.#idleTimer(id),
-    }
-    this.#open.set(id, backup)
+    const id = this.#add(storeChunks(state))
     const { revision, compactRevision, current } = state.keys
     const origin = { id, clusterId, node: nodeId, version, group, name }
     const index = host.group.appliedIndex
-    return { ...origin, revision, compactRevision, index, keys: current.size, leases: state.leases.ttls.size }
+    const size = { keys: current.size, leases: state.leases.ttls.size }
+    const partitions = partitionsIn(state).map((each) => ({ ...each }))
+    return { ...origin, revision, compactRevision, index, ...size, partitions }
   }
 
   #backup(id: unknown): OpenBackup {
@@ -154,11 +186,29 @@ class OpenBackups {
   }
 
   #idleTimer(id: number): Timer {
-    return this.#options.world.timers.after(backupIdleMs, () => this.#open.delete(id))
+    return this.#options.world.timers.after(backupIdleMs, () => this.end({ id }))
   }
 }
 
-function readBarrier(host: StoreHost): Promise<void> {
+async function nextChunk(backup: OpenBackup): Promise<Chunk> {
+  const next = await backup.chunks.next()
+  if (next.done === true) return { data: new Uint8Array(0), done: true }
+  backup.offset += next.value.data.byteLength
+  return next.value
+}
+
+function* storeChunks(state: StoreState): Generator<Chunk> {
+  for (const data of writeSnapshot(state)) yield { data }
+}
+
+async function* partitionChunks({ model, frames }: FrozenPartition): AsyncGenerator<Chunk> {
+  const snapshot = Buffer.concat(model.snapshot())
+  for (let at = 0; at < snapshot.length; at += pieceBytes)
+    yield { data: snapshot.subarray(at, at + pieceBytes) }
+  for await (const data of frames) yield { data, frames: true }
+}
+
+function readBarrier(host: GroupCopy): Promise<void> {
   return new Promise((resolve, reject) => {
     host.group.readBarrier((error) => {
       if (error === undefined) resolve()

@@ -4,23 +4,32 @@ import { crc32 } from 'node:zlib'
  * A backup: a stream of bytes, in a file or not, that states what it holds and can be checked by itself.
  *
  *     0   8 bytes  "ALTHBKUP"
- *     8   u32      format version, 1
+ *     8   u32      format version: 2 if it has topics, else 1, which earlier releases read too
  *     12  blocks
  *
  *     block   u32 length of the data | u8 kind | u32 CRC-32 of number, length, kind and data, seeded with that of the block before | data
- *     blocks  manifest | (group | data ... | groupEnd) ... | end
+ *     blocks  manifest | (group | data ... | groupEnd) ... | (partition | data ... | frames ... | groupEnd) ... | end
  *
- * Numbers are little endian. The data of `manifest`, `group`, `groupEnd` and `end` is JSON; `data` blocks are the group's snapshot, cut anywhere. As each
+ * Numbers are little endian. The data of `manifest`, `group`, `partition`, `groupEnd` and `end` is JSON; `data` blocks are the group's snapshot, cut anywhere;
+ * `frames` blocks are whole frames of a partition's segments. As each
  * checksum begins with the one before, a block that is missing, doubled or of another backup fails. `groupEnd` and `end` carry SHA-256 digests besides: of the
  * group's data, and of every byte of the backup before the `end` block.
  */
-export const backupFormatVersion = 1
+export const backupFormatVersions = { stores: 1, topics: 2 } as const
 export const backupHeadBytes = 12
 export const blockHeadBytes = 9
 /** Past it a block is damaged for certain. Data blocks have 256 KiB. */
 export const blockBytesMax = 4 * 1024 * 1024
 
-export const blockKinds = { manifest: 1, group: 2, data: 3, groupEnd: 4, end: 5 } as const
+export const blockKinds = {
+  manifest: 1,
+  group: 2,
+  data: 3,
+  groupEnd: 4,
+  end: 5,
+  partition: 6,
+  frames: 7,
+} as const
 export type BlockKind = (typeof blockKinds)[keyof typeof blockKinds]
 
 export const backupMagic = 'ALTHBKUP'
@@ -38,6 +47,8 @@ export interface BackupManifest {
   readonly withoutAccess: boolean
   /** Read without asking the leader: it may lack the last acknowledged writes. */
   readonly serializable: boolean
+  /** Topics have their settings and offsets, but no messages. */
+  readonly withoutMessages?: boolean
 }
 
 /** One group's part: its store at one moment. */
@@ -53,6 +64,15 @@ export interface BackupGroup {
   readonly leases: number
 }
 
+/** One partition of a topic, at a moment after those of all stores. */
+export interface BackupPartition {
+  readonly group: number
+  readonly topic: string
+  readonly partition: number
+  readonly start: number
+  readonly end: number
+}
+
 export interface BackupGroupEnd {
   /** Of the group's data. */
   readonly bytes: number
@@ -66,10 +86,10 @@ export interface BackupEnd {
   readonly sha256: string
 }
 
-export function backupHead(): Uint8Array {
+export function backupHead(hasTopics = false): Uint8Array {
   const head = Buffer.alloc(backupHeadBytes)
   head.write(backupMagic, 'latin1')
-  head.writeUInt32LE(backupFormatVersion, 8)
+  head.writeUInt32LE(hasTopics ? backupFormatVersions.topics : backupFormatVersions.stores, 8)
   return head
 }
 

@@ -3,12 +3,13 @@ import { textFromBytes } from '../../../base/bytes.ts'
 import { AlthingError } from '../../../contracts/errors.ts'
 import {
   type BackupEnd,
-  backupFormatVersion,
+  backupFormatVersions,
   type BackupGroup,
   type BackupGroupEnd,
   backupHeadBytes,
   backupMagic,
   type BackupManifest,
+  type BackupPartition,
   blockBytesMax,
   blockChecksum,
   blockHeadBytes,
@@ -19,8 +20,9 @@ import { ByteSource } from './byte-source.ts'
 export type BackupPart =
   | { readonly type: 'manifest'; readonly manifest: BackupManifest }
   | { readonly type: 'group'; readonly group: BackupGroup }
+  | { readonly type: 'partition'; readonly partition: BackupPartition }
   /** Valid for as long as the caller wants: it is not written over. */
-  | { readonly type: 'data'; readonly data: Uint8Array }
+  | { readonly type: 'data' | 'frames'; readonly data: Uint8Array }
   | { readonly type: 'groupEnd'; readonly end: BackupGroupEnd }
   | { readonly type: 'end'; readonly end: BackupEnd }
 
@@ -55,6 +57,7 @@ class BackupScan {
   #checksum = 0
   #last: number = 0
   #groups = 0
+  #isPartition = false
   #group: { readonly digest: Hash; bytes: number } | undefined
 
   constructor(name: string) {
@@ -71,10 +74,10 @@ class BackupScan {
     if (head.length < backupHeadBytes || head.toString('latin1', 0, 8) !== backupMagic)
       throw this.corrupt('this is no backup of Althing')
     const version = head.readUInt32LE(8)
-    if (version !== backupFormatVersion) {
+    if (version !== backupFormatVersions.stores && version !== backupFormatVersions.topics) {
       throw new AlthingError(
         'incompatible-peer',
-        `${this.#name} has backup format ${version}, but this program reads ${backupFormatVersion}`,
+        `${this.#name} has backup format ${version}, but this program reads up to ${backupFormatVersions.topics}`,
       )
     }
     this.#digest.update(head)
@@ -109,13 +112,17 @@ class BackupScan {
       case blockKinds.manifest:
         return { type: 'manifest', manifest: this.#json(data) }
       case blockKinds.group:
+      case blockKinds.partition:
         this.#groups++
         this.#group = { digest: createHash('sha256'), bytes: 0 }
+        this.#isPartition = kind === blockKinds.partition
+        if (this.#isPartition) return { type: 'partition', partition: this.#json(data) }
         return { type: 'group', group: this.#json(data) }
       case blockKinds.data:
+      case blockKinds.frames:
         this.#group?.digest.update(data)
         if (this.#group !== undefined) this.#group.bytes += data.length
-        return { type: 'data', data }
+        return { type: kind === blockKinds.data ? 'data' : 'frames', data }
       case blockKinds.groupEnd:
         return { type: 'groupEnd', end: this.#groupEnd(this.#json(data)) }
       default:
@@ -124,15 +131,17 @@ class BackupScan {
   }
 
   #mayCome(kind: number): boolean {
-    const { manifest, group, data, groupEnd, end } = blockKinds
+    const { manifest, group, partition, data, frames, groupEnd, end } = blockKinds
     switch (this.#last) {
       case 0:
         return kind === manifest
       case manifest:
       case groupEnd:
-        return kind === group || kind === end
+        return kind === group || kind === partition || kind === end
+      case frames:
+        return kind === frames || kind === groupEnd
       default:
-        return kind === data || kind === groupEnd
+        return kind === data || kind === groupEnd || (kind === frames && this.#isPartition)
     }
   }
 

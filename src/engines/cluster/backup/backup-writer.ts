@@ -6,6 +6,7 @@ import {
   type BackupGroupEnd,
   backupHead,
   type BackupManifest,
+  type BackupPartition,
   blockChecksum,
   blockHead,
   type BlockKind,
@@ -26,21 +27,21 @@ export class BackupWriter {
     return this.#bytes
   }
 
-  begin(manifest: BackupManifest): Uint8Array[] {
-    return [...this.#count([backupHead()]), ...this.#block(blockKinds.manifest, jsonBytes(manifest))]
+  begin(manifest: BackupManifest, hasTopics = false): Uint8Array[] {
+    return [...this.#count([backupHead(hasTopics)]), ...this.#block(blockKinds.manifest, jsonBytes(manifest))]
   }
 
-  beginGroup(group: BackupGroup): Uint8Array[] {
+  beginGroup(group: BackupGroup | BackupPartition): Uint8Array[] {
     this.#group = { digest: createHash('sha256'), bytes: 0 }
     this.#groups++
-    return this.#block(blockKinds.group, jsonBytes(group))
+    return this.#block('topic' in group ? blockKinds.partition : blockKinds.group, jsonBytes(group))
   }
 
-  data(data: Uint8Array): Uint8Array[] {
+  data(data: Uint8Array, kind: 'data' | 'frames' = 'data'): Uint8Array[] {
     const group = this.#openGroup()
     group.digest.update(data)
     group.bytes += data.byteLength
-    return this.#block(blockKinds.data, data)
+    return this.#block(blockKinds[kind], data)
   }
 
   endGroup(): Uint8Array[] {

@@ -1,11 +1,15 @@
 import { AlthingError, invalidArgument } from '../../../contracts/errors.ts'
 import type { Random } from '../../../contracts/world.ts'
+import { PartitionModel } from '../../../models/log/partition-model.ts'
 import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
 import type { Configuration, NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
-import type { NodeStorage } from '../../../replication/storage/node-storage.ts'
+import type { NodeStorage, OpenedGroup } from '../../../replication/storage/node-storage.ts'
 import type { Member } from '../../../replication/transport/peer-transport.ts'
+import { PartitionRestorer } from '../../log/frozen-partition.ts'
+import { logModel } from '../../log/topic-catalog.ts'
 import { ownGroupName } from '../groups/group-descriptor.ts'
+import type { BackupPart } from './backup-reader.ts'
 import {
   bumpRevisionDefault,
   descriptorsIn,
@@ -32,8 +36,17 @@ export interface RestoredGroup {
   readonly configuration: Configuration
 }
 
+/** One partition of a topic in the new cluster. */
+export interface RestoredPartition {
+  readonly id: GroupId
+  /** `undefined`: the backup lacks it, and it begins empty. */
+  readonly snapshot: readonly Uint8Array[] | undefined
+  readonly configuration: Configuration
+}
+
 export interface RestorePlan {
   readonly groups: readonly RestoredGroup[]
+  readonly partitions: readonly RestoredPartition[]
 }
 
 /** Where a new cluster begins: before any log, its groups have these states. */
@@ -49,7 +62,9 @@ export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions)
   checkBump(bumpRevision)
   const own = backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
   const others = own.group === 1 ? backup.groups.filter((each) => each !== own) : []
-  const descriptors = descriptorsIn(own.state).filter(({ id }) => others.some(({ group }) => group === id))
+  const descriptors = descriptorsIn(own.state).filter(
+    ({ id, model }) => model === logModel || others.some(({ group }) => group === id),
+  )
   const placement = placeRestored(descriptors, ids)
   const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
   const ownState = restoredOwnState(restoredState(own.state, bumpRevision), ids, placement)
@@ -62,26 +77,74 @@ export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions)
     const configuration = { voters: [...voters].sort((a, b) => a - b) }
     groups.push({ id: group, name, state: restoredState(state, bumpRevision), configuration })
   }
-  return { groups }
+  const partitions = descriptors
+    .filter(({ model }) => model === logModel)
+    .map(({ id }) => ({
+      id,
+      snapshot: backup.partitions.find(({ group }) => group === id)?.snapshot,
+      configuration: { voters: (placement.get(id) ?? []).toSorted((a, b) => a - b), model: logModel },
+    }))
+  return { groups, partitions }
 }
 
 /**
  * Writes into the empty storage of member `node` what the plan gives it: durable when resolved. The node that is started on it finds the state as a snapshot that its log
- * begins after. Rejects with `conflict` when the storage is not empty.
+ * begins after. Rejects with `conflict` when the storage is not empty. `readAgain` gives the backup once more, for the records of topics.
  */
-export async function restoreNode(storage: NodeStorage, node: NodeId, plan: RestorePlan): Promise<void> {
+export async function restoreNode(
+  storage: NodeStorage,
+  node: NodeId,
+  plan: RestorePlan,
+  readAgain?: () => AsyncIterable<BackupPart>,
+): Promise<void> {
   if (!storage.created || storage.groups.size > 0)
     throw new AlthingError(
       'conflict',
       'the folder holds data already: a backup is restored into an empty one',
     )
-  for (const { id, state, configuration } of plan.groups) {
-    if (!configuration.voters.includes(node)) continue
+  const own = plan.partitions.filter(({ configuration }) => configuration.voters.includes(node))
+  await restorePartitions(storage, own, readAgain)
+  for (const { id, state, configuration } of plan.groups)
+    if (configuration.voters.includes(node))
+      await beginWith(await storage.createGroup(id, configuration), configuration, writeSnapshot(state))
+}
+
+async function restorePartitions(
+  storage: NodeStorage,
+  partitions: readonly RestoredPartition[],
+  readAgain: (() => AsyncIterable<BackupPart>) | undefined,
+): Promise<void> {
+  const left = new Map(partitions.map((each) => [each.id, each]))
+  const open = async ({ id, snapshot, configuration }: RestoredPartition) => {
+    left.delete(id)
     const opened = await storage.createGroup(id, configuration)
-    const meta = { ...beginning, configuration }
-    await opened.storage.saveSnapshot(meta, writeSnapshot(state))
-    await opened.storage.resetTo(meta, { term: beginning.term, vote: 0 })
+    const model = new PartitionModel()
+    if (snapshot !== undefined) model.restore(snapshot)
+    const restorer = await PartitionRestorer.open(opened.files, model)
+    return { restorer, finish: async () => await beginWith(opened, configuration, await restorer.finish()) }
   }
+  for (const each of partitions) if (each.snapshot === undefined) await (await open(each)).finish()
+  let current: Awaited<ReturnType<typeof open>> | undefined
+  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
+    const wanted = part.type === 'partition' ? left.get(part.partition.group) : undefined
+    if (wanted !== undefined) current = await open(wanted)
+    else if (part.type === 'frames') await current?.restorer.add(part.data)
+    else if (part.type === 'groupEnd') {
+      await current?.finish()
+      current = undefined
+    }
+  }
+  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost partitions since it was checked')
+}
+
+async function beginWith(
+  { storage }: OpenedGroup,
+  configuration: Configuration,
+  snapshot: Iterable<Uint8Array>,
+): Promise<void> {
+  const meta = { ...beginning, configuration }
+  await storage.saveSnapshot(meta, snapshot)
+  await storage.resetTo(meta, { term: beginning.term, vote: 0 })
 }
 
 /** The id of a new cluster: members and clients of the old one are refused by it, whatever addresses it has. */

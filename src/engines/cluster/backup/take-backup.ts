@@ -1,7 +1,8 @@
-import { AlthingError } from '../../../contracts/errors.ts'
+import { AlthingError, asAlthingError, refusal } from '../../../contracts/errors.ts'
 import { malformed } from '../protocol.ts'
 import type { CalledNode } from '../operating/operator-links.ts'
-import type { BackupGroup, BackupManifest } from './backup-format.ts'
+import type { BackupGroup, BackupManifest, BackupPartition } from './backup-format.ts'
+import type { ListedPartition } from './backup-topics.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { answerFields } from './answer-fields.ts'
 
@@ -14,6 +15,10 @@ export interface TakeBackupOptions {
   readonly withoutAccess?: boolean
   /** Read the node's own copy without asking the leader: for a cluster that has lost its quorum. May lack the last acknowledged writes. */
   readonly serializable?: boolean
+  /** Save the settings and offsets of topics, but not their messages. */
+  readonly withoutMessages?: boolean
+  /** From which node the group of a partition is read; `undefined`: none has a copy. Default: the node of the first group. */
+  nodeOf?(group: number): Promise<CalledNode | undefined>
   /** Told after each piece. */
   onProgress?(bytes: number): void
 }
@@ -22,48 +27,118 @@ export interface TakenBackup {
   readonly manifest: BackupManifest
   readonly groups: readonly BackupGroup[]
   readonly bytes: number
+  readonly partitions?: readonly BackupPartition[]
+  /** Partitions of which no copy was left. Only a `serializable` backup goes on without them. */
+  readonly missing?: readonly ListedPartition[]
 }
 
 /**
  * Reads a backup from the nodes, piece by piece as it is asked for, while they serve. Each group is as it was at one revision of its own, at or after
  * the moment of the call; two groups are not of one moment. Rejects with what the nodes answer; what was handed out is then no whole backup.
+ *
+ * Topics come with the cluster's own group, which lists them. They are read last, so they have every message that an offset or a transaction in a store speaks of.
  */
 export async function* takeBackup(
   options: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
   const writer = new BackupWriter()
   const groups: BackupGroup[] = []
+  const listed: ListedPartition[] = []
   let manifest: BackupManifest | undefined
   for (const { group, node } of options.groups) {
     const begun = await begin(node, group, options)
     try {
       if (manifest === undefined) {
         manifest = { ...begun.origin, ...manifestOf(options) }
-        yield writer.begin(manifest)
+        yield writer.begin(manifest, begun.partitions.length > 0)
       }
       if (manifest.clusterId !== begun.origin.clusterId)
         throw new AlthingError('incompatible-peer', 'the groups are not of one cluster')
       groups.push(begun.group)
-      yield writer.beginGroup(begun.group)
-      for await (const data of chunksOf(node, begun.id)) {
-        yield writer.data(data)
-        options.onProgress?.(writer.bytes)
-      }
-      yield writer.endGroup()
+      listed.push(...begun.partitions)
+      yield* section(writer, begun.group, chunksOf(node, begun.id), options)
     } finally {
-      // A node that cannot be told closes it by itself after a while.
-      await node.operate('backup.end', { id: begun.id }).catch(() => {})
+      await end(node, begun.id)
     }
   }
   if (manifest === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
+  const topics = listed.length === 0 ? {} : yield* takePartitions(writer, listed, options)
   yield writer.end()
-  return { manifest, groups, bytes: writer.bytes }
+  return { manifest, groups, ...topics, bytes: writer.bytes }
+}
+
+async function* takePartitions(
+  writer: BackupWriter,
+  listed: readonly ListedPartition[],
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], Pick<TakenBackup, 'partitions' | 'missing'>, undefined> {
+  const {
+    nodeOf = async () => options.groups[0]?.node,
+    withoutMessages = false,
+    serializable = false,
+  } = options
+  const partitions: BackupPartition[] = []
+  const missing: ListedPartition[] = []
+  for (const each of listed) {
+    const node = await nodeOf(each.group)
+    if (node === undefined) {
+      if (!serializable) throw unreadable(each, refusal('unavailable', 'no member that answers has a copy'))
+      missing.push(each)
+      continue
+    }
+    const answer = await node
+      .operate('backup.partition', { group: each.group, withoutMessages, serializable })
+      .catch((error: unknown) => Promise.reject(unreadable(each, asAlthingError(error))))
+    const whole = wholeIn(answerFields(answer))
+    try {
+      const partition = { ...each, start: whole('start'), end: whole('end') }
+      partitions.push(partition)
+      yield* section(writer, partition, chunksOf(node, whole('id')), options)
+    } finally {
+      await end(node, whole('id'))
+    }
+  }
+  return { partitions, missing }
+}
+
+async function* section(
+  writer: BackupWriter,
+  head: BackupGroup | BackupPartition,
+  chunks: ReturnType<typeof chunksOf>,
+  { onProgress }: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], void, undefined> {
+  yield writer.beginGroup(head)
+  for await (const [data, kind] of chunks) {
+    yield writer.data(data, kind)
+    onProgress?.(writer.bytes)
+  }
+  yield writer.endGroup()
+}
+
+/** A node that cannot be told closes it by itself after a while. */
+async function end(node: CalledNode, id: number): Promise<void> {
+  await node.operate('backup.end', { id }).catch(() => {})
+}
+
+function unreadable({ topic, partition }: ListedPartition, cause: AlthingError): AlthingError {
+  const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
+  const problem = `partition ${partition} of topic ${topic} cannot be read: ${cause.message}. ${advice}`
+  return new AlthingError(cause.code, problem, { cause })
+}
+
+function wholeIn(answer: Readonly<Record<string, unknown>>): (name: string) => number {
+  return (name) => {
+    const value = answer[name]
+    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw malformed(`answer: ${name}`)
+    return value
+  }
 }
 
 interface Begun {
   readonly id: number
   readonly origin: Pick<BackupManifest, 'clusterId' | 'node' | 'version'>
   readonly group: BackupGroup
+  readonly partitions: readonly ListedPartition[]
 }
 
 async function begin(
@@ -72,13 +147,11 @@ async function begin(
   { withoutAccess = false, serializable = false }: TakeBackupOptions,
 ): Promise<Begun> {
   const answer = answerFields(await node.operate('backup.begin', { group, withoutAccess, serializable }))
-  const whole = (name: string): number => {
-    const value = answer[name]
-    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw malformed(`answer: ${name}`)
-    return value
-  }
+  const whole = wholeIn(answer)
   return {
     id: whole('id'),
+    // A node of an earlier release has no topics.
+    partitions: (answer['partitions'] ?? []) as ListedPartition[],
     origin: {
       clusterId: String(answer['clusterId']),
       node: whole('node'),
@@ -96,16 +169,25 @@ async function begin(
   }
 }
 
-function manifestOf({ takenAtMs, withoutAccess = false, serializable = false }: TakeBackupOptions) {
-  return { takenAtMs: Math.round(takenAtMs), withoutAccess, serializable }
+function manifestOf(options: TakeBackupOptions) {
+  const { takenAtMs, withoutAccess = false, serializable = false, withoutMessages = false } = options
+  return {
+    takenAtMs: Math.round(takenAtMs),
+    withoutAccess,
+    serializable,
+    ...(withoutMessages && { withoutMessages }),
+  }
 }
 
-async function* chunksOf(node: CalledNode, id: number): AsyncGenerator<Uint8Array, void, undefined> {
+async function* chunksOf(
+  node: CalledNode,
+  id: number,
+): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
   for (let offset = 0; ; ) {
-    const { data, done } = answerFields(await node.operate('backup.read', { id, offset }))
+    const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
     if (!(data instanceof Uint8Array)) throw malformed('answer: data')
     if (done === true) return
-    yield data
+    yield [data, frames === true ? 'frames' : 'data']
     offset += data.byteLength
   }
 }

@@ -1,10 +1,13 @@
 import { errorText } from '../../../base/error-text.ts'
 import { runToEnd } from '../../../base/run-to-end.ts'
 import { AlthingError } from '../../../contracts/errors.ts'
+import { PartitionModel } from '../../../models/log/partition-model.ts'
 import type { StoreState } from '../../../models/store/snapshot.ts'
 import { SnapshotReader } from '../../../models/store/snapshot-reader.ts'
-import type { BackupEnd, BackupGroup, BackupManifest } from './backup-format.ts'
+import { framesIn } from '../../log/frame.ts'
+import type { BackupEnd, BackupGroup, BackupManifest, BackupPartition } from './backup-format.ts'
 import { readBackup } from './backup-reader.ts'
+import { type ListedPartition, partitionsIn } from './backup-topics.ts'
 
 export interface VerifiedGroup extends BackupGroup {
   /** Of its data in the backup. */
@@ -12,31 +15,78 @@ export interface VerifiedGroup extends BackupGroup {
   readonly state: StoreState
 }
 
+export interface VerifiedPartition extends BackupPartition {
+  /** Of its model. Its records are not kept in memory. */
+  readonly snapshot: readonly Uint8Array[]
+}
+
 export interface VerifiedBackup {
   readonly manifest: BackupManifest
   readonly groups: readonly VerifiedGroup[]
+  readonly partitions: readonly VerifiedPartition[]
+  /** Partitions that the cluster's own group lists, and the backup lacks. */
+  readonly missing: readonly ListedPartition[]
   readonly end: BackupEnd
 }
 
 /**
- * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the whole in memory. Rejects with `corrupt`, naming
+ * Reads all of a backup, checks it, and builds each group's state from it: what this accepts can be restored. Holds the stores in memory. Rejects with `corrupt`, naming
  * `name` and the offset, or `incompatible-peer`.
  */
 export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: string): Promise<VerifiedBackup> {
   let manifest: BackupManifest | undefined
   let end: BackupEnd | undefined
-  let open: OpenGroup | undefined
+  let open: OpenGroup | OpenPartition | undefined
+  const partitions: VerifiedPartition[] = []
   const groups: VerifiedGroup[] = []
   for await (const part of readBackup(source, name)) {
     if (part.type === 'manifest') manifest = part.manifest
     else if (part.type === 'group') open = new OpenGroup(part.group, name)
-    else if (part.type === 'data') open?.add(part.data)
+    else if (part.type === 'partition') open = new OpenPartition(part.partition, name)
     else if (part.type === 'end') end = part.end
+    else if (part.type !== 'groupEnd') open?.add(part.data, part.type)
+    else if (open instanceof OpenPartition) partitions.push(open.finish())
     else if (open !== undefined) groups.push(open.finish(part.end.bytes))
   }
   if (manifest === undefined || end === undefined)
     throw new AlthingError('corrupt', `${name} ends before its end`)
-  return { manifest, groups, end }
+  const own = groups.find(({ group }) => group === 1)
+  const saved = new Set(partitions.map(({ group }) => group))
+  const listed = own === undefined ? [] : readOf(name, own, () => partitionsIn(own.state))
+  return { manifest, groups, partitions, missing: listed.filter(({ group }) => !saved.has(group)), end }
+}
+
+class OpenPartition {
+  readonly #partition: BackupPartition
+  readonly #name: string
+  readonly #snapshot: Uint8Array[] = []
+  #end = 0
+
+  constructor(partition: BackupPartition, name: string) {
+    this.#partition = partition
+    this.#name = name
+  }
+
+  add(data: Uint8Array, kind: 'data' | 'frames'): void {
+    if (kind === 'data') this.#snapshot.push(data)
+    else readOf(this.#name, this.#partition, () => this.#follow(data))
+  }
+
+  finish(): VerifiedPartition {
+    readOf(this.#name, this.#partition, () => {
+      const model = new PartitionModel()
+      model.restore(this.#snapshot)
+      if (model.highWatermark !== this.#partition.end) throw new Error(`it ends at ${model.highWatermark}`)
+    })
+    return { ...this.#partition, snapshot: this.#snapshot }
+  }
+
+  #follow(frames: Uint8Array): void {
+    for (const { offset, end } of framesIn(frames)) {
+      if (offset < this.#end || end > this.#partition.end) throw new Error(`offset ${offset} is out of place`)
+      this.#end = end
+    }
+  }
 }
 
 class OpenGroup {
@@ -50,25 +100,25 @@ class OpenGroup {
   }
 
   add(data: Uint8Array): void {
-    this.#read(() => runToEnd(this.#reader.add(data)))
+    readOf(this.#name, this.#group, () => runToEnd(this.#reader.add(data)))
   }
 
   finish(bytes: number): VerifiedGroup {
     const { group, revision, keys } = this.#group
-    const state = this.#read(() => runToEnd(this.#reader.finish()))
+    const state = readOf(this.#name, this.#group, () => runToEnd(this.#reader.finish()))
     const { revision: found, current } = state.keys
     if (found === revision && current.size === keys) return { ...this.#group, bytes, state }
     const problem = `has revision ${found} and ${current.size} keys, not ${revision} and ${keys}`
     throw new AlthingError('corrupt', `${this.#name}: group ${group} ${problem}`)
   }
+}
 
-  #read<T>(read: () => T): T {
-    try {
-      return read()
-    } catch (cause) {
-      const why = errorText(cause)
-      const problem = `${this.#name}: group ${this.#group.group} cannot be read: ${why}`
-      throw new AlthingError('corrupt', problem, { cause })
-    }
+function readOf<T>(name: string, { group }: { readonly group: number }, read: () => T): T {
+  try {
+    return read()
+  } catch (cause) {
+    throw new AlthingError('corrupt', `${name}: group ${group} cannot be read: ${errorText(cause)}`, {
+      cause,
+    })
   }
 }

@@ -3,6 +3,7 @@ import type { World } from '../../../contracts/world.ts'
 import { membersOf } from '../../../protocols/raft/configuration.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
+import type { GroupCopy } from '../../core/group-copy.ts'
 import type { StoreHost } from '../../core/store-host.ts'
 import { type HostedGroup, registerBackupCalls } from '../backup/backup-calls.ts'
 import { readLastBackup } from '../backup/last-backup.ts'
@@ -32,6 +33,8 @@ export interface OperationsOptions {
   access(): NodeAccess | undefined
   /** Groups of which this node has a copy now, and that hold stores. */
   groups(): readonly HostedGroup[]
+  /** This node's copy of a group of any model. */
+  copyOf(group: GroupId): GroupCopy | undefined
   /** See {@link TroubledGroups}. */
   troubled(): readonly TroubledGroup[]
   /** Stops the node for good. */

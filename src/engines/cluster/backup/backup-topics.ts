@@ -1,0 +1,18 @@
+import { textFromBytes } from '../../../base/bytes.ts'
+import type { Partition } from '../../../contracts/log.ts'
+import type { KeyValue } from '../../../contracts/store.ts'
+import type { StoreState } from '../../../models/store/snapshot.ts'
+import { type TopicEntry, topicsPrefix } from '../../log/topic-catalog.ts'
+import { keysWithPrefix } from './backup-state.ts'
+
+export interface ListedPartition extends Partition {
+  readonly group: number
+}
+
+/** The partitions of all topics that a state of the cluster's own group lists. */
+export function partitionsIn({ keys: { current } }: StoreState): ListedPartition[] {
+  return keysWithPrefix(current, topicsPrefix).flatMap((key) => {
+    const { settings, groups } = JSON.parse(textFromBytes((current.get(key) as KeyValue).value)) as TopicEntry
+    return groups.map((group, partition) => ({ topic: settings.name, partition, group }))
+  })
+}
