@@ -222,6 +222,7 @@ describe('a migration', () => {
       // Between any two reads of the migration somebody else is served.
       const busy = Object.assign(Object.create(from) as Store, {
         txn: from.txn.bind(from),
+        openLog: from.openLog?.bind(from),
         range: async (...call: Parameters<Store['range']>) => {
           const reply = await from.range(...call)
           if (call[0].limit !== undefined && isBusy()) await put(from, 'a', String(++reads))

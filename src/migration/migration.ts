@@ -1,5 +1,7 @@
+import { withAnySignal } from '../base/any-signal.ts'
 import { AlthingError, isAlthingError, refusal } from '../contracts/errors.ts'
 import type { KeyRange, Operation, Store } from '../contracts/store.ts'
+import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { foldEvents } from './fold-events.ts'
 import {
@@ -14,6 +16,7 @@ import {
 import { patiently } from './patiently.ts'
 import { reconcile, type Tally } from './reconcile.ts'
 import { TargetWriter } from './target-writer.ts'
+import { TopicMover, type TopicsPass } from './topic-mover.ts'
 
 export interface MigrationOptions {
   readonly from: Store
@@ -23,6 +26,8 @@ export interface MigrationOptions {
   readonly range?: KeyRange
   /** What the new store has in the range already makes way. Default: such a store is refused. */
   readonly replace?: boolean
+  /** Moves only keys, the offsets of consumer groups among them. Default: topics move too, and an engine that cannot take them is refused. */
+  readonly withoutTopics?: boolean
   readonly progressed?: (progress: MigrationProgress) => void
 }
 
@@ -43,42 +48,50 @@ export interface MigrationReport {
   readonly newRevision: number
   /** Passes of comparison: the last found no difference. */
   readonly passes: number
+  /** Topics that were moved. Absent: none. */
+  readonly topics?: number
 }
 
 /** Passes of {@link Migration.cutOver} that may find something to mend. */
 const passesMax = 10
 /** Writes that raise the new store's revision, at a time. */
 const raisingAtOnce = 64
+/** Between two passes over the topics, while changes are followed. */
+const topicsEveryMs = 2_000
 
 /**
  * Moves a live store to another engine: copies all keys at one revision, follows the changes since, and, once nobody writes any more, compares both and hands over. Everything that is done
  * stands in both stores, so a run that ended, however it did, is taken up by the next; a run that is followed by another can change nothing.
  *
  * Values come over as they are; revisions and versions begin anew, but later than any that the old store gave, so that fencing tokens go on growing. Keys on leases are not moved:
- * the programs that hold them make them anew where they go.
+ * the programs that hold them make them anew where they go. Messages of topics keep their offsets and times.
  */
 export class Migration {
   readonly #options: MigrationOptions
   readonly #range: KeyRange
   readonly #source: SourceMarker
   readonly #writer: TargetWriter
+  readonly #topics: TopicMover | undefined
 
   private constructor(options: MigrationOptions, source: SourceMarker, target: TargetMarker) {
     this.#options = options
     this.#range = rangeOf(options)
     this.#source = source
+    this.#topics = topicMoverOf(options)
     this.#writer = new TargetWriter({ store: options.to, world: options.world }, target)
   }
 
   /**
    * Begins a migration, or takes up the one that the stores tell of. Rejects with `conflict` when the new store has keys in the range, unless they may be replaced, or is being filled from
-   * another store.
+   * another store, and with `missing-guarantee` when its engine cannot take the topics.
    */
   static async begin(options: MigrationOptions): Promise<Migration> {
     const found = await markerIn(options, options.to)
     if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
     const target = found?.role === 'target' ? found : undefined
     if (target === undefined && options.replace !== true) await assertEmpty(options)
+    const topics = topicMoverOf(options)
+    await topics?.check(target === undefined && options.replace !== true).finally(() => topics.rest())
     const source = await sourceMarker(options, target)
     const run = randomId(options.world)
     const next: TargetMarker =
@@ -97,6 +110,28 @@ export class Migration {
 
   /** Copies, then follows until `signal` fires. Rejects with `conflict` when another run has taken over. */
   async follow(signal: AbortSignal): Promise<void> {
+    const failed = new AbortController()
+    const fail = (error: unknown): void => failed.abort(error)
+    await withAnySignal([signal, failed.signal], (either) =>
+      Promise.all([this.#followKeys(either).catch(fail), this.#followTopics(either).catch(fail)]),
+    )
+    failed.signal.throwIfAborted()
+  }
+
+  async #followTopics(signal: AbortSignal): Promise<void> {
+    const { world } = this.#options
+    try {
+      for (; this.#topics !== undefined && !signal.aborted; await pause(world, topicsEveryMs, signal))
+        await this.#topics.pass(signal).catch((error: unknown) => {
+          // A topic was removed during the pass.
+          if (!isAlthingError(error, 'not-found')) throw error
+        })
+    } finally {
+      await this.#topics?.rest()
+    }
+  }
+
+  async #followKeys(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#writer.marker.phase === 'copy') await this.#copy(signal)
       else {
@@ -112,17 +147,31 @@ export class Migration {
    * still writes. Afterwards the new store's revision is later than the old one's.
    */
   async cutOver(): Promise<MigrationReport> {
+    try {
+      return await this.#cutOver()
+    } finally {
+      await this.#topics?.rest()
+    }
+  }
+
+  async #cutOver(): Promise<MigrationReport> {
+    let topics = await this.#topics?.pass()
     for (let passes = 1; passes <= passesMax; passes++) {
       const revision = await this.#newestRevision()
       const tally = await this.#pass('comparing', revision, undefined)
       const isWhole = tally !== undefined && tally.differences === 0
-      if (!isWhole || (await this.#newestRevision()) !== revision) continue
+      const before = topics?.state
+      topics = await this.#topics?.pass()
+      if (!isWhole || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
+      assertWhole(topics)
+      await this.#topics?.lowerOffsets(topics?.topics ?? [])
       await this.#raise(revision)
       await this.#markMoved()
       await this.#writer.end()
       const { keys, bytes, leased } = tally
       const newRevision = await this.#newestRevision(this.#options.to)
-      return { keys, bytes, leased, revision, newRevision, passes }
+      const moved = topics?.topics.length ?? 0
+      return { keys, bytes, leased, revision, newRevision, passes, ...(moved > 0 && { topics: moved }) }
     }
     throw refusal(
       'conflict',
@@ -210,6 +259,22 @@ export class Migration {
 
 function rangeOf({ range }: MigrationOptions): KeyRange {
   return range ?? { key: '\u0001', end: null }
+}
+
+function topicMoverOf(options: MigrationOptions): TopicMover | undefined {
+  if (options.withoutTopics === true) return undefined
+  return new TopicMover({ ...options, range: rangeOf(options), replace: options.replace === true })
+}
+
+function assertWhole(topics: TopicsPass | undefined): void {
+  const [of] = topics?.heldUp ?? []
+  if (of === undefined) return
+  const advice =
+    'Stop its writer, wait until its lease has ended, read the topic to its end, and hand over again'
+  throw refusal(
+    'conflict',
+    `partition ${of.partition} of topic ${of.topic} has an open transaction. ${advice}`,
+  )
 }
 
 async function markerIn({ world }: MigrationOptions, store: Store): Promise<Marker | undefined> {

@@ -5,9 +5,9 @@ import { isTest } from './source-tree.ts'
 const blockRows = [
   ['coordination'],
   ['resilience'],
-  ['ids', 'membership', 'migration', 'traffic'],
+  ['ids', 'membership', 'traffic'],
   ['messaging'],
-  ['cache', 'transactions', 'files', 'shards'],
+  ['cache', 'migration', 'transactions', 'files', 'shards'],
   ['compute', 'streams'],
 ]
 const blocks = blockRows.flat()

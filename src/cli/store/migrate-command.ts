@@ -14,6 +14,7 @@ const takes = {
   '<to>': 'URL of the new store',
   '--prefix <prefix>': 'move only keys that start with this',
   '--replace': 'replace what the new store already has there',
+  '--without-topics': 'move only keys; the messages of topics stay where they are',
   '--cut-over': 'finish the move, after all writes to the old store have stopped',
   '--json': 'print JSON',
 } as const
@@ -50,6 +51,7 @@ async function run(from: Althing, to: Althing, options: MigrateOptions): Promise
     world: from.world,
     range: options.prefix === undefined ? undefined : prefixKeyRange(options.prefix),
     replace: options.replace === true,
+    withoutTopics: options.withoutTopics === true,
     progressed: (now) => {
       if (now.step !== step && options.json !== true) process.stderr.write(`${beginOf[now.step]}\n`)
       step = now.step
@@ -92,11 +94,13 @@ const beginOf: Readonly<Record<MigrationProgress['step'], string>> = {
   raising: 'Raising the revision of the new store above the old one ...',
 }
 
-function formatReport({ keys, bytes, leased, revision, newRevision, passes }: MigrationReport): string {
+function formatReport(report: MigrationReport): string {
+  const { keys, bytes, leased, revision, newRevision, passes, topics } = report
+  const moved = topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`
   const held =
     leased === 0 ? '' : `${leased} keys on leases were not copied: running programs create them again.\n`
   return (
-    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${held}` +
+    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${moved}${held}` +
     `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
   )
 }

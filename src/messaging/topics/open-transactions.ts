@@ -16,7 +16,7 @@ export interface Decision {
 
 /** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */
 export async function resolveOpenTransactions(
-  { store, world, log }: { readonly store: Store; readonly world: World; readonly log: Log },
+  { store, world, log }: { readonly store: Store; readonly world: Pick<World, 'logger'>; readonly log: Log },
   of: Partition,
   signal: AbortSignal,
 ): Promise<void> {
