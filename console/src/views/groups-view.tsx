@@ -5,6 +5,7 @@ import { usePolled } from '../live/polled.ts'
 import { Badge, Label } from '../parts/badge.tsx'
 import { Dialog } from '../parts/dialog.tsx'
 import { Field } from '../parts/field.tsx'
+import { ListPanel } from '../parts/list-panel.tsx'
 import { Panel } from '../parts/panel.tsx'
 import { QuotaBar } from '../parts/quota-bar.tsx'
 import { attempt } from '../parts/toasts.tsx'
@@ -41,11 +42,14 @@ export function GroupsView() {
             '',
           ]}
         >
-          {(value ?? []).map((group) => (
-            <GroupRow key={group.id} group={group} onRemove={() => setRemoved(group.name)} />
-          ))}
+          {(value ?? [])
+            .filter((group) => topicOfGroup(group.name) === undefined)
+            .map((group) => (
+              <GroupRow key={group.id} group={group} onRemove={() => setRemoved(group.name)} />
+            ))}
         </Table>
       </Panel>
+      <Partitions groups={value ?? []} />
       {isCreating ? <CreateDialog onClose={() => setCreating(false)} onDone={refresh} /> : null}
       {removed === undefined ? null : (
         <RemoveDialog name={removed} onClose={() => setRemoved(undefined)} onDone={refresh} />
@@ -54,8 +58,48 @@ export function GroupsView() {
   )
 }
 
+const topicOfGroup = (name: string): string | undefined => /^topic:(.+):\d+$/.exec(name)?.[1]
+
+/** They come and go with their topics. */
+function Partitions({ groups }: { readonly groups: readonly GroupView[] }) {
+  return (
+    <ListPanel
+      title={t('groups.partitions')}
+      test="partition-groups"
+      items={groups.filter(({ name }) => topicOfGroup(name) !== undefined)}
+      keyOf={({ name }) => name}
+      columns={[
+        [
+          t('groups.name'),
+          ({ name }) => (
+            <a class="mono" href={`#/topics/${topicOfGroup(name)}`}>
+              {name}
+            </a>
+          ),
+          'break',
+        ],
+        [t('groups.leader'), ({ leader }) => <Leader node={leader} />],
+        [t('groups.copies'), (group) => <Copies group={group} />, 'nowrap'],
+      ]}
+    />
+  )
+}
+
+function Leader({ node }: { readonly node: number }) {
+  if (node === 0) return <Badge tone="bad">{t('elections.nobody')}</Badge>
+  return <Badge tone="accent">{t('member.name', { node })}</Badge>
+}
+
+function Copies({ group }: { readonly group: GroupView }) {
+  return (
+    <>
+      {copiesOf(group)} {group.isSettled ? null : <Badge tone="warn">{t('groups.moving')}</Badge>}
+    </>
+  )
+}
+
 function GroupRow({ group, onRemove }: { readonly group: GroupView; readonly onRemove: () => void }) {
-  const { id, name, leader, term, keys, bytes, quotaBytes, isSettled } = group
+  const { id, name, leader, term, keys, bytes, quotaBytes } = group
   const isOwn = id === 1
   return (
     <tr data-group={name}>
@@ -63,14 +107,10 @@ function GroupRow({ group, onRemove }: { readonly group: GroupView; readonly onR
         <strong class="mono">{name}</strong> {isOwn ? <Label>{t('groups.own')}</Label> : null}
       </td>
       <td>
-        {leader === 0 ? (
-          <Badge tone="bad">{t('elections.nobody')}</Badge>
-        ) : (
-          <Badge tone="accent">{t('member.name', { node: leader })}</Badge>
-        )}
+        <Leader node={leader} />
       </td>
       <td class="nowrap">
-        {copiesOf(group)} {isSettled ? null : <Badge tone="warn">{t('groups.moving')}</Badge>}
+        <Copies group={group} />
       </td>
       <td class="number">{term === 0 ? none : formatCount(term, locale.value)}</td>
       <td class="number">{formatCount(keys, locale.value)}</td>

@@ -5,6 +5,7 @@ import type { GroupStatus } from '../../engines/cluster/node-status.ts'
 import type { CalledNode } from '../../engines/cluster/operating/operator-links.ts'
 import { checkGroup } from '../../engines/cluster/replicas/check-group.ts'
 import { isSound, type ReplicaComparison } from '../../engines/cluster/replicas/compare-replicas.ts'
+import { topicOfGroup } from '../../engines/cluster/topics/topic-calls.ts'
 import { durationMs } from '../arguments.ts'
 import type { MemberAnswer } from '../../node/diagnosis/member-answer.ts'
 import { askMembers } from './ask-members.ts'
@@ -22,7 +23,7 @@ interface CheckReplicasOptions extends TargetOptions {
 export function registerCheckReplicasCommand(check: Command): void {
   check
     .command('replicas')
-    .description('compare the copies of each group; exit code 1 if one differs or is damaged')
+    .description('compare the copies of each store; exit code 1 if one differs or is damaged')
     .option('--url <url>', 'the cluster: althing://HOST:PORT,HOST:PORT (or $ALTHING_URL)')
     .option('--group <name>', 'only this group, by name or number')
     .option('--timeout <duration>', 'how long to wait for the copies', '60s')
@@ -74,11 +75,13 @@ function compare(
   return checkGroup({ world, group: id, name, leader: callOf(leader), replicas, timeoutMs })
 }
 
-/** Each group as the one that leads it says. Rejects with `unavailable` when a group has no leader. */
+/** Each store's group as the one that leads it says. Rejects with `unavailable` when a group has no leader. */
 async function leadersOf(nodes: ReadonlyMap<number, CalledNode>): Promise<GroupStatus[]> {
   const lists = await Promise.all([...nodes.values()].map((node) => node.operate('node.groups')))
   const groups = new Map<number, GroupStatus | undefined>()
   for (const group of lists.flat() as unknown as GroupStatus[]) {
+    // The copies of a partition differ by design: each compacts when it likes.
+    if (topicOfGroup(group.name) !== undefined) continue
     const known = groups.get(group.id)
     const isNewer = group.role === 'leader' && group.term > (known?.term ?? 0)
     groups.set(group.id, isNewer ? group : known)

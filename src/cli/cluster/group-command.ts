@@ -13,7 +13,7 @@ export function registerGroupCommand(program: Command): void {
     .command('group')
     .description('list, create and remove groups, which are separate stores')
   addOperatorCommand(group, 'list', {
-    about: 'show the groups and where their copies are',
+    about: 'show the groups and where their copies are; topic:NAME:N is a partition of a topic',
     call: 'group.list',
     show: (groups: readonly Pick<GroupView, 'id' | 'name' | 'members' | 'isSettled'>[]) =>
       formatTable([

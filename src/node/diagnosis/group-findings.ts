@@ -1,4 +1,6 @@
+import { grouped } from '../../base/grouped.ts'
 import type { TroubledGroup } from '../../engines/cluster/operating/troubled-groups.ts'
+import { topicOfGroup } from '../../engines/cluster/topics/topic-calls.ts'
 import { type Finding, problem, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
 
@@ -8,7 +10,18 @@ const command = 'althing group list'
 export function groupFindings(members: readonly MemberAnswer[]): Finding[] {
   const troubled = leaderAmong(members)?.operations?.troubled ?? []
   const stopped = new Set(troubled.filter(({ trouble }) => trouble === 'no-majority').map(({ name }) => name))
-  return [...troubled.map(troubledFinding), ...leaderlessFindings(members, stopped)]
+  return [...troubledFindings(troubled), ...leaderlessFindings(members, stopped)]
+}
+
+/** One lost node troubles many partitions alike, so the first of a topic speaks for the others. */
+function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
+  const alike = grouped(troubled, ({ name, trouble }) => `${trouble} ${topicOfGroup(name) ?? `:${name}`}`)
+  return [...alike.values()].map(([first, ...others]) => {
+    const finding = troubledFinding(first as TroubledGroup)
+    if (others.length === 0) return finding
+    const more = `more partitions of topic ${topicOfGroup(first?.name ?? '')} with this trouble: ${others.length}`
+    return { ...finding, message: `${finding.message}; ${more}` }
+  })
 }
 
 function troubledFinding(group: TroubledGroup): Finding {

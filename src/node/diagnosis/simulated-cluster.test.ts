@@ -118,6 +118,18 @@ describe('in a simulated cluster the doctor finds, and finds no more once it is 
       await ward.isWell('groups')
     }))
 
+  test('the partitions of a topic that lack a copy, as one finding', () =>
+    inWard(22, async (ward) => {
+      const { cluster, world } = ward
+      cluster.processOf(followerOf(cluster)).crash()
+      await sleep(world, 5_000)
+      await (await cluster.store(world).openLog()).create({ name: 'orders', partitions: 3 })
+      await sleep(world, 5_000)
+      expect((await ward.finds('groups', 'warning')).message).toMatch(
+        /^group topic:orders:0 has 2 of 3 copies, .*; more partitions of topic orders with this trouble: 2$/,
+      )
+    }))
+
   test('a group that was created while a member was down, until it has the copy that it lacks', () =>
     inWard(22, async (ward) => {
       const { cluster, world } = ward

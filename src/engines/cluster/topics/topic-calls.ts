@@ -14,3 +14,8 @@ export const topicVerbs = {
 export function partitionGroupName(topic: string, partition: number): string {
   return `topic:${topic}:${partition}`
 }
+
+/** The topic that a group is a partition of; `undefined` for any other group. */
+export function topicOfGroup(name: string): string | undefined {
+  return /^topic:(.+):\d+$/.exec(name)?.[1]
+}
