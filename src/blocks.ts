@@ -137,6 +137,7 @@ export const blocks = {
       log: () => import('./testing/recipe-simulation/workloads/log.ts'),
       topics: () => import('./testing/recipe-simulation/workloads/topics.ts'),
     },
+    operations: () => import('./messaging/topics/topic-operations.ts'),
   },
   caches: {
     needs: cacheRequirements,

@@ -26,6 +26,8 @@ import { t as resilienceText } from './views/resilience/text.ts'
 import { SchedulesView } from './views/schedules/schedules-view.tsx'
 import { t as scheduleText } from './views/schedules/text.ts'
 import { ServicesView } from './views/services-view.tsx'
+import { t as topicText } from './views/topics/text.ts'
+import { TopicsView } from './views/topics/topics-view.tsx'
 import { t as traceText } from './views/traces/text.ts'
 import { TracesView } from './views/traces/traces-view.tsx'
 import { TrafficView } from './views/traffic/traffic-view.tsx'
@@ -70,6 +72,7 @@ export const menu = {
   },
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
+  topics: { page: TopicsView, title: () => topicText('title') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
   compute: { page: ComputeView, title: () => computeText('title') },
   caches: { page: CachesView, title: () => cacheText('title') },

@@ -1,4 +1,5 @@
 import type { z } from 'zod'
+import type { Log } from '../contracts/log.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import type { SecretKeys } from './config/secret-box.ts'
@@ -11,6 +12,8 @@ export interface Desk {
   /** The store, with the rights of who asks. */
   readonly store: Store
   readonly world: World
+  /** Where topics are kept, with the rights of who asks. Default: in the store's own log. */
+  readonly openLog?: (() => Promise<Log>) | undefined
   /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
   secrets(): SecretKeys
   /** The name to record for a change: that of who has signed in, else the given one. `undefined`: nobody is named. */

@@ -14,6 +14,22 @@ interface QueueGauges {
   readonly perSecond?: Readonly<Record<string, number>> | undefined
 }
 
+interface TopicGauges {
+  readonly name: string
+  readonly messages: number
+  readonly bytes?: number | undefined
+  readonly partitions: readonly { readonly problem?: string | undefined; readonly heldUp?: unknown }[]
+  readonly groups: readonly GroupGauges[]
+}
+
+/** A consumer group of a topic. */
+interface GroupGauges {
+  readonly name: string
+  readonly members: readonly unknown[]
+  readonly lag: number
+  readonly unreadSinceMs?: number | undefined
+}
+
 /** A cache of the cluster's own store, summed over the processes that have it open. */
 interface CacheGauges {
   readonly name: string
@@ -55,6 +71,7 @@ export interface BlockGauges {
     | undefined
   readonly compute?: ComputeGauges | undefined
   readonly queues: readonly QueueGauges[]
+  readonly topics?: readonly TopicGauges[] | undefined
   readonly caches: readonly CacheGauges[]
   readonly policies: readonly PolicyGauges[]
   /** When the store last refused a write under a lock that had been lost. */
@@ -80,6 +97,30 @@ export const blockMetrics: MetricTable<BlockGauges> = {
       queues.flatMap(({ name, perSecond = {} }) =>
         Object.entries(perSecond).map((rate): Series => [name, ...rate]),
       ),
+  ],
+
+  'topic_messages{topic}': ['Offsets that a topic keeps', ({ topics = [] }) => byName(topics, 'messages')],
+  'topic_bytes{topic}': ['Size of one copy of a topic', ({ topics = [] }) => byName(topics, 'bytes')],
+  'topic_partitions{topic,state}': [
+    'Partitions of a topic; those that do not answer; those whose readers an open transaction holds up',
+    ({ topics = [] }) =>
+      topics.flatMap(({ name, partitions }): Series[] => [
+        [name, 'all', partitions.length],
+        [name, 'silent', partitions.filter(({ problem }) => problem !== undefined).length],
+        [name, 'held', partitions.filter(({ heldUp }) => heldUp !== undefined).length],
+      ]),
+  ],
+  'topic_lag{topic,group}': [
+    'Offsets that a consumer group has not committed yet',
+    ({ topics }) => byGroup(topics, ({ lag }) => lag),
+  ],
+  'topic_unread_timestamp_seconds{topic,group}': [
+    'When the oldest message was published that a consumer group has not read',
+    ({ topics }) => byGroup(topics, ({ unreadSinceMs }) => seconds(unreadSinceMs)),
+  ],
+  'topic_members{topic,group}': [
+    'Members of a consumer group',
+    ({ topics }) => byGroup(topics, ({ members }) => members.length),
   ],
 
   'compute_tasks{tenant,state}': [
@@ -150,6 +191,15 @@ type Named<Field extends string> = { readonly name: string } & { readonly [Key i
 
 function byName<Field extends string>(all: readonly Named<NoInfer<Field>>[], field: Field): Series[] {
   return all.map((each) => [each.name, each[field]])
+}
+
+function byGroup(
+  topics: BlockGauges['topics'],
+  valueOf: (group: GroupGauges) => number | undefined,
+): Series[] {
+  return (topics ?? []).flatMap(({ name, groups }) =>
+    groups.map((group): Series => [name, group.name, valueOf(group)]),
+  )
 }
 
 /** The name of each field is the value of the second label. */

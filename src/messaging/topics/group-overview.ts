@@ -100,7 +100,10 @@ function hasMembers({ topic, group }: GroupKeys): AlthingError {
   return refusal('conflict', `group '${group}' of '${topic}' has members; stop them first`, { topic, group })
 }
 
-function lagOf(view: GroupView, states: readonly PartitionDescription[]): GroupLag {
+export function lagOf(
+  view: GroupView,
+  states: readonly Pick<PartitionDescription, 'partition' | 'start' | 'end'>[],
+): GroupLag {
   const partitions = states.map(({ partition, start, end }) => {
     const committed = view.offsets.get(partition)
     const owner = view.owners.get(partition)

@@ -22,6 +22,9 @@ import { CacheOverview } from '../../cache/cache-overview.ts'
 import { PoolView } from '../../compute/pool-view.ts'
 import { readUnfinished } from '../../transactions/sagas/unfinished.ts'
 import { PolicyOverview } from '../../resilience/cluster/policy-overview.ts'
+import { prefixRange } from '../../base/bytes.ts'
+import { topicsPrefix } from '../../engines/log/topic-catalog.ts'
+import { reportTopics } from '../../messaging/topics/operating/topic-report.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
 import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
 import type { BlockGauges } from '../../observe/block-metrics.ts'
@@ -199,7 +202,7 @@ function watchAlerts(
 /** Only the leader tells of them, so that sums over all nodes are right. A scrape does not wait for a store that cannot answer. */
 async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<BlockGauges> {
   if (node.status().role !== 'leader') return { queues: [], caches: [], policies: [], sessions: [] }
-  const [queues, caches, { policies }, sessions, refused, compute, unfinished] = await Promise.all([
+  const [queues, caches, { policies }, sessions, refused, compute, unfinished, topics] = await Promise.all([
     new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
     new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
     new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
@@ -209,15 +212,32 @@ async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<Bl
       .then((view) => view.status(0))
       .catch(() => undefined),
     readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+    topicsAt(node, own, world).catch(() => undefined),
   ])
   return {
     transactions: unfinished?.counts,
     compute,
     queues,
+    topics,
     caches,
     policies,
     sessions,
     tokenRefusedMs: refused?.atMs,
+  }
+}
+
+async function topicsAt(node: ClusterNode, store: Store, world: World): Promise<BlockGauges['topics']> {
+  if (node.host.model.range({ ...prefixRange(topicsPrefix), countOnly: true }).count === 0) return []
+  const log = await store.openLog?.()
+  if (log === undefined) return []
+  // A silent partition uses up a whole call, and the others are still worth telling.
+  const limit = new AbortController()
+  const timer = world.timers.after(2 * blocksTimeoutMs, () => limit.abort())
+  try {
+    return await reportTopics({ store, world, log }, { timeoutMs: blocksTimeoutMs / 2, signal: limit.signal })
+  } finally {
+    timer.cancel()
+    await log.close()
   }
 }
 

@@ -1,6 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { PrincipalRef } from '../../../access/principal.ts'
+import { assert } from '../../../base/assert.ts'
 import { AlthingError } from '../../../contracts/errors.ts'
+import type { Log } from '../../../contracts/log.ts'
 import type {
   CallOptions,
   GrantLeaseRequest,
@@ -78,6 +80,12 @@ export class CurrentCallersStore implements Store {
 
   watch(request: WatchRequest) {
     return currentCaller().store.watch(request)
+  }
+
+  async openLog(): Promise<Log> {
+    const log = await currentCaller().store.openLog?.()
+    assert(log !== undefined, 'the store of a cluster has a log')
+    return log
   }
 
   /** The callers' stores are closed by who opened them. */

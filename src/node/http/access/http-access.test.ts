@@ -73,6 +73,40 @@ const basic = (user: string, password: string): Record<string, string> => ({
 })
 
 describe('the HTTP API with access control on', () => {
+  test('serves topics by the rights of each caller, and tells their lag as metrics', async () => {
+    await using guarded = await openGuarded()
+    const { bed, root, app, ask, operate } = guarded
+    const send = (method: string, path: string, token: string, body: object = {}) =>
+      ask(`/api/v1/topics/${path}`, token, {
+        method,
+        body: JSON.stringify(body),
+        headers: { 'content-type': 'application/json' },
+      })
+    const text = async (path: string, token: string) =>
+      (await bed.fetch(path, { headers: { authorization: `Bearer ${token}` } })).text()
+    for (const name of ['open', 'secret']) {
+      await send('PUT', name, root)
+      await send('POST', `${name}/messages`, root, { data: '1' })
+      await send('POST', `${name}/groups/billing/reset`, root, { to: 'start' })
+    }
+    const grant = { key: '/althing/topics/open/', end: '/althing/topics/open0', rights: ['read'] }
+    await operate('access.role.grant', { name: 'app', grant })
+    expect(JSON.parse(await text('/api/v1/topics', app.token))).toMatchObject([{ name: 'open', lag: 1 }])
+    expect(await ask('/api/v1/topics/open/messages', app.token)).toEqual([200])
+    expect(await ask('/api/v1/topics/secret/messages', app.token)).toEqual([404, 'not-found'])
+    const refused = await Promise.all([
+      send('POST', 'open/messages', app.token, { data: '2' }),
+      send('POST', 'open/trim', app.token, { before: 'end' }),
+      send('POST', 'open/groups/billing/reset', app.token, { to: 'end' }),
+      send('PUT', 'other', app.token),
+      ask('/api/v1/topics/open', app.token, { method: 'DELETE' }),
+    ])
+    expect(refused).toEqual(Array.from({ length: 5 }, () => [403, 'permission-denied']))
+    // A scrape on a busy machine leaves out what takes too long.
+    const lag = /^althing_topic_lag\{.*topic="open",group="billing".*\} 1$/m
+    await expect.poll(() => text('/metrics', root), { timeout: 60_000 }).toMatch(lag)
+  })
+
   test('takes traces from all who have signed in, and shows them to those who may read every key', async () => {
     await using guarded = await openGuarded()
     const { ask, root, app } = guarded
