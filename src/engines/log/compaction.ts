@@ -4,7 +4,7 @@ import type { DiskFile } from '../../contracts/world.ts'
 import { compressionOf, readBatch, thinnedBatch } from '../../models/log/batch.ts'
 import type { PartitionModel } from '../../models/log/partition-model.ts'
 import type { GroupFiles } from '../../replication/storage/group-files.ts'
-import { chunksOf, type Frame, makeFrame } from './frame.ts'
+import { type Frame, makeFrame } from './frame.ts'
 import { Segment } from './segment.ts'
 import type { Segments } from './segments.ts'
 
@@ -85,7 +85,7 @@ export class Compaction {
         const kept = frames.flatMap((frame) => this.#thinned(frame, isKept, frame.end === end))
         const position = merged.bytes
         for (const frame of kept) merged.add(frame)
-        await onNew(() => file.write(position, chunksOf(kept)))
+        await onNew(() => file.write(position, merged.chunksOf(kept, position)))
       }
       await onNew(() => file.writeDurably(merged.bytes, [merged.seal()]))
       merged.forgetIndex()

@@ -2,6 +2,8 @@
  * A batch with its place in the partition: the unit of segment files, of replies to readers, and of what a follower fetches.
  *
  *     checksum of the rest (4)   bytes of the batch (4)   first offset (8)   offsets taken (4)   time (8)   batch
+ *
+ * The checksum counts in a file only. It begins with a seed for the frame's place there, so a whole frame that a disk has written to the wrong place fails it.
  */
 import { crc32 } from 'node:zlib'
 import { AlthingError } from '../../contracts/errors.ts'
@@ -23,11 +25,11 @@ export function frameBytes({ batch }: Frame): number {
 
 export function makeFrame(offset: number, end: number, timeMs: number, batch: Uint8Array): Frame {
   const head = Buffer.allocUnsafe(headBytes)
+  head.writeUInt32LE(0, 0)
   head.writeUInt32LE(batch.byteLength, 4)
   head.writeDoubleLE(offset, 8)
   head.writeUInt32LE(end - offset, 16)
   head.writeDoubleLE(timeMs, 20)
-  head.writeUInt32LE(crc32(batch, crc32(head.subarray(4))), 0)
   return { offset, end, timeMs, head, batch }
 }
 
@@ -37,8 +39,8 @@ export function announcedBytes(bytes: Buffer, at: number): number {
 }
 
 /** Of a frame that is there whole. */
-export function isIntact(bytes: Buffer, at: number): boolean {
-  return bytes.readUInt32LE(at) === crc32(bytes.subarray(at + 4, at + announcedBytes(bytes, at)))
+export function isIntact(bytes: Buffer, at: number, seed: number): boolean {
+  return bytes.readUInt32LE(at) === crc32(bytes.subarray(at + 4, at + announcedBytes(bytes, at)), seed)
 }
 
 /** Of a frame that is there whole; its parts are views. */
@@ -65,9 +67,9 @@ export function framesIn(message: Uint8Array): Frame[] {
   return frames
 }
 
-/** What to write for the frames. */
-export function chunksOf(frames: readonly Frame[]): Uint8Array[] {
-  const chunks: Uint8Array[] = []
-  for (const { head, batch } of frames) chunks.push(head, batch)
-  return chunks
+/** The head of the frame as a file has it. */
+export function checkedHead({ head, batch }: Frame, seed: number): Uint8Array {
+  const checked = Buffer.from(head)
+  checked.writeUInt32LE(crc32(batch, crc32(head.subarray(4), seed)), 0)
+  return checked
 }

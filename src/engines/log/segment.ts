@@ -8,7 +8,7 @@ import { firstWhere } from '../../base/first-where.ts'
 import type { DiskFile } from '../../contracts/world.ts'
 import { asBuffer } from '../../replication/entry-codec.ts'
 import { corruptFile } from '../../replication/wal/failure-latch.ts'
-import { announcedBytes, type Frame, frameAt, frameBytes, isIntact } from './frame.ts'
+import { announcedBytes, checkedHead, type Frame, frameAt, frameBytes, isIntact } from './frame.ts'
 
 export const indexStrideBytes = 16 * 1024
 const trailerBytes = 32
@@ -38,11 +38,14 @@ export class Segment {
   bytes = 0
   /** Three numbers for each mark. Of a sealed segment only while it is being read. */
   #index: number[] | Float64Array | undefined = []
+  /** Of its checksums: from the names of its group and its file, which stay when the node's folder moves. */
+  readonly #seed: number
 
   constructor(directory: string, base: number) {
     this.base = base
     this.end = base
     this.path = `${directory}/${String(base).padStart(16, '0')}.segment`
+    this.#seed = crc32(this.path.split('/').slice(-2).join('/'))
   }
 
   /** Takes note of a frame that follows the others. */
@@ -55,6 +58,17 @@ export class Segment {
     this.timeMs = frame.timeMs
   }
 
+  /** What to write at `position` for the frames. */
+  chunksOf(frames: readonly Frame[], position: number): Uint8Array[] {
+    const chunks: Uint8Array[] = []
+    let at = position
+    for (const frame of frames) {
+      chunks.push(checkedHead(frame, this.#seedAt(at)), frame.batch)
+      at += frameBytes(frame)
+    }
+    return chunks
+  }
+
   /** What seals it, written after its frames. */
   seal(): Uint8Array {
     const index = this.#index as number[]
@@ -62,7 +76,7 @@ export class Segment {
     let at = 0
     for (const value of [...index, this.end, this.timeMs, this.bytes]) at = bytes.writeDoubleLE(value, at)
     at = bytes.writeUInt32LE(crc32(bytes.subarray(0, 8 * index.length)), at)
-    bytes.writeUInt32LE(crc32(bytes.subarray(8 * index.length, at)), at)
+    bytes.writeUInt32LE(crc32(bytes.subarray(8 * index.length, at), this.#seed), at)
     return bytes
   }
 
@@ -75,7 +89,10 @@ export class Segment {
   async readTrailer(file: DiskFile): Promise<void> {
     const at = Math.max(0, (await file.size()) - trailerBytes)
     const trailer = asBuffer(await file.read(at, trailerBytes))
-    if (trailer.length < trailerBytes || trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28)))
+    if (
+      trailer.length < trailerBytes ||
+      trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed)
+    )
       throw corruptFile(this.path, at, 'its trailer fails its checksum')
     this.end = trailer.readDoubleLE(0)
     this.timeMs = trailer.readDoubleLE(8)
@@ -106,12 +123,16 @@ export class Segment {
       bytes = asBuffer(await file.read(position, firstBytes))
     const frames: Frame[] = []
     for (let at = 0; at + announcedBytes(bytes, at) <= bytes.length; at += announcedBytes(bytes, at)) {
-      if (!isIntact(bytes, at)) break
+      if (!isIntact(bytes, at, this.#seedAt(position + at))) break
       frames.push(frameAt(bytes, at))
     }
     if (frames.length === 0)
       throw corruptFile(this.path, position, 'a batch is missing, or fails its checksum')
     return frames
+  }
+
+  #seedAt(position: number): number {
+    return (this.#seed + position) >>> 0
   }
 
   async #readIndex(file: DiskFile): Promise<Float64Array> {

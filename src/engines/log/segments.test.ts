@@ -11,7 +11,7 @@ import { MemoryFiles } from '../../replication/snapshots/memory-files.ts'
 import { GroupFiles } from '../../replication/storage/group-files.ts'
 import { FailureLatch } from '../../replication/wal/failure-latch.ts'
 import { Compaction, tombstoneMs } from './compaction.ts'
-import { makeFrame } from './frame.ts'
+import { type Frame, frameBytes, makeFrame } from './frame.ts'
 import { Segments } from './segments.ts'
 
 type Change = readonly [key: string, value: string | undefined]
@@ -125,6 +125,31 @@ describe('the segments of a partition', () => {
       message: expect.stringContaining('.segment is damaged'),
     })
     expect(await copy.disk.list('group')).toEqual(before)
+  })
+
+  test.each([
+    ['another file', 2, 0],
+    ['another place in its file', 1, 1],
+  ])('a whole batch that the disk has put there from %s is damage', async (_where, file, batch) => {
+    const copy = await new Copy().open()
+    copy.fill(10)
+    await copy.segments.sync()
+    const names = await copy.disk.list('group')
+    const bytes = frameBytes((await copy.segments.read(0, 1))[0] as Frame)
+    const stray = await (await copy.disk.open(`group/${names[file]}`)).read(batch * bytes, bytes)
+    await (await copy.disk.open(`group/${names[1]}`)).write(0, [stray])
+    expect(await failureOf(copy.open().then(() => copy.records()))).toMatchObject({ code: 'corrupt' })
+  })
+
+  test("another partition's file of the same name is damage", async () => {
+    const copy = await new Copy().open()
+    copy.fill(1)
+    await copy.segments.sync()
+    const [name] = await copy.disk.list('group')
+    await copy.disk.rename(`group/${name}`, `other/${name}`)
+    const files = new GroupFiles(copy.disk, 'other', new FailureLatch('other'))
+    const opening = Segments.open({ files, segmentBytes: 200, failed: () => {} }, 1)
+    expect(await failureOf(opening)).toMatchObject({ code: 'corrupt' })
   })
 
   test('a trim gives whole files back, and the last one too', async () => {

@@ -4,7 +4,7 @@ import { isAlthingError } from '../../contracts/errors.ts'
 import type { DiskFile } from '../../contracts/world.ts'
 import type { GroupFiles } from '../../replication/storage/group-files.ts'
 import { closedError } from '../../replication/wal/failure-latch.ts'
-import { chunksOf, type Frame, frameBytes } from './frame.ts'
+import { type Frame, frameBytes } from './frame.ts'
 import { RecentFrames } from './recent-frames.ts'
 import { recoverSegments } from './recover-segments.ts'
 import { indexStrideBytes, type Mark, Segment } from './segment.ts'
@@ -97,8 +97,8 @@ export class Segments {
   write(): void {
     const segment = this.#active
     if (segment === undefined || this.#unwritten.length === 0) return
-    const chunks = chunksOf(this.#unwritten)
     const position = segment.bytes - this.#unwrittenBytes
+    const chunks = segment.chunksOf(this.#unwritten, position)
     this.#unwritten = []
     this.#unwrittenBytes = 0
     this.#inBackground(async () => (await this.#fileOf(segment)).write(position, chunks))
