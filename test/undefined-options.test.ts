@@ -33,7 +33,7 @@ import { createIdempotency } from 'althing/hono'
 import { TransactionService } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
 import { createFailureDetector, Membership, openDatagramTransport } from 'althing/membership'
-import { BusService, messageType, QueueService, rabbit } from 'althing/messaging'
+import { BusService, messageType, QueueService, rabbit, TopicService } from 'althing/messaging'
 import { Migration } from 'althing/migration'
 import { ResilienceService } from 'althing/resilience'
 import { HybridClock } from 'althing/protocols/clocks'
@@ -245,6 +245,19 @@ describe('an option that is `undefined` counts as not given, by', () => {
       const exchange = bus.exchange('c', none('ExchangeOptions'))
       expect(await exchange.publish('a', 1, none('RouteOptions'))).toEqual({ status: 'unroutable' })
       for (const each of [bus, queues]) await each.close()
+    })
+  })
+
+  test('topics', async () => {
+    await simulated(async (world, store) => {
+      await using topics = new TopicService({ store, world, ...none('TopicServiceOptions') })
+      const topic = topics.topic<number>('a', none('TopicOptions'))
+      await topic.publish(1, none('TopicPublishOptions'))
+      await topics.transaction((tx) => tx.publish(topic, 2, none('TopicMessageOptions')))
+      await topic.resetOffsets('b', { ...none('ResetOptions'), to: { offsets: { 0: 1 } } })
+      const loops = [topic.read(none('TopicReadOptions')), topic.consume('b', none('ConsumeOptions'))]
+      const firsts = await Promise.all(loops.map((loop) => loop[Symbol.asyncIterator]().next()))
+      expect(firsts).toMatchObject([{ value: { data: 1 } }, { value: { data: 2 } }])
     })
   })
 

@@ -298,7 +298,7 @@ test('a message carries its trace only while somebody traces', () =>
       if (operation.kind === 'consumer') handled.add(operation)
     }
     channel('althing.operations').subscribe(listener)
-    onTestFinished(() => void channel('althing.operations').unsubscribe(listener))
+    onTestFinished(() => channel('althing.operations').unsubscribe(listener))
     await orders.publish(2)
     await take(orders.consume('billing'), 2)
     expect([...handled]).toMatchObject([

@@ -76,7 +76,7 @@ export class Topic<Data = unknown> {
       const { key, headers, partition } = options
       const outgoing = this.#parts.format.encode({ data, key, headers, partition })
       return this.#send(
-        outgoing instanceof Promise ? Promise.all([outgoing]) : [outgoing],
+        outgoing instanceof Promise ? outgoing.then((late) => [late]) : [outgoing],
         undefined,
         options,
       )
@@ -104,7 +104,7 @@ export class Topic<Data = unknown> {
       }
       return this.#send(allSoon(encoded), encoded.length, options)
     } catch (error) {
-      void Promise.allSettled(encoded)
+      for (const late of encoded) if (late instanceof Promise) late.catch(() => {})
       return Promise.reject(error)
     }
   }
