@@ -1,7 +1,7 @@
 import { thinnedBatch } from '../../models/log/batch.ts'
 import { PartitionModel } from '../../models/log/partition-model.ts'
 import type { GroupFiles } from '../../replication/storage/group-files.ts'
-import { chunksOf, framesIn, makeFrame } from './frame.ts'
+import { framesIn, makeFrame } from './frame.ts'
 import { Segments } from './segments.ts'
 
 const readBytes = 256 * 1024
@@ -30,7 +30,7 @@ async function* framesOf(model: PartitionModel, segments: Segments): AsyncIterab
   const { highWatermark } = model
   for (let offset = model.start; offset < highWatermark; ) {
     const frames = (await segments.read(offset, readBytes)).filter(({ end }) => end <= highWatermark)
-    if (frames.length > 0) yield Buffer.concat(chunksOf(frames))
+    if (frames.length > 0) yield Buffer.concat(frames.flatMap(({ head, batch }) => [head, batch]))
     offset = frames.at(-1)?.end ?? highWatermark
   }
 }
