@@ -68,7 +68,12 @@ export default defineConfig({
       },
       {
         resolve: { alias },
-        test: { ...shared, name: 'conformance', include: ['test/conformance/**/*.test.ts'] },
+        test: {
+          ...shared,
+          name: 'conformance',
+          maxConcurrency: 12,
+          include: ['test/conformance/**/*.test.ts'],
+        },
       },
       {
         resolve: { alias },

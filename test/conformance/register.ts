@@ -26,19 +26,25 @@ export function describeConformance(
   describeCases(`${engine} keeps the store contract`, storeConformance(options), openBed)
 }
 
-/** The same for the engine's topics. */
+/** The same for the engine's topics. Cases have topics of their own, and mostly wait: all but the faults run beside each other. */
 export function describeLogConformance(
   engine: string,
   options: LogConformanceOptions,
   openBed: () => Promise<TestBed<Log>>,
 ): void {
-  describeCases(`${engine} keeps the log contract`, logConformance(options), openBed)
+  describeCases(
+    `${engine} keeps the log contract`,
+    logConformance(options),
+    openBed,
+    (area) => area !== 'faults',
+  )
 }
 
 function describeCases<Client>(
   title: string,
   cases: readonly ConformanceCase<Client, string>[],
   openBed: () => Promise<TestBed<Client>>,
+  isConcurrent: (area: string) => boolean = () => false,
 ): void {
   describe(title, () => {
     let bed: TestBed<Client> | undefined
@@ -49,7 +55,7 @@ function describeCases<Client>(
       await bed?.[Symbol.asyncDispose]()
     })
     for (const each of cases) {
-      test(`${each.area}: ${each.name}`, async ({ skip }) => {
+      test(`${each.area}: ${each.name}`, { concurrent: isConcurrent(each.area) }, async ({ skip }) => {
         if (each.absence !== undefined) skip(`declared absence: ${each.absence}`)
         await each.run(bed as TestBed<Client>)
       })

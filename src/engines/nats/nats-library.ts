@@ -48,12 +48,17 @@ export interface JetStreamLibrary {
 }
 
 export interface JetStreamClient {
-  publish(subject: string, data: Uint8Array, options: PublishOptions): Promise<{ readonly seq: number }>
+  publish(
+    subject: string,
+    data: Uint8Array,
+    options: PublishOptions,
+  ): Promise<{ readonly seq: number; readonly duplicate: boolean }>
 }
 
 export interface PublishOptions {
   readonly timeout: number
   readonly retries: number
+  readonly msgID?: string
   readonly expect?: { readonly lastSubjectSequence: number }
 }
 
@@ -61,6 +66,10 @@ export interface JetStreamManager {
   readonly streams: {
     info(stream: string): Promise<StreamInfo>
     add(config: Readonly<Record<string, unknown>>): Promise<StreamInfo>
+    update(stream: string, config: Readonly<Record<string, unknown>>): Promise<StreamInfo>
+    delete(stream: string): Promise<boolean>
+    list(subject: string): AsyncIterable<StreamInfo>
+    names(subject: string): AsyncIterable<string>
     purge(stream: string, options: { seq?: number; filter?: string; keep?: number }): Promise<unknown>
     getMessage(
       stream: string,
@@ -76,13 +85,15 @@ export interface JetStreamManager {
 export interface StoredMessage {
   readonly subject: string
   readonly seq: number
+  readonly time: Date
   readonly data: Uint8Array
 }
 
 export interface StreamInfo {
   readonly created: string
   readonly config: Readonly<Record<string, unknown>> & { readonly num_replicas: number }
-  readonly state: { readonly first_seq: number; readonly last_seq: number }
+  readonly state: { readonly first_seq: number; readonly last_seq: number; readonly bytes: number }
+  readonly cluster?: { readonly leader?: string }
 }
 
 const version = '3.3.1'

@@ -55,13 +55,18 @@ export class NatsLog implements SharedLog {
     return this.#isConnected
   }
 
+  /** Fires when the present connection is lost. */
+  get lost(): AbortSignal {
+    return this.#lost.signal
+  }
+
   onConnected(handler: () => void): void {
     this.#onConnected = handler
   }
 
   state(): Promise<LogState> {
     const { manager, streams } = this.#options
-    return this.#attempt(async () => {
+    return this.attempt(async () => {
       const { created, state } = await manager.streams.info(streams.log)
       const { first_seq: first, last_seq: last } = state
       // An empty stream says 0 before its first message, and one more than the last after a purge.
@@ -71,7 +76,7 @@ export class NatsLog implements SharedLog {
 
   append(data: Uint8Array): Promise<number> {
     const { client, streams } = this.#options
-    return this.#attempt(async () => {
+    return this.attempt(async () => {
       const { seq } = await client.publish(streams.logSubject, data, { timeout: attemptMs, retries: 1 })
       return seq
     })
@@ -111,14 +116,14 @@ export class NatsLog implements SharedLog {
 
   purge(sequence: number): Promise<void> {
     const { manager, streams } = this.#options
-    return this.#attempt(async () => {
+    return this.attempt(async () => {
       // The server keeps the message whose sequence it is told.
       await manager.streams.purge(streams.log, { seq: sequence + 1 })
     })
   }
 
   snapshots(): Promise<readonly SnapshotManifest[]> {
-    return this.#attempt(() => this.#snapshots.list())
+    return this.attempt(() => this.#snapshots.list())
   }
 
   readSnapshot(manifest: SnapshotManifest): AsyncIterable<Uint8Array> {
@@ -129,7 +134,7 @@ export class NatsLog implements SharedLog {
     manifest: Omit<SnapshotManifest, 'chunks' | 'bytes'>,
     chunks: Iterable<Uint8Array>,
   ): Promise<boolean> {
-    return this.#attempt(() => this.#snapshots.save(manifest, chunks))
+    return this.attempt(() => this.#snapshots.save(manifest, chunks))
   }
 
   async close(): Promise<void> {
@@ -141,7 +146,7 @@ export class NatsLog implements SharedLog {
   }
 
   /** What is under way ends when the connection does. */
-  async #attempt<T>(call: () => Promise<T>): Promise<T> {
+  async attempt<T>(call: () => Promise<T>): Promise<T> {
     if (!this.#isConnected) throw disconnected('none')
     try {
       return await untilAborted(call(), this.#lost.signal, () => disconnected('unknown'))

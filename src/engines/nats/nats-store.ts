@@ -1,4 +1,5 @@
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../contracts/errors.ts'
+import type { Log } from '../../contracts/log.ts'
 import {
   type Broadcast,
   type CallOptions,
@@ -43,6 +44,7 @@ export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'>
   readonly renewal?: RenewalSource
   /** Closed with the store. */
   readonly broadcast?: Broadcast & { close(): void }
+  readonly openLog?: () => Promise<Log>
   /** How long a call waits, when it does not say itself (default 5000). */
   readonly timeoutMs?: number
 }
@@ -68,6 +70,7 @@ export class NatsStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly broadcast?: Broadcast & { close(): void }
+  readonly openLog?: () => Promise<Log>
   readonly copy: StoreCopy
   readonly #world: World
   readonly #timeoutMs: number
@@ -76,10 +79,11 @@ export class NatsStore extends CommandStore implements Store {
 
   private constructor(world: World, log: SharedLog, options: LogStoreOptions) {
     super()
-    const { capabilities, renewal, broadcast, timeoutMs = defaultTimeoutMs } = options
+    const { capabilities, renewal, broadcast, openLog, timeoutMs = defaultTimeoutMs } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
     if (broadcast !== undefined) this.broadcast = broadcast
+    if (openLog !== undefined) this.openLog = openLog
     this.#world = world
     this.#timeoutMs = timeoutMs
     this.copy = new StoreCopy({ ...options, world, log })

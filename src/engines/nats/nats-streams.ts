@@ -4,6 +4,7 @@ import type { JetStreamManager, StreamInfo } from './nats-library.ts'
 
 /** The two streams of a store, and its subjects. */
 export interface StoreStreams {
+  readonly store: string
   readonly log: string
   readonly logSubject: string
   readonly snapshots: string
@@ -18,6 +19,7 @@ export function streamsOf(store: string): StoreStreams {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(store))
     throw invalidArgument('store', store, 'a name of 1 to 64 letters, digits, - and _')
   return {
+    store,
     log: `ALTHING_${store}`,
     logSubject: `althing.${store}.log`,
     snapshots: `ALTHING_${store}_SNAPSHOTS`,

@@ -15,6 +15,7 @@ import {
 import { NatsLog } from './nats-log.ts'
 import type { CheckedNatsOptions } from './nats-options.ts'
 import { prepareStreams } from './nats-streams.ts'
+import type { NatsAccess } from './topics/topic-streams.ts'
 
 /** A log, with what its servers guarantee. */
 export interface OpenedNatsLog {
@@ -22,6 +23,8 @@ export interface OpenedNatsLog {
   readonly connection: NatsConnection
   readonly capabilities: StoreCapabilities
   readonly ownsConnection: boolean
+  /** For the topics beside the store. */
+  readonly access: NatsAccess
 }
 
 const requestMs = 2_000
@@ -57,7 +60,12 @@ export async function openNatsLog(world: World, checked: CheckedNatsOptions): Pr
     const log = new NatsLog({ world, connection, client, manager, streams, ownsConnection })
     const { syncAlways } = checked
     const capabilities = natsCapabilities(log.messageBytesMax, { syncAlways, replicas: config.num_replicas })
-    return { log, connection, capabilities, ownsConnection }
+    const access: NatsAccess = {
+      ...{ world, connection, client, manager, store: streams.store, replicas: config.num_replicas },
+      lost: () => log.lost,
+      attempt: (request) => log.attempt(request),
+    }
+    return { log, connection, capabilities, ownsConnection, access }
   } catch (error) {
     if (ownsConnection && !connection.isClosed()) await connection.close().catch(() => undefined)
     throw withOutcome(natsError(error), 'none')

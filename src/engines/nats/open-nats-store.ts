@@ -15,7 +15,7 @@ export type { NatsStore, NatsStoreOptions }
  */
 export async function openNatsStore(world: World, options: NatsStoreOptions): Promise<NatsStore> {
   const checked = checkNatsOptions(options)
-  const { log, connection, capabilities, ownsConnection } = await openNatsLog(world, checked)
+  const { log, connection, capabilities, ownsConnection, access } = await openNatsLog(world, checked)
   const engine: NatsRenewalEngine = { options: { ...options, create: false } }
   const { timeoutMs, streams } = checked
   const subject = streams.broadcastSubject
@@ -24,6 +24,14 @@ export async function openNatsStore(world: World, options: NatsStoreOptions): Pr
     timeoutMs,
     capabilities,
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),
+    async openLog() {
+      const { natsLog } = await import('./topics/nats-topics.ts')
+      return natsLog(
+        access,
+        timeoutMs,
+        capabilities.durability === 'memory' ? 'buffered' : capabilities.durability,
+      )
+    },
     ...(ownsConnection ? renewalOf(renewalEntry, engine) : {}),
   })
 }

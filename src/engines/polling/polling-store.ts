@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/bytes.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../contracts/errors.ts'
+import type { Log } from '../../contracts/log.ts'
 import {
   type CallOptions,
   type KeyRange,
@@ -40,6 +41,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   /** The name of the server's history; see `HistoryPage.epoch`. */
   readonly epoch?: string
   readonly renewal?: RenewalSource
+  readonly openLog?: () => Promise<Log>
 }
 
 /** What a user sees of the store. */
@@ -49,6 +51,7 @@ export type RenewingStore = Store & Required<Pick<Store, 'keepLeasesAlive'>>
 export class PollingStore<Call, Answer, Command, Reply> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
+  readonly openLog?: () => Promise<Log>
   readonly broadcast: ServerBroadcast<Call, Answer>
   readonly #calls: Calls<Call, Answer>
   readonly #connection: ServerConnection<Call, Answer>
@@ -63,9 +66,10 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
 
   constructor(options: PollingStoreOptions<Call, Answer, Command, Reply>) {
     super()
-    const { calls, connection, commands, capabilities, history, epoch = '', renewal } = options
+    const { calls, connection, commands, capabilities, history, epoch = '', renewal, openLog } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
+    if (openLog !== undefined) this.openLog = openLog
     this.#calls = calls
     this.#connection = connection
     this.#commands = commands

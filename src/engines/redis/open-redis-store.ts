@@ -1,4 +1,5 @@
 import { AlthingError, refusal } from '../../contracts/errors.ts'
+import type { Log } from '../../contracts/log.ts'
 import type { StoreCapabilities } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
@@ -35,7 +36,14 @@ export async function openRedisStore(world: World, options: RedisStoreOptions): 
   const factory = await factoryOf(checked)
   const connect = (mayBeginAnew: boolean): RedisConnection =>
     new RedisConnection({ world, factory, place, silentMsMax: timeoutMs / 2, mayBeginAnew })
-  const capabilities = capabilitiesOf(await settingsOf(world, connect(false), timeoutMs), checked)
+  const settings = await settingsOf(world, connect(false), timeoutMs)
+  const capabilities = capabilitiesOf(settings, checked)
+  const openLog = async (): Promise<Log> => {
+    const { redisLog } = await import('./topics/redis-topics.ts')
+    const durability =
+      capabilities.durability === 'memory' && settings.keepsLog ? 'buffered' : capabilities.durability
+    return redisLog({ world, factory, connection: connect(false), timeoutMs, durability })
+  }
   const mayBeginAnew = !capabilities.fencing
   const connection = connect(mayBeginAnew)
   try {
@@ -51,7 +59,16 @@ export async function openRedisStore(world: World, options: RedisStoreOptions): 
             ...{ config: source.config, name: place.name, identity, timeoutMs, mayBeginAnew },
           } satisfies RenewalEngine)
         : {}
-    return new PollingStore({ calls, connection, commands, capabilities, history, epoch, ...renewal })
+    return new PollingStore({
+      calls,
+      connection,
+      commands,
+      capabilities,
+      history,
+      epoch,
+      openLog,
+      ...renewal,
+    })
   } catch (error) {
     await connection.close()
     throw error

@@ -42,7 +42,7 @@ export const scripts = {
   leaseKeys: script('leaseKeys', prelude, scanning, reading, writing, leaseKeysMain),
 } as const
 
-function script(name: string, ...parts: readonly string[]): Script {
+export function script(name: string, ...parts: readonly string[]): Script {
   const text = parts.join('')
   return { name, text, digest: createHash('sha1').update(text).digest('hex') }
 }

@@ -123,7 +123,7 @@ export class Scene extends Stage<Store> {
     return kvs[0] === undefined ? undefined : this.plain(kvs[0])
   }
 
-  async valueOf(name: string): Promise<string | undefined> {
+  override async valueOf(name: string): Promise<string | undefined> {
     return (await this.get(name))?.value
   }
 

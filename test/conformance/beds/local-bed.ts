@@ -14,7 +14,12 @@ export async function openLocalBed(kind: 'memory' | 'file'): Promise<TestBed> {
     world,
     // Compaction is the suite's: one by the engine itself would make older reads a matter of chance.
     open: () =>
-      openLocalStore({ world, keepRevisions: 0, ...(kind === 'file' ? { directory: 'store' } : {}) }),
+      openLocalStore({
+        world,
+        keepRevisions: 0,
+        log: { segmentBytes: 200_000, upkeepMs: 50 },
+        ...(kind === 'file' ? { directory: 'store' } : {}),
+      }),
     ...(kind === 'file' ? { restart: () => Promise.resolve() } : {}),
     [Symbol.asyncDispose]: () => rm(folder, { recursive: true }),
   }

@@ -54,6 +54,7 @@ export class RunningCluster {
         raft: { electionTimeoutMs: 600, heartbeatMs: 50 },
         // Compaction is the suite's: one by the engine itself would make older reads a matter of chance.
         keepRevisions: 0,
+        log: { segmentBytes: 200_000, upkeepMs: 50 },
       }),
     )
   }

@@ -52,8 +52,7 @@ export const topicCases: LogCases = {
     const longest = 'x'.repeat(199 - scene.prefix.length)
     const names = ['a', 'A', 'a.0', 'a-0', 'a.0.0', `${longest}1`, `${longest}2`]
     if (scene.capabilities.similarNames !== false) names.push('a_0')
-    const topics = []
-    for (const name of names) topics.push(await scene.topic({ name }))
+    const topics = await Promise.all(names.map((name) => scene.topic({ name })))
     for (const [n, to] of topics.entries()) check.equal(await scene.append(to, String(n)), 0, to.topic)
     for (const [n, of] of topics.entries()) check.equal(await scene.values(of), String(n), of.topic)
     check.equal((await scene.topics()).length, names.length)

@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import type { NativeWriter, Partition, TransactionMarker } from '../../../contracts/log.ts'
 import { type LogCases, type LogScene, recordsOf, valuesOf } from '../log-scene.ts'
-import { refusedChange } from '../refusals.ts'
+import { failureOf, refusedChange } from '../refusals.ts'
 import { stamped } from './stamps.ts'
 
 /** A producer that appends to one partition in transactions. */
@@ -165,6 +165,29 @@ export const nativeCases: LogCases = {
       await refusedChange(former.commit([], 4), 'stale-token', 'the former writer, again')
       await scene.eventually('the records are read', async () => (await scene.values(to)) === 'ab')
       check.equal((await writerOf(scene, to)).committed, 3)
+    },
+  },
+  'a commit that is given up at any moment is all or nothing, as its outcome and the next writer tell': {
+    proves: 'native-transactions',
+    async play(scene) {
+      const [a, b] = [await scene.topic(), await scene.topic({ name: 'b' })]
+      let expected = ''
+      let writer = await writerOf(scene, a)
+      for (const [n, letter] of 'abcdefghijklmnop'.split('').entries()) {
+        const appends = [a, b].map((to) => ({ ...to, records: recordsOf(letter) }))
+        const error = await failureOf(writer.commit(appends, n + 1, n === 15 ? {} : { timeoutMs: 1.4 ** n }))
+        writer = await writerOf(scene, a)
+        const isDone = writer.committed === n + 1
+        check.ok(
+          error?.outcome === 'unknown' || isDone === (error === undefined),
+          `${error}, done: ${isDone}`,
+        )
+        if (isDone) expected += letter
+      }
+      for (const of of [a, b]) {
+        await scene.eventually('the last record is read', async () => (await scene.values(of)).endsWith('p'))
+        check.equal(await scene.values(of), expected)
+      }
     },
   },
   'a commit that fails in its middle leaves no record and no offset': {
