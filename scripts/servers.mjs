@@ -21,6 +21,7 @@ export const programs = [
     for: 'etcd through a native client, and the HTTP API, in benchmarks',
   },
   { command: 'nats-server', debianPackage: 'nats-server', for: 'NATS JetStream, as an engine and as a peer' },
+  { command: 'kcat', debianPackage: 'kcat', for: "Kafka's protocol, on the mock cluster of librdkafka" },
   { command: 'rabbitmq-server', debianPackage: 'rabbitmq-server', for: 'RabbitMQ, behind a bridge' },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]

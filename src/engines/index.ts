@@ -7,6 +7,8 @@ export type { GroupStatus, MemberStatus, NodeStatus } from './cluster/node-statu
 export type { EtcdUser } from './etcd/authentication.ts'
 export type { EtcdTls } from './etcd/endpoints.ts'
 export { type EtcdStore, type EtcdStoreOptions, openEtcdStore } from './etcd/etcd-store.ts'
+export type { KafkaLogOptions } from './kafka/kafka-options.ts'
+export { openKafkaLog } from './kafka/open-kafka-log.ts'
 export { LocalStore, type LocalStoreOptions, openLocalStore } from './local/local-store.ts'
 export {
   migratePostgres,

@@ -15,6 +15,7 @@ import { ownLog, type ProgramLog } from './observe/logs/own-log.ts'
 import type { ProgramLogs } from './observe/logs/program-logs.ts'
 import type { ProgramTracerParts, TraceOptions } from './observe/traces/program-tracer.ts'
 import { engineKindOf, type EngineOptions } from './open-engine.ts'
+import type { LogPlace, PairedLog } from './paired-log.ts'
 import { plainCodec } from '../store/codecs.ts'
 import { TypedStore } from '../store/typed-store.ts'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
@@ -33,6 +34,11 @@ export interface OpenOptions extends EngineOptions {
    * (the lines) or `ALTHING_CONFIG_KEYS_FILE`, else none.
    */
   readonly configKeys?: string | readonly MasterKey[]
+  /**
+   * Where `topics` are kept: a URL that begins with `kafka://` (needs the package `kafkajs`), `redis://`, `nats://` or `althing://`, or that URL with a login of its own.
+   * Default: with the store, which etcd and PostgreSQL cannot do.
+   */
+  readonly log?: string | LogPlace
   /** Traces what this program does, for the console and for any OpenTelemetry back end. Default: it does not. */
   readonly traces?: boolean | TraceOptions
   /** Sends what is logged with `althing.logs` where traces go, under the same names. Default false. */
@@ -64,8 +70,20 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
   const observers = await observersOf(kind.schemes[0], options)
-  const { store, world } = await kind.open(url, options)
-  return new Althing(store, world, { ...options, ...observers })
+  const pairedLog = await pairedLogOf(options)
+  try {
+    const { store, world } = await kind.open(url, options)
+    return new Althing(store, world, { ...options, ...observers, pairedLog })
+  } catch (error) {
+    await pairedLog?.close()
+    throw error
+  }
+}
+
+async function pairedLogOf({ log, ...options }: OpenOptions): Promise<PairedLog | undefined> {
+  if (log === undefined) return undefined
+  const { openPairedLog } = await lateModule(() => import('./paired-log.ts'))
+  return await openPairedLog(log, options)
 }
 
 async function observersOf(
@@ -104,6 +122,7 @@ export class Althing {
   #notices: AcceptanceNotices | undefined
   readonly #tracing: { close(): Promise<void> } | undefined
   readonly #sentLogs: ProgramLogs | undefined
+  readonly #pairedLog: PairedLog | undefined
   #closing: Promise<void> | undefined
 
   static {
@@ -118,9 +137,12 @@ export class Althing {
   constructor(
     raw: Store,
     given: World,
-    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys'> & Observers = {},
+    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys'> &
+      Observers & { pairedLog?: PairedLog } = {},
   ) {
+    const { pairedLog } = options
     this.raw = raw
+    this.#pairedLog = pairedLog
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const world = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
@@ -138,6 +160,7 @@ export class Althing {
         world.isSimulated === true
           ? undefined
           : async (machine) => (await import('./compute/node-machine.ts')).openNodeMachine(world, machine),
+      openLog: pairedLog && (() => pairedLog.openLog()),
       resilience: () => this.#block('resilience') as Blocks['resilience'],
     }
     this.#tracing = options.startTracer?.(this.#parts)
@@ -179,7 +202,7 @@ export class Althing {
       await this.#tracing?.close()
       await this.#sentLogs?.close()
     } finally {
-      await this.raw.close()
+      await Promise.all([this.raw.close(), this.#pairedLog?.close()])
     }
   }
 }

@@ -20,7 +20,7 @@ export function natsSecurityOf(
   const tls = tlsOf(options, known)
   return {
     ...(/^nats:\/\/[^/?#]*@/.test(url) ? {} : shown(options, known)),
-    ...(tls === undefined || isSecretTls(tls) ? {} : { tls: contentsOf(tls) }),
+    ...(tls === undefined || isSecretTls(tls) ? {} : { tls: pemContentsOf(tls) }),
   }
 }
 
@@ -30,7 +30,8 @@ function shown(options: ClientSecurity, env: Environment): Readonly<Record<strin
   return user === undefined || password === undefined ? {} : { user, pass: password }
 }
 
-function contentsOf(tls: NonNullable<ClientSecurity['tls']>): Readonly<Record<string, string>> {
+/** `ca`, `cert` and `key`, as `tls.connect` takes them. */
+export function pemContentsOf(tls: NonNullable<ClientSecurity['tls']>): Readonly<Record<string, string>> {
   const { caFile, certFile, keyFile } = tls
   return {
     ca: read('tls.caFile', caFile),

@@ -68,8 +68,17 @@ export function engineKindOf(url: string): EngineKind {
   const kind = kinds.find(
     ({ schemes }) => typeof url === 'string' && schemes.some((scheme) => url.startsWith(`${scheme}:`)),
   )
-  if (kind === undefined) throw invalidUrl(url)
-  return kind
+  if (kind !== undefined) return kind
+  if (typeof url !== 'string' || !isKafkaUrl(url)) throw invalidUrl(url)
+  throw invalidArgument(
+    'url',
+    withoutCredentials(url),
+    "that of a store: Kafka keeps only topics. Pair it with one, as in open('file:./data', { log: 'kafka://HOST:PORT' })",
+  )
+}
+
+export function isKafkaUrl(url: string): boolean {
+  return /^kafkas?:/.test(url)
 }
 
 function outside(
@@ -146,7 +155,7 @@ function worldOf(options: EngineOptions): World {
 }
 
 /** An application's own world: only what is wrong is worth a line in its log. */
-function quietWorld(dataFolder: string, keepAlive = true): World {
+export function quietWorld(dataFolder: string, keepAlive = true): World {
   return createNodeWorld({ dataFolder, keepAlive, logger: new NodeLogger('warn') })
 }
 
@@ -180,6 +189,6 @@ function endpointsIn(list: string | undefined): readonly string[] | undefined {
   return endpoints.length > 0 && endpoints.every(isEndpoint) ? endpoints : undefined
 }
 
-function timeoutMsOf({ timeout }: EngineOptions): number | undefined {
+export function timeoutMsOf({ timeout }: EngineOptions): number | undefined {
   return timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
 }
