@@ -115,15 +115,24 @@ export class Membership {
     })
   }
 
-  /** Throws `incompatible-peer` while some member is not known to speak that version of the messages between nodes. */
+  /** Throws `incompatible-peer` while some member speaks an older version of the messages between nodes, and `unavailable` while one was never seen. */
   assertAllSpeak(version: number): void {
     const { self, transport } = this.#options
-    const speaks = (id: NodeId): boolean =>
-      id === self || (transport.protocolOf(id) ?? this.entry(id)?.value.peerVersion ?? 0) >= version
-    const old = membersOf(this.configuration).filter((id) => !speaks(id))
-    if (old.length === 0) return
-    const problem = `still run the release before, or were never seen: nodes ${old.join(', ')}. Upgrade and start them first`
-    throw refusal('incompatible-peer', problem)
+    const versionOf = (id: NodeId): number | undefined =>
+      id === self ? peerVersion : (transport.protocolOf(id) ?? this.entry(id)?.value.peerVersion)
+    const members = membersOf(this.configuration)
+    const old = members.filter((id) => (versionOf(id) ?? version) < version)
+    if (old.length > 0)
+      throw refusal(
+        'incompatible-peer',
+        `still run the release before: nodes ${old.join(', ')}. Upgrade them first`,
+      )
+    const unseen = members.filter((id) => versionOf(id) === undefined)
+    if (unseen.length > 0)
+      throw refusal(
+        'unavailable',
+        `were never seen, and may run the release before: nodes ${unseen.join(', ')}. Start or remove them first`,
+      )
   }
 
   #step(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): void {

@@ -70,6 +70,24 @@ describe('topics of a cluster', () => {
     },
   )
 
+  test('a new topic waits for a founder that has not started yet', async () => {
+    const cluster = new GrowingCluster(1, 3, small)
+    cluster.processOf(3).crash('kill')
+    await cluster.client(async (world) => {
+      const store = cluster.store(world)
+      const log = await store.openLog()
+      await eventually(world, 'two have a leader', () => cluster.leader !== undefined)
+      const create = () => log.create({ name: 'orders', partitions: 1 })
+      expect(await failureOf(create())).toMatchObject({
+        retryable: true,
+        message: expect.stringContaining('nodes 3'),
+      })
+      cluster.processOf(3).start()
+      await create()
+      await store.close()
+    })
+  })
+
   test('records move with their copies when all three members are replaced', async () => {
     const cluster = new GrowingCluster(2, 3, small)
     await cluster.client(async (world) => {
