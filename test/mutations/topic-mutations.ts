@@ -79,7 +79,15 @@ export const topicMutations: readonly Mutation[] = [
     find: 'compare: [...this.#guard(), ...compare]',
     replace: 'compare: [this.#guard()[1], ...compare]',
     source: 'a consumer that stalled must not commit to a partition that has gone to another',
-    expected: ['one-owner'],
+    test: 'messaging/topics/transactions.test.ts',
+  },
+  {
+    name: 'commit-without-any-fence',
+    file: 'messaging/topics/group-offset.ts',
+    find: 'compare: [...this.#guard(), ...compare]',
+    replace: 'compare',
+    source: 'a commit that was on its way when the partition moved must not count',
+    expected: ['one-owner', 'exactly-once', 'log-order'],
     recipe: 'topics',
   },
   {

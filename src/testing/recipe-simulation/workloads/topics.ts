@@ -1,3 +1,4 @@
+import { prefixRange } from '../../../base/bytes.ts'
 import { asAlthingError, refusal } from '../../../contracts/errors.ts'
 import type { KeyValue } from '../../../contracts/store.ts'
 import { pause } from '../../../contracts/waiting.ts'
@@ -147,8 +148,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
   }
 
   get #total(): number {
-    const kv = this.#get('total')
-    return kv === undefined ? 0 : recordIn<number>(kv)
+    const { kvs } = this.stage.log.model.range(prefixRange('totals/'))
+    return kvs.reduce((sum, kv) => sum + recordIn<number>(kv), 0)
   }
 
   #get(key: string): KeyValue | undefined {
@@ -279,7 +280,9 @@ class TopicWorkload extends Workload<{ seen: number }> {
       consumer.transaction(batch, async (tx) => {
         if (runs++ > 0) this.counts.transactionsRunAgain++
         await this.#dawdle(user)
-        tx.put('total', ((await tx.get<number>('total')) ?? 0) + batch.messages.length)
+        // A key that all share would keep a former owner from committing, even without a fence.
+        const total = `totals/${user.random.chance(0.3) ? 'shared' : program}`
+        tx.put(total, ((await tx.get<number>(total)) ?? 0) + batch.messages.length)
         tx.put(`biller/${batch.partition}`, program)
         for (const { data: id, partition, offset } of batch.messages) {
           tx.publish(invoices, { id, partition, offset })
