@@ -11,6 +11,7 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
   bus: [['orders.eu.placed', 7], [3]],
   cache: [[{ id: 'ada', name: 'ADA' }], [{ id: 'ada', name: 'ADA' }], [1]],
   calls: [['order 42 has 2 items']],
+  'change-feeds': [['/prices/tea', 3], ['/prices/tea', 4], [4]],
   checker: [['violation'], [true]],
   chord: [['stored:', true], ['Sumer is icumen in']],
   conformance: [
@@ -41,6 +42,7 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
     [['3'], 'a leader in every part', 'a leader where a majority is'],
     ['node-1', true],
   ],
+  'event-sourcing': [[{ state: 70, version: 2 }], [130]],
   'exactly-once': [['7 so far']],
   'failure-detection': [
     [false, true],

@@ -14,6 +14,21 @@ export type { Exchange, ExchangeOptions, Routed, RouteOptions } from './bus/exch
 export type { BindingRule, ExchangeKind, HeaderRule } from './bus/routes.ts'
 export type { Subscription } from './bus/subscription.ts'
 export { type CloudEvent, fromCloudEvent, toCloudEvent } from './cloud-event.ts'
+export type {
+  AppendOptions,
+  Decide,
+  EventStore,
+  EventStoreOptions,
+  ExecuteOptions,
+  Fold,
+  ReadStreamOptions,
+} from './events/event-store.ts'
+export type { EventTypes, NewEvent, StreamEvent } from './events/event-types.ts'
+export type { Projection, ProjectionOptions, ProjectionState, StartOptions } from './events/projection.ts'
+export type { ReadModel, ReadModelListOptions, ReadModelPage } from './events/read-model.ts'
+export type { Loaded, SnapshotOptions } from './events/snapshots.ts'
+export type { FeedOptions } from './feeds/store-feed.ts'
+export type { SinkOptions } from './feeds/store-sink.ts'
 export type { Headers, MessageHeader, MessageOptions } from './message.ts'
 export type { Delivery } from './queues/delivery.ts'
 export { reject, retryAfter } from './queues/job-errors.ts'
@@ -26,6 +41,7 @@ export type { BackoffOption, RateOption } from './queues/queue-settings.ts'
 export type { ReceivedJob, ReceiveOptions } from './queues/receiver.ts'
 export type { RepeatedJob, RepeatOption } from './queues/repeats.ts'
 export type { Handler, JobWorker } from './queues/worker.ts'
+export type { Runner } from './runner.ts'
 export type { Consumer } from './topics/consumer.ts'
 export type { Topic } from './topics/topic.ts'
 export { topicRequirements, TopicService, type TopicServiceOptions } from './topics/topic-service.ts'

@@ -5,6 +5,12 @@ import { checkTopicName } from '../../contracts/log-arguments.ts'
 import type { CallOptions } from '../../contracts/store.ts'
 import type { Requirements } from '../../coordination/guarantees.ts'
 import { Service, type ServiceOptions } from '../../coordination/service.ts'
+import { EventStore, type EventStoreOptions } from '../events/event-store.ts'
+import type { EventTypes } from '../events/event-types.ts'
+import { type FeedOptions, startFeed } from '../feeds/store-feed.ts'
+import { type SinkOptions, startSink } from '../feeds/store-sink.ts'
+import type { Runner } from '../runner.ts'
+import type { TopicAccess } from '../topic-access.ts'
 import { Consumer } from './consumer.ts'
 import { MessageFormat } from './message-format.ts'
 import { Producer } from './producer.ts'
@@ -39,7 +45,7 @@ export class TopicService extends Service {
   readonly #targets = new WeakMap<object, Target>()
 
   constructor(options: TopicServiceOptions) {
-    super('topics', topicRequirements, options, [Topic, Consumer])
+    super('topics', topicRequirements, options, [Topic, Consumer, EventStore])
     const { store, world, program = '', openLog = store.openLog?.bind(store) } = options
     this.#program = program
     this.#catalog = new TopicCatalog(openLog, world.logger)
@@ -97,6 +103,36 @@ export class TopicService extends Service {
     assertKnownOptions(options, callOptionNames)
     if (typeof run !== 'function') throw invalidArgument('run', run, 'a function')
     return await this.#transactions.run(run, options)
+  }
+
+  /** Streams of events in the topic of this name. */
+  events<Types extends EventTypes>(name: string, options: EventStoreOptions<Types>): EventStore<Types> {
+    return new EventStore(this.#access, name, options)
+  }
+
+  /** Publishes the keys under a prefix to the topic: first their content, then every change. Start it in any number of processes. */
+  feed(topic: string, options: FeedOptions): Runner {
+    return startFeed(this.#access, topic, options)
+  }
+
+  /** Writes the topic's messages to keys under a prefix. Start it in any number of processes. */
+  sink(topic: string, options: SinkOptions): Runner {
+    return startSink(this.#access, topic, options)
+  }
+
+  get #access(): TopicAccess {
+    const { store, world, closing, held } = this
+    return {
+      store,
+      world,
+      closing,
+      held,
+      catalog: this.#catalog,
+      keeper: () => this.keeper,
+      topic: (name, options) => this.topic(name, options),
+      transaction: (run, call) => this.#transactions.run(run, call),
+      whileOpen: (signal, work) => this.whileOpen(signal, work),
+    }
   }
 
   #producerOf<Data>(topic: string, options: TopicOptions<Data>): Producer {

@@ -11,7 +11,7 @@ import {
 } from '../../contracts/store.ts'
 import type { Random } from '../../contracts/world.ts'
 import { deleteKey, writtenAt } from '../../coordination/key-operations.ts'
-import { plainCodec } from '../../store/codecs.ts'
+import { type Codec, plainCodec } from '../../store/codecs.ts'
 import { encodeValue, itemFrom, keyFrom } from '../../store/typed-store.ts'
 import type { MessageFormat, Outgoing, Soon } from './message-format.ts'
 import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
@@ -30,7 +30,8 @@ export interface TopicTransaction {
   forget(topic: TransactionTopic<never>, key: string): void
   /** The value of a key of the store, or what this transaction has put. If it changes before the commit, the function runs again. */
   get<Value = unknown>(key: string): Promise<Value | undefined>
-  put(key: string, value: unknown): void
+  /** Default `codec`: JSON. */
+  put<Value>(key: string, value: Value, codec?: Codec<Value>): void
   delete(key: string): void
 }
 
@@ -102,10 +103,10 @@ export class TransactionDraft implements TopicTransaction {
     return kv === undefined ? undefined : (itemFrom(kv, plainCodec).value as Value)
   }
 
-  put(name: string, value: unknown): void {
+  put<Value>(name: string, value: Value, codec = plainCodec as Codec<Value>): void {
     this.#assertOpen()
     const key = keyFrom(name)
-    this.#writes.set(key, { op: 'put', key, value: encodeValue(plainCodec, name, value) })
+    this.#writes.set(key, { op: 'put', key, value: encodeValue(codec, name, value) })
   }
 
   delete(name: string): void {

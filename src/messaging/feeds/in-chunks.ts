@@ -1,0 +1,20 @@
+/** The items in order, in lists within both limits. An item above `bytesMax` has a list to itself. */
+export function* inChunks<Item>(
+  items: readonly Item[],
+  bytesOf: (item: Item) => number,
+  { countMax, bytesMax }: { readonly countMax: number; readonly bytesMax: number },
+): Generator<Item[]> {
+  let chunk: Item[] = []
+  let bytes = 0
+  for (const item of items) {
+    const size = bytesOf(item)
+    if (chunk.length === countMax || (chunk.length > 0 && bytes + size > bytesMax)) {
+      yield chunk
+      chunk = []
+      bytes = 0
+    }
+    chunk.push(item)
+    bytes += size
+  }
+  if (chunk.length > 0) yield chunk
+}
