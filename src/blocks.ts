@@ -136,6 +136,8 @@ export const blocks = {
     simulated: {
       log: () => import('./testing/recipe-simulation/workloads/log.ts'),
       topics: () => import('./testing/recipe-simulation/workloads/topics.ts'),
+      events: () => import('./testing/recipe-simulation/workloads/events.ts'),
+      feeds: () => import('./testing/recipe-simulation/workloads/feeds.ts'),
     },
     operations: () => import('./messaging/topics/topic-operations.ts'),
   },

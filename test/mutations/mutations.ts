@@ -1,6 +1,13 @@
 import { coordinationMutations } from './coordination-mutations.ts'
+import { eventMutations } from './event-mutations.ts'
 import { serviceMutations } from './service-mutations.ts'
 import { storeMutations } from './store-mutations.ts'
 import { topicMutations } from './topic-mutations.ts'
 
-export const mutations = [...storeMutations, ...coordinationMutations, ...serviceMutations, ...topicMutations]
+export const mutations = [
+  ...storeMutations,
+  ...coordinationMutations,
+  ...serviceMutations,
+  ...topicMutations,
+  ...eventMutations,
+]
