@@ -1,7 +1,9 @@
 import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
+import { Administrator } from '../store-simulation/administrator.ts'
+import { ClientProcess } from '../store-simulation/client-process.ts'
 import { type ClientFault, ClientFaults } from '../store-simulation/client-faults.ts'
-import { sumOver } from '../store-simulation/reached.ts'
+import { clientCounts, sumOver } from '../store-simulation/reached.ts'
 import { StoreCluster } from '../store-simulation/store-cluster.ts'
 import { Survival } from '../store-simulation/survival.ts'
 import { countsOf } from '../store-simulation/run-report.ts'
@@ -24,13 +26,17 @@ export class ClusterBed implements RecipeBed {
   readonly lateMs = 2_500
   readonly #options: BedOptions
   readonly #cluster: StoreCluster
+  readonly #survival: Survival
   readonly #injector: FaultInjector
+  readonly #counts = { ...clientCounts }
   readonly #processOptions: UserProcessOptions
   #userFaults: ClientFaults | undefined
   #users: readonly UserProcess[] = []
   #observers: readonly UserProcess[] = []
   #first: UserProcess | undefined
   #next: UserProcess | undefined
+  #administrator: ClientProcess | undefined
+  #isHealed = false
 
   constructor(options: BedOptions) {
     this.#options = options
@@ -50,11 +56,16 @@ export class ClusterBed implements RecipeBed {
         }),
       mayEnd: () => false,
     }
+    this.#survival = new Survival(this.#cluster, () => simulation.nowMs)
     this.#injector = new FaultInjector(simulation, {
       processes: this.#cluster.processes,
       hosts: () => [...this.#cluster.hosts, ...this.#userHosts()],
       plan: configuration.faultPlan,
-      rule: new Survival(this.#cluster, () => simulation.nowMs),
+      rule: {
+        mayStop: () => true,
+        // No topic can be made while a member was never seen.
+        mayDamage: (process) => this.#cluster.wasSeen(process) && this.#survival.mayDamage(process),
+      },
       onDamage: (process, damage) => this.#cluster.damaged(process, damage),
     })
   }
@@ -68,7 +79,7 @@ export class ClusterBed implements RecipeBed {
   }
 
   get areUsersDone(): boolean {
-    return this.#users.every(({ isDone }) => isDone)
+    return this.#users.every(({ isDone }) => isDone) && this.#administrator?.isDone !== false
   }
 
   get areObserversDone(): boolean {
@@ -90,9 +101,11 @@ export class ClusterBed implements RecipeBed {
       crashed: () => {},
     })
     this.#userFaults.start()
+    if (configuration.store.membersMsMean > 0) this.#administrator = this.#changeMembers()
   }
 
   heal(): void {
+    this.#isHealed = true
     this.#injector.heal()
     this.#userFaults?.heal()
   }
@@ -131,7 +144,23 @@ export class ClusterBed implements RecipeBed {
     const partitionsFetched = sumOver(this.#cluster, (group) =>
       group === own ? 0 : group.counts.snapshotsInstalled,
     )
-    return { restarts, refusals, partitionsFetched }
+    const { invitations, removals, replacements } = this.#counts
+    return { restarts, refusals, partitionsFetched, invitations, removals, replacements }
+  }
+
+  #changeMembers(): ClientProcess {
+    const { simulation, configuration } = this.#options
+    const cluster = this.#cluster
+    const { changeMembers } = new Administrator({ cluster, survival: this.#survival, groupCreated: () => {} })
+    const options = {
+      simulation,
+      configuration: configuration.store,
+      observations: cluster.own.observations,
+      counts: this.#counts,
+      endpoints: cluster.endpoints,
+      isStopping: () => this.#isHealed,
+    }
+    return new ClientProcess(options, 'members', changeMembers)
   }
 
   #userHosts(): string[] {

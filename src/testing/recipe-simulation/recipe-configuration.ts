@@ -74,7 +74,9 @@ export function drawRecipeConfiguration(
   random: SeededRandom,
   { recipe, engine, seed, faults, seconds }: RecipeSimulationOptions,
 ): RecipeConfiguration {
-  const store = drawConfiguration(random.fork('store'), { seed, faults, nodes: 3, seconds, shape: bareStore })
+  // Partitions move to the members that come.
+  const shape = recipe === 'log' ? { ...bareStore, membersMsMean: undefined } : bareStore
+  const store = drawConfiguration(random.fork('store'), { seed, faults, nodes: 3, seconds, shape })
   const own = faults.filter(
     (name) => localFaults.has(name) && !(name === 'clock-step' && isOfCalendar(recipe)),
   )

@@ -127,6 +127,11 @@ export class StoreCluster {
     return state === 'invited' || state === 'joined'
   }
 
+  /** The cluster has written down which release it runs. */
+  wasSeen(process: SimulatedProcess): boolean {
+    return this.records.get<MemberRecord>(memberKeys.record(this.idOf(process)))?.peerVersion !== undefined
+  }
+
   isOut(id: NodeId): boolean {
     return this.#damaged.has(id) || this.#places.get(id)?.isWiped === true
   }
