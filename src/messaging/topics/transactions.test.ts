@@ -237,7 +237,11 @@ describe('a transaction of a consumer', () => {
 })
 
 /** The rules of `NativeTransactions` for one partition, on a log that has none. */
-function nativeLog(state: { epoch: number; committed?: number }): (log: Log) => Partial<Log> {
+function nativeLog(state: {
+  epoch: number
+  committed?: number
+  isDown?: boolean
+}): (log: Log) => Partial<Log> {
   return (log) => {
     const writer: NativeTransactions['writer'] = async () => {
       const epoch = ++state.epoch
@@ -246,6 +250,7 @@ function nativeLog(state: { epoch: number; committed?: number }): (log: Log) => 
         close: async () => {},
         commit: async (appends, next) => {
           if (epoch !== state.epoch) throw refusal('stale-token', 'fenced')
+          if (state.isDown === true && appends.length > 0) throw noAnswer()
           state.committed = next
           for (const { records, ...to } of appends) await log.append(to, { records })
         },
@@ -282,7 +287,7 @@ describe('on other logs', () => {
 
   test("the log's own offset counts after a crash, and the store's after a reset", () =>
     withTopics(async (_, app, bed) => {
-      const state = { epoch: 0 }
+      const state = { epoch: 0, isDown: false }
       const topics = serviceWith(app, nativeLog(state))
       const orders = topics.topic<number>('orders')
       await fill(orders, 0, 5)
@@ -302,6 +307,14 @@ describe('on other logs', () => {
       await crashAfter('first', 2)
       await crashAfter('second', 2)
       await eventually(app.world, async () => void (await orders.resetOffsets('billing', { to: 'start' })))
+      state.isDown = true
+      const unlucky = orders.consume('billing')
+      for await (const message of unlucky) {
+        await failureOf(unlucky.transaction(message, (tx) => tx.publish(topics.topic('out'), 'lost')))
+        break
+      }
+      state.isDown = false
+      expect(await take(orders.consume('billing'), 1)).toEqual([0])
       await crashAfter('third', 1)
       expect(await take(orders.consume('billing'), 1)).toEqual([1])
       expect(await dataOf(topics.topic('out'))).toEqual([0, 1, 2, 3, 0])
