@@ -32,9 +32,11 @@ test('a declaration that changes changes the tables', () => {
 test('every engine has declared a set-up, and its page is named where engines are chosen', () => {
   const folders = readdirSync(path.join(root, 'src/engines'), { withFileTypes: true })
   const declared = new Set(declaredSetUps.map(({ engine }) => engine.toLowerCase()))
-  // `core` and `polling` are what the engines share.
+  // `core` and `polling` are what the stores share. The others keep only topics.
   const engines = folders
-    .filter((each) => each.isDirectory() && !['core', 'polling'].includes(each.name))
+    .filter(
+      (each) => each.isDirectory() && !['core', 'polling', 'log', 'server-log', 'kafka'].includes(each.name),
+    )
     .map(({ name }) => name)
   expect(engines.filter((name) => ![...declared].some((each) => each.startsWith(name)))).toEqual([])
   const pages = readdirSync(path.join(root, 'docs/engines')).filter((file) => file !== 'README.md')

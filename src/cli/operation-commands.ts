@@ -7,6 +7,7 @@ import type { Desk, Operation } from '../coordination/operation.ts'
 import { declaredOperations } from '../declared-operations.ts'
 import { checkedDocument } from '../coordination/checked-document.ts'
 import { masterKeysOf } from '../node/config-keys.ts'
+import { openPairedLog, type PairedLog } from '../node/paired-log.ts'
 import { kindOf, typedText } from '../node/typed-text.ts'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
 import { print } from './output.ts'
@@ -94,16 +95,28 @@ export function registerOperation(parent: Command, name: string, operation: Oper
 
 async function run(operation: Operation, input: Values, options: TargetOptions): Promise<void> {
   await withStore(options, async ({ raw: store, world }, url) => {
+    const logUrl = process.env['ALTHING_LOG_URL'] || undefined
+    let paired: Promise<PairedLog> | undefined
     const desk: Desk = {
       store,
       world,
+      // Only when it is needed: the commands of other blocks work while that server is away.
+      openLog:
+        logUrl === undefined
+          ? undefined
+          : async () => (await (paired ??= openPairedLog(logUrl, { world }))).openLog(),
       secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }),
       signer: (given) => given ?? userName(),
       ...(url.startsWith('althing:')
         ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
         : {}),
     }
-    const answer = await operation.run(desk, input, {})
+    const answer = await Promise.resolve(operation.run(desk, input, {})).finally(() =>
+      paired?.then(
+        (each) => each.close(),
+        () => undefined,
+      ),
+    )
     const text = operation.show?.(answer, input, world.clock.wallMs())
     await print(options.json, answer, text ?? `${visibleJson(JSON.stringify(answer, undefined, 2))}\n`)
   })

@@ -27,6 +27,7 @@ describe('the option log', () => {
     [`kafka://ada:hidden@${at}`, '?sasl'],
     [`kafka://ada:hidden@${at}?sasl=gssapi`, '?sasl'],
     [`kafka://${at}?sasl=plain`, 'user'],
+    [{ url: `redis://${at}`, user: 'ada', password: 'hidden' }, 'log.user'],
     [{ url: `kafka://${at}`, token: 'hidden' }, 'log.token'],
     [{ url: `kafka://${at}?sasl=plain`, password: 'hidden' }, 'log.password'],
   ])('%j is refused by open, without its password', async (log, field) => {

@@ -2,11 +2,12 @@ import { withoutCredentials } from '../base/url-text.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { Log } from '../contracts/log.ts'
+import type { Store } from '../contracts/store.ts'
 import type { ClientSecurity } from './client-security.ts'
-import { pemContentsOf } from './nats-security.ts'
+import { natsSecurityOf, pemContentsOf } from './nats-security.ts'
 import { engineKindOf, type EngineOptions, isKafkaUrl, quietWorld, timeoutMsOf } from './open-engine.ts'
 
-/** Where topics are kept, with the login for that server. The store's own login is never shown to it. */
+/** Where topics are kept, with the login for that server. Only a cluster is shown the login in the environment. */
 export interface LogPlace extends ClientSecurity {
   readonly url: string
 }
@@ -18,6 +19,7 @@ export interface PairedLog {
   close(): Promise<void>
 }
 
+const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
 const form =
   "'kafka://HOST:PORT,HOST:PORT', 'redis://HOST:PORT', 'nats://HOST:PORT,HOST:PORT' or 'althing://HOST:PORT,HOST:PORT'"
 
@@ -27,22 +29,36 @@ export async function openPairedLog(
   { world, timeout, awaitStore }: EngineOptions,
 ): Promise<PairedLog> {
   const place = typeof given === 'object' && given !== null ? given : { url: given }
-  assertKnownOptions(place, ['url', 'token', 'user', 'password', 'secret', 'tls'])
+  assertKnownOptions(place, ['url', ...logins])
   const { url, ...security } = place
   const options = { ...security, world, timeout, awaitStore }
   if (typeof url !== 'string') throw invalidArgument('log', url, form)
   if (isKafkaUrl(url)) return await pairKafka(url, options)
   if (!/^(althing|nats|rediss?|valkeys?):/.test(url))
     throw invalidArgument('log', withoutCredentials(url), form)
-  const { store } = await engineKindOf(url).open(url, options)
+  const store = await storeAt(url, options)
   return { openLog: () => store.openLog?.() as Promise<Log>, close: () => store.close() }
+}
+
+/** The login in the environment is meant for the store, or for a cluster. NATS would take it too. */
+async function storeAt(url: string, options: EngineOptions): Promise<Store> {
+  if (url.startsWith('nats:')) {
+    const settings = { url, timeoutMs: timeoutMsOf(options), connect: natsSecurityOf(url, options, {}) }
+    const { openNatsStore } = await import('../engines/nats/open-nats-store.ts')
+    return await openNatsStore(options.world ?? quietWorld('.'), settings)
+  }
+  if (!url.startsWith('althing:')) refuseFields(options, logins, 'Redis takes its login in the URL')
+  return (await engineKindOf(url).open(url, options)).store
+}
+
+function refuseFields(options: ClientSecurity, fields: readonly (keyof ClientSecurity)[], why: string): void {
+  const field = fields.find((each) => options[each] !== undefined)
+  if (field !== undefined) throw invalidArgument(`log.${field}`, 'given', `absent: ${why}`)
 }
 
 async function pairKafka(url: string, options: EngineOptions): Promise<PairedLog> {
   const { user, password, tls, world = quietWorld('.') } = options
-  for (const field of ['token', 'secret'] as const)
-    if (options[field] !== undefined)
-      throw invalidArgument(`log.${field}`, 'given', 'absent: Kafka takes user, password and tls')
+  refuseFields(options, ['token', 'secret'], 'Kafka takes user, password and tls')
   if ((user === undefined) !== (password === undefined))
     throw invalidArgument(
       'log.password',

@@ -1,5 +1,5 @@
 import { jetstreamManager } from '@nats-io/jetstream'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Log, LogCapabilities } from '../../src/contracts/log.ts'
 import { open } from '../../src/node/althing.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
@@ -33,6 +33,22 @@ if (unavailable === undefined) {
   describe('topics on NATS', () => {
     test('stamped appends are stored once while the server is killed and started again', async () => {
       await killInMiddleOfAppends(await openNatsBed(), capabilities)
+    })
+
+    test("another store is paired with it, and the environment's login is not for it", async () => {
+      const servers = await NatsServers.start({ members: 1 })
+      // Without a password it would be refused, if it were read.
+      vi.stubEnv('ALTHING_USER', 'ada')
+      try {
+        await using althing = await open('memory:', { log: `nats://${servers.addresses[0]}`, timeout: '2m' })
+        const orders = althing.topics.topic<string>('orders')
+        await orders.publish('a lamp')
+        expect(await althing.topics.list()).toMatchObject([{ name: 'orders' }])
+        expect(await (await althing.raw.openLog?.())?.topics()).toEqual([])
+      } finally {
+        vi.unstubAllEnvs()
+        await servers.stop()
+      }
     })
 
     test('offsets are summed up right where a trim has purged what the writers knew, and a removal leaves no stream', async () => {

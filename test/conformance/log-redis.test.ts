@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import type { Log, LogCapabilities } from '../../src/contracts/log.ts'
 import { open } from '../../src/node/althing.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
@@ -86,7 +87,7 @@ if (unavailable === undefined) {
         expect(await server.command('keys', '*topics*')).toEqual([])
       }))
 
-    test('another store is paired with it by the option log', () =>
+    test('another store is paired with it by the option log, and by ALTHING_LOG_URL', () =>
       withServer(async (server, openLog) => {
         await using althing = await open('memory:', { log: server.url })
         const orders = althing.topics.topic<string>('orders', { partitions: 1 })
@@ -97,6 +98,10 @@ if (unavailable === undefined) {
           offset: 0,
         })
         expect(await (await openLog()).topics()).toEqual([{ name: 'orders', partitions: 1 }])
+        vi.stubEnv('ALTHING_LOG_URL', server.url)
+        const { out } = await runCommand(['topics', 'messages', 'orders', '--url', 'memory:'])
+        vi.unstubAllEnvs()
+        expect(out).toContain('a lamp')
       }))
   })
 } else describeUntested('Redis', unavailable, 'log')

@@ -63,6 +63,8 @@ export function kafkaError(error: unknown): AlthingError {
   if (isAlthingError(error)) return error
   const { name, code: kafkaCode } = error as { readonly name?: unknown; readonly code?: unknown }
   if (typeof kafkaCode === 'number') return brokerError(kafkaCode, undefined, errorText(error))
-  const [code, outcome] = libraryErrors[String(name)] ?? ['unavailable', 'unknown']
+  // The library also calls it a failed login when the connection breaks meanwhile.
+  const isBroken = /Closed connection|Connection (error|closed)|timed out/.test(errorText(error))
+  const [code, outcome] = (isBroken ? undefined : libraryErrors[String(name)]) ?? ['unavailable', 'unknown']
   return new AlthingError(code, `Kafka: ${errorText(error)}`, { outcome, cause: error })
 }

@@ -74,7 +74,7 @@ function* wholeBatches(bytes: Buffer): Generator<Buffer> {
 }
 
 /** An aborted transaction is all that its producer wrote from its first offset to its next marker of an abort. */
-function committed(batches: readonly DecodedBatch[], aborted: Fetched['aborted']): LogRecord[] {
+export function committed(batches: readonly DecodedBatch[], aborted: Fetched['aborted']): LogRecord[] {
   const coming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
   const aborting = new Set<string>()
   return batches.flatMap((batch) => {
