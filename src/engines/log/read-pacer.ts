@@ -5,6 +5,8 @@ import type { World } from '../../contracts/world.ts'
 const pauseFactor = 15
 /** Far below the time after which a client gives a node up. */
 const waitMsMax = 500
+/** A shorter look may fall between two appends. */
+const lookMsMin = 20
 
 /**
  * Makes readers that are far behind give way to appends, in all partitions of a node. They read as fast as they can while the node has nothing to commit, and the more it has,
@@ -17,6 +19,7 @@ export class ReadPacer {
   #busyMs = 0
   #busySinceMs = 0
   #lookedMs: number
+  #busyShare = 0
   #pauseMs = 0
   #nextMs = 0
 
@@ -49,10 +52,11 @@ export class ReadPacer {
 
   #takeBusyShare(): number {
     const nowMs = this.#nowMs
+    if (nowMs - this.#lookedMs < lookMsMin) return this.#busyShare
     const busyMs = this.#busyMs + (this.#appends > 0 ? nowMs - this.#busySinceMs : 0)
-    const share = Math.min(1, busyMs / Math.max(1, nowMs - this.#lookedMs))
+    this.#busyShare = busyMs / (nowMs - this.#lookedMs)
     this.#busyMs = 0
     this.#busySinceMs = this.#lookedMs = nowMs
-    return share
+    return this.#busyShare
   }
 }
