@@ -4,7 +4,7 @@ import type { OpenMachine } from './compute/workers/machine.ts'
 import type { HttpClient } from './contracts/http-client.ts'
 import type { Log } from './contracts/log.ts'
 import type { Store } from './contracts/store.ts'
-import type { World } from './contracts/world.ts'
+import type { Disk, World } from './contracts/world.ts'
 import { configRequirements, ConfigService } from './coordination/config/config.ts'
 import type { SecretKeys } from './coordination/config/secret-box.ts'
 import { cronRequirements, CronService } from './coordination/cron/cron.ts'
@@ -27,6 +27,7 @@ import { resilienceRequirements, ResilienceService } from './resilience/resilien
 import { busRequirements, BusService } from './messaging/bus/bus.ts'
 import { queueRequirements, QueueService } from './messaging/queues/queue-service.ts'
 import { topicRequirements, TopicService } from './messaging/topics/topic-service.ts'
+import { streamRequirements, StreamService } from './streams/stream-service.ts'
 import { sessionRequirements, SessionService } from './traffic/sessions/session-service.ts'
 import { transactionRequirements, TransactionService } from './transactions/transaction-service.ts'
 
@@ -48,6 +49,10 @@ export interface BlockParts {
   readonly openLog?: () => Promise<Log>
   /** The policies of this program: other blocks add theirs. */
   resilience(): ResilienceService
+  /** The topics of this program. */
+  topics(): TopicService
+  /** Any folder of this machine. Absent in the simulator. */
+  readonly openDisk?: (folder: string) => Disk
 }
 
 interface Block {
@@ -140,6 +145,11 @@ export const blocks = {
       feeds: () => import('./testing/recipe-simulation/workloads/feeds.ts'),
     },
     operations: () => import('./messaging/topics/topic-operations.ts'),
+  },
+  /** Pipelines from topics to topics, with windows, joins and state. */
+  streams: {
+    needs: streamRequirements,
+    create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
   },
   caches: {
     needs: cacheRequirements,

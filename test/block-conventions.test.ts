@@ -1,6 +1,7 @@
 // What a user learns from one block holds for all of them. A new block does not compile until it has a row here.
 import { channel } from 'node:diagnostics_channel'
 import { type Althing, open } from 'althing'
+import type { Flow } from 'althing/streams'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { BlockName } from '../src/blocks.ts'
 
@@ -19,6 +20,11 @@ const nothing = () => undefined
 const chat = { state: () => 0, receive: nothing }
 const nightly = { schedule: '0 3 * * *', run: nothing }
 const address = '127.0.0.1:1'
+
+const copying =
+  ({ topics }: Althing) =>
+  (flow: Flow) =>
+    flow.from(topics.topic('from')).to(topics.topic('to'))
 
 const rows: Record<BlockName, Row> = {
   atomics: { use: ({ atomics }, name, call) => atomics.value(name).set(1, call) },
@@ -82,6 +88,10 @@ const rows: Record<BlockName, Row> = {
     use: ({ sessions }, name) => sessions.open(name, chat),
     handles: ({ sessions }) => [sessions.open('a', chat)],
     isImmediate: true,
+  },
+  streams: {
+    use: (althing, name, call) => althing.streams.run(name, copying(althing), call),
+    handles: (althing) => [althing.streams.run('a', copying(althing))],
   },
   topics: {
     use: ({ topics }, name, call) => topics.topic(name).publish(1, call),

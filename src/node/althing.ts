@@ -19,6 +19,7 @@ import type { LogPlace, PairedLog } from './paired-log.ts'
 import { plainCodec } from '../store/codecs.ts'
 import { TypedStore } from '../store/typed-store.ts'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
+import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
 
 export interface OpenOptions extends EngineOptions {
@@ -161,6 +162,8 @@ export class Althing {
           ? undefined
           : async (machine) => (await import('./compute/node-machine.ts')).openNodeMachine(world, machine),
       openLog: pairedLog && (() => pairedLog.openLog()),
+      topics: () => this.#block('topics') as Blocks['topics'],
+      openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
       resilience: () => this.#block('resilience') as Blocks['resilience'],
     }
     this.#tracing = options.startTracer?.(this.#parts)

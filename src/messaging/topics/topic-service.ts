@@ -19,7 +19,7 @@ import { TopicCatalog } from './topic-catalog.ts'
 import { GroupKeys } from './topic-keys.ts'
 import { callOptionNames, checkTopicOptions, consumeSettings } from './topic-options.ts'
 import type { ConsumeOptions, TopicOptions } from './topic-types.ts'
-import type { Target } from './transaction-draft.ts'
+import type { Changes, Target } from './transaction-draft.ts'
 import { Transactions, type TransactionWork } from './transactions.ts'
 
 export const topicRequirements: Requirements = {
@@ -32,6 +32,15 @@ export interface TopicServiceOptions extends ServiceOptions {
   readonly openLog?: (() => Promise<Log>) | undefined
   /** Shown for the members of groups. */
   readonly program?: string
+}
+
+/** For blocks that are built on topics. */
+export interface TopicInternals {
+  readonly catalog: TopicCatalog
+  /** Throws `invalid-argument` for what is no topic of the service. */
+  targetOf(topic: object): Target
+  /** The revision of the commit; `undefined` when a comparison failed. */
+  commit(changes: Changes): Promise<number | undefined>
 }
 
 /** The topics of a log, with their consumer groups in a store. Closing it sends what was published, and commits what was consumed. */
@@ -59,6 +68,14 @@ export class TopicService extends Service {
       targetOf: (topic) => this.#targetOf(topic),
     })
     this.held.set(this.#catalog, () => this.#closeAll())
+  }
+
+  static internalsOf(service: TopicService): TopicInternals {
+    return {
+      catalog: service.#catalog,
+      targetOf: (topic) => service.#targetOf(topic),
+      commit: (changes) => service.#transactions.commit(changes, {}),
+    }
   }
 
   /** A compacted topic: `data` is `undefined` in the message that forgets a key. */

@@ -1,3 +1,5 @@
+import { setTimeout } from 'node:timers/promises'
+import { aggregates, type Flow } from 'althing/streams'
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import type { BlockName } from '../../../src/blocks.ts'
@@ -45,6 +47,16 @@ export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
   async latches({ latches }, name, signal) {
     await latches.create(name, 1, { keepFor: '5m' })
     await Promise.all([latches.wait(name, { signal }), latches.countDown(name)])
+  },
+  async streams({ streams, topics }, name, signal) {
+    const key = 'visitor'
+    const visits = topics.topic<string>('visitors', { retention: { time: '5m' } })
+    const count = (flow: Flow) => flow.from(visits).keyBy().aggregate('seen', aggregates.count())
+    await using _job = await streams.run('visitors', count, { signal })
+    const seen = async () => (await streams.state<number>('visitors', 'seen', key, { signal })) ?? 0
+    const before = await seen()
+    await visits.publish(name, { key, signal })
+    while ((await seen()) === before) await setTimeout(100, undefined, { signal })
   },
   async topics({ topics }, name, signal) {
     const visits = topics.topic<string>('visits', { retention: { time: '5m' } })

@@ -1,0 +1,11 @@
+/** Stream processing: windows, joins and state over topics, with results exactly once. Programs get the service as `althing.streams`. */
+export { aggregates } from './aggregates.ts'
+export type { Flow, KeyedStream, Results, Stream } from './stream.ts'
+export type { StreamJob } from './stream-job.ts'
+export {
+  type SavepointOptions,
+  streamRequirements,
+  StreamService,
+  type StreamServiceOptions,
+} from './stream-service.ts'
+export type * from './stream-types.ts'

@@ -1,0 +1,41 @@
+import type { Store } from '../../contracts/store.ts'
+import type { Disk, World } from '../../contracts/world.ts'
+import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
+import type { TopicInternals } from '../../messaging/topics/topic-service.ts'
+import { FolderShelf } from '../state/folder-shelf.ts'
+import type { Shelf } from '../state/shelf.ts'
+import { StoreShelf } from '../state/store-shelf.ts'
+import type { InstanceId, JobRecord } from './job-records.ts'
+
+/** What the service gives to all that works on jobs. */
+export interface JobParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly topics: TopicInternals
+  readonly program: string
+  /** Default: the folder is one of the world's disk. */
+  readonly openDisk: ((folder: string) => Disk) | undefined
+}
+
+/** Of an instance of a job, or of a savepoint: each has an id of its own. */
+export function shelfOf(
+  { store, world, openDisk }: JobParts,
+  { id, checkpoints, stages }: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
+  { stage, partition }: InstanceId,
+): Shelf {
+  const name = `${id}-${stages.findIndex((each) => each.name === stage.name)}-${partition}`
+  if (checkpoints === 'store') return new StoreShelf(store, `/althing/streams/state/${name}/`)
+  const folder = checkpoints.slice('file:'.length)
+  return openDisk === undefined
+    ? new FolderShelf(world.disk, `${folder}/${name}`)
+    : new FolderShelf(openDisk(folder), name)
+}
+
+export async function withShelf<T>(shelf: Shelf, work: (shelf: Shelf) => Promise<T>): Promise<T> {
+  try {
+    return await work(shelf)
+  } finally {
+    await shelf.close()
+  }
+}

@@ -1,0 +1,152 @@
+import { Run, type Wanted } from './run.ts'
+import type { BlockReader, RunInfo } from './run-format.ts'
+import { scanRuns } from './run-scan.ts'
+import { RunWriter } from './run-writer.ts'
+import type { Shelf } from './shelf.ts'
+
+/** What may be dropped. */
+export interface Expiry {
+  /** Timed keys below this one. */
+  readonly frontier: string
+  /** Entries that expire by then. */
+  readonly passedMs: number
+}
+
+const mergedMin = 4
+/** With more runs than this the instance waits for its merges. */
+const runsMax = 32
+
+/**
+ * The runs that together hold the state of an instance, the newest first: a log-structured merge tree (O'Neil and others, 1996) on a shelf. A run that a checkpoint names stays
+ * until a later checkpoint is committed that does not.
+ */
+export class RunStack {
+  readonly #shelf: Shelf
+  /** Of the instance's tenure: it begins the names of its runs. */
+  readonly #token: number
+  readonly #runs: Run[]
+  readonly #merging = new Map<readonly Run[], Promise<void>>()
+  /** Named by the last committed checkpoint, or written since, and not needed any more. */
+  #obsolete: Run[] = []
+  #written = 0
+  #failure: { readonly error: unknown } | undefined
+  #isClosed = false
+
+  /** With token 0 it only reads. */
+  static async open(shelf: Shelf, infos: readonly RunInfo[], token: number): Promise<RunStack> {
+    return new RunStack(shelf, await Promise.all(infos.map((info) => Run.open(shelf, info))), token)
+  }
+
+  private constructor(shelf: Shelf, runs: Run[], token: number) {
+    this.#shelf = shelf
+    this.#runs = runs
+    this.#token = token
+  }
+
+  get all(): readonly Run[] {
+    return [...this.#runs]
+  }
+
+  /** Removes what earlier owners wrote and never committed, or did not get to remove. */
+  async sweep(): Promise<void> {
+    const needed = new Set(this.#runs.map(({ info }) => info.name))
+    for (const name of await this.#shelf.list())
+      if (!needed.has(name) && Number.parseInt(name, 10) < this.#token) await this.#shelf.remove(name)
+  }
+
+  /** Calls `found` with the newest entry of each key that has one. */
+  async find<Item extends Wanted>(
+    wanted: readonly Item[],
+    found: (item: Item, entry: BlockReader) => void,
+  ): Promise<void> {
+    let left = wanted
+    for (const run of this.all) if (left.length > 0) left = await run.find(left, found)
+  }
+
+  writer(entriesMax: number): RunWriter {
+    return new RunWriter(this.#shelf, `${this.#token}-${++this.#written}`, entriesMax)
+  }
+
+  add(run: Run | undefined): void {
+    if (run !== undefined) this.#runs.unshift(run)
+  }
+
+  /** The runs for a checkpoint, and what to do once that is committed. Rejects with the failure of a merge. */
+  async forCheckpoint({ frontier }: Expiry): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
+    while (this.#runs.length > runsMax && this.#merging.size > 0) await Promise.race(this.#merging.values())
+    if (this.#failure !== undefined) throw this.#failure.error
+    const isMerged = new Set([...this.#merging.keys()].flat())
+    for (const run of this.all)
+      if (run.lastKey < frontier && !isMerged.has(run)) this.#replace([run], undefined)
+    const obsolete = this.#obsolete
+    this.#obsolete = []
+    const committed = async (): Promise<void> => {
+      await Promise.all(obsolete.map(({ info }) => this.#shelf.remove(info.name)))
+    }
+    return { runs: this.#runs.map(({ info }) => info), committed }
+  }
+
+  /** Begins to merge the newest runs, when they are together as large as the next older one. `done` is called when that has ended in either way. */
+  mergeWhenDue(expiry: Expiry, done: () => void): void {
+    const isMerged = new Set([...this.#merging.keys()].flat())
+    const chosen: Run[] = []
+    let bytes = 0
+    for (const run of this.#runs) {
+      if (
+        isMerged.has(run) ||
+        (chosen.length > 0 && run.info.bytes > 2 * bytes && this.#runs.length < runsMax)
+      )
+        break
+      chosen.push(run)
+      bytes += run.info.bytes
+    }
+    if (chosen.length < mergedMin || this.#isClosed) return
+    const merging = this.#merge(chosen, expiry)
+      .catch((error: unknown) => void (this.#failure ??= { error }))
+      .finally(() => {
+        this.#merging.delete(chosen)
+        done()
+      })
+    this.#merging.set(chosen, merging)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.all(this.#merging.values())
+    await this.#shelf.close()
+  }
+
+  async #merge(runs: readonly Run[], { frontier, passedMs }: Expiry): Promise<void> {
+    // Above older runs, a deleted or expired entry must stay: it hides theirs.
+    const isBottom = runs.at(-1) === this.#runs.at(-1)
+    const writer = this.writer(runs.reduce((sum, { info }) => sum + info.entries, 0))
+    await scanRuns(runs, frontier, (key, entry) => {
+      if (!isBottom || !(entry.isDeleted || isExpired(entry.expiresMs, passedMs))) writer.copy(key, entry)
+      return !this.#isClosed && (!writer.isFull || writer.write().then(() => true))
+    })
+    if (!this.#isClosed) this.#replace(runs, await writer.finish())
+  }
+
+  #replace(runs: readonly Run[], merged: Run | undefined): void {
+    this.#runs.splice(
+      this.#runs.indexOf(runs[0] as Run),
+      runs.length,
+      ...(merged === undefined ? [] : [merged]),
+    )
+    this.#obsolete.push(...runs)
+  }
+}
+
+export function isExpired(expiresMs: number, timeMs: number): boolean {
+  return expiresMs !== 0 && expiresMs <= timeMs
+}
+
+/** Piece by piece, as a shelf in the store needs it. */
+export async function copyRun(from: Shelf, info: RunInfo, to: Shelf, name: string): Promise<RunInfo> {
+  const writer = new RunWriter(to, name, info.entries)
+  await scanRuns([await Run.open(from, info)], '', (key, entry) => {
+    writer.copy(key, entry)
+    return !writer.isFull || writer.write().then(() => true)
+  })
+  return ((await writer.finish()) as Run).info
+}

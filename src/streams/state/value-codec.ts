@@ -1,0 +1,19 @@
+import { Packr, Unpackr } from 'msgpackr'
+
+// Records tell objects from maps. The other types come back as they went, which JSON would not do: that would show only after a crash.
+const options = { useRecords: true, moreTypes: true, copyBuffers: true, useBigIntExtension: true }
+const packr = new Packr({ ...options, writeFunction: refuseFunction } as typeof options)
+const unpackr = new Unpackr(options)
+
+/** For state, and for events between stages. The bytes may be a view of a larger buffer. */
+export function packValue(value: unknown): Uint8Array {
+  return packr.pack(value)
+}
+
+export function unpackValue(bytes: Uint8Array): unknown {
+  return unpackr.unpack(bytes)
+}
+
+function refuseFunction(): never {
+  throw new TypeError('a function cannot be kept as state, or sent to another stage')
+}
