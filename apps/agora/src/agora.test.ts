@@ -1,17 +1,18 @@
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { Agora } from './agora.ts'
-import { open, type Store } from './althing.ts'
+import { type Althing, open, type Store } from './althing.ts'
 import { Audience } from './audience.ts'
 import { limits } from './limits.ts'
-import { PostFeed } from './post-feed.ts'
+import { PostFeed, postsTopic } from './post-feed.ts'
 import { keys, type Post } from './records.ts'
 
+let althing: Althing
 let store: Store
 let agora: Agora
 let nowMs = 0
 
 beforeEach(async () => {
-  const althing = await open('memory:')
+  althing = await open('memory:')
   store = althing.raw
   nowMs = 1_000
   agora = new Agora({ store, wallMs: () => nowMs++ })
@@ -128,6 +129,17 @@ describe('posts and timelines', () => {
 })
 
 describe('live posts', () => {
+  function follow(source: Althing): string[] {
+    const heard: string[] = []
+    const feed = new PostFeed(source, ({ id }, isNew) => void heard.push(`${id} ${isNew ? 'new' : 'old'}`))
+    const running = feed.run()
+    onTestFinished(() => {
+      feed.close()
+      return running
+    })
+    return heard
+  }
+
   test('reach exactly the connected followers, once each, in order', async () => {
     await Promise.all(['ada', 'bob', 'eve'].map(join))
     const heard: string[] = []
@@ -141,7 +153,7 @@ describe('live posts', () => {
     audience.set(listen('eve'), ['ada'])
     let remaining = 3
     await new Promise<void>((resolve) => {
-      const feed = new PostFeed(store, (post) => {
+      const feed = new PostFeed(althing, (post) => {
         audience.publish(post)
         if (--remaining === 0) {
           feed.close()
@@ -160,21 +172,34 @@ describe('live posts', () => {
     expect(audience.publish({ id: 'bob/3', author: 'bob', text: '', atMs: 0 })).toBe(0)
   })
 
-  test('are told from older ones, which a worker that starts reads again, also after a compaction', async () => {
+  test('go through a topic, from which a worker that starts reads the older ones', async () => {
+    const [first, second] = [follow(althing), follow(althing)]
     await agora.post('bob', { text: 'one' })
+    await expect.poll(() => first).toEqual(['bob/1 new'])
     await agora.post('bob', { text: 'two' })
     await agora.post('ada', { text: 'three' })
-    const { revision } = await store.range({ key: keys.feeds })
-    await store.compact(revision)
-    const heard: string[] = []
-    const feed = new PostFeed(store, ({ id }, isNew) => void heard.push(`${id} ${isNew ? 'new' : 'old'}`))
-    const running = feed.run()
-    await expect.poll(() => heard.toSorted()).toEqual(['ada/1 old', 'bob/1 old', 'bob/2 old'])
+    await expect.poll(() => second).toEqual(['bob/1 new', 'bob/2 new', 'ada/1 new'])
+    await store.compact((await store.range({ key: keys.newest })).revision)
+
+    const late = follow(althing)
+    await expect.poll(() => late).toHaveLength(3)
     await agora.post('bob', { text: 'four' })
-    await expect.poll(() => heard.at(-1)).toBe('bob/3 new')
-    expect(heard).toHaveLength(4)
-    feed.close()
-    await running
+    await expect.poll(() => late).toEqual(['bob/1 old', 'bob/2 old', 'ada/1 old', 'bob/3 new'])
+    const texts: string[] = []
+    for await (const { data } of althing.topics.topic<Post>(postsTopic).read({ until: 'end' }))
+      texts.push(data.text)
+    expect(texts).toEqual(['one', 'two', 'three', 'four'])
+  })
+
+  test('come from the store where the engine keeps no topics, also after a compaction', async () => {
+    await agora.post('bob', { text: 'one' })
+    await agora.post('ada', { text: 'two' })
+    await store.compact((await store.range({ key: keys.newest })).revision)
+    store.openLog = undefined
+    const heard = follow(althing)
+    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old'])
+    await agora.post('bob', { text: 'three' })
+    await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old', 'bob/2 new'])
   })
 
   test('a change of follows counts for every socket of the agent', () => {

@@ -32,7 +32,7 @@ export interface AgoraOptions {
 const noFeed: FeedRecord = { posted: 0, posts: [] }
 
 /**
- * The social platform, over any store. A post is one write, to its author's feed; a timeline is put together when it is read, from the
+ * The social platform, over any store. A post is one transaction, on its author's feed; a timeline is put together when it is read, from the
  * feeds of those whom the reader follows, in one transaction: so it shows each feed as of one moment.
  */
 export class Agora {
@@ -146,7 +146,10 @@ export class Agora {
       const posts = [made, ...feed.posts].slice(0, limits.postsPerAuthorMax)
       return {
         compare: [unchanged(key, kvs[0])],
-        then: [{ op: 'put', key, value: encodeRecord({ posted: feed.posted + 1, posts }) }],
+        then: [
+          { op: 'put', key, value: encodeRecord({ posted: feed.posted + 1, posts }) },
+          { op: 'put', key: keys.newest + author, value: encodeRecord(made) },
+        ],
       }
     })
     return made as Post

@@ -1,5 +1,5 @@
 /** All that Agora takes from Althing. */
 export { AlthingError, isAlthingError, open } from 'althing'
 export { createMiddleware } from 'althing/hono'
-export type { ErrorCode, KeyValue, Operation, Store, TxnRequest, WatchBatch } from 'althing'
+export type { Althing, ErrorCode, KeyValue, Operation, Store, TxnRequest } from 'althing'
 export type { Registration as ServiceRegistration, ServiceInstance } from 'althing/coordination'

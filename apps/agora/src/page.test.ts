@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { Agora } from './agora.ts'
-import { open, type Store } from './althing.ts'
+import { type Althing, open } from './althing.ts'
 import { limits } from './limits.ts'
 import { onlineOnAll } from './online.ts'
 import { PublicTimeline } from './public-timeline.ts'
@@ -12,15 +12,14 @@ import { WorkerServer } from './worker-server.ts'
 
 const online = { agents: 2, handles: ['ada', 'bob'], readers: 1 }
 
-let store: Store
+let althing: Althing
 let agora: Agora
 let worker: WorkerServer
 let url: string
 
 beforeEach(async () => {
-  const althing = await open('memory:')
-  store = althing.raw
-  agora = new Agora({ store, wallMs: () => Date.now() })
+  althing = await open('memory:')
+  agora = new Agora({ store: althing.raw, wallMs: () => Date.now() })
   worker = await startWorker('w1')
   url = `http://127.0.0.1:${worker.port}`
   return async () => {
@@ -31,7 +30,7 @@ beforeEach(async () => {
 
 function startWorker(id: string): Promise<WorkerServer> {
   return WorkerServer.start({
-    store,
+    althing,
     id,
     host: '127.0.0.1',
     port: 0,

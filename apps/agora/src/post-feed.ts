@@ -1,47 +1,46 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import type { KeyValue, Store, WatchBatch } from './althing.ts'
-import { decodeRecord, type FeedRecord, keys, type Post } from './records.ts'
+import { type Althing, isAlthingError } from './althing.ts'
+import { decodeRecord, keys, type Post } from './records.ts'
 
-/** Changes of the store that are read again at the start: they hold the newest posts. */
-const historyRevisions = 1_000
+export const postsTopic = 'agora.posts'
+
+/** So many posts are read again at the start. */
+const history = 1_000
+/** One partition, so posts are in the order of their revisions. */
+const settings = { partitions: 1, retention: { time: '1d' } } as const
 
 /**
- * Follows all posts, whichever worker took them, and hands each on once: first the recent ones, then each new one. It misses a post only when its author
- * made more than {@link limits.postsPerAuthorMax} between two looks.
+ * Follows all posts, whichever worker took them, and hands each on once: first the recent ones, then each new one. One worker at a time publishes the
+ * posts to a topic, and all read it. Where the engine keeps no topics, each watches the store.
  */
 export class PostFeed {
-  readonly #store: Store
+  readonly #althing: Althing
   readonly #onPost: (post: Post, isNew: boolean) => void
   readonly #stop = new AbortController()
-  /** How many posts each author had made at the last look. */
-  readonly #posted = new Map<string, number>()
-  readonly #authorsMax: number
   /** The first revision that was not there yet when the feed began. */
-  #newFrom: number | undefined
-  /** The first revision that has not been looked at. */
-  #next = 1
+  #began = 0
+  /** Of the last post that was handed on. */
+  #revision = 0
 
-  constructor(store: Store, onPost: (post: Post, isNew: boolean) => void, authorsMax = 100_000) {
-    this.#store = store
+  constructor(althing: Althing, onPost: (post: Post, isNew: boolean) => void) {
+    this.#althing = althing
     this.#onPost = onPost
-    this.#authorsMax = authorsMax
   }
 
-  /** Resolves after {@link close}. A watch that breaks goes on where it was. */
+  /** Resolves after {@link close}. */
   async run(): Promise<void> {
     const { signal } = this.#stop
+    let hasTopics = true
     while (!signal.aborted) {
       try {
-        await this.#begin()
-        const range = { key: keys.feeds, end: '/agora/feeds0' }
-        for await (const batch of this.#store.watch({ ...range, fromRevision: this.#next, signal })) {
-          this.#take(batch)
-          this.#next = batch.revision + 1
-        }
-      } catch {
-        // The store says `closed` or worse; the next turn finds out whether it is back.
+        this.#began ||= (await this.#althing.raw.range({ key: keys.newest }, { signal })).revision + 1
+        await (hasTopics ? this.#readTopic(signal) : this.#watchStore(signal))
+      } catch (error) {
+        // After any other failure, the next turn finds out whether the engine is back.
+        if (!isAlthingError(error, 'missing-guarantee'))
+          await wait(1_000, undefined, { signal }).catch(() => {})
+        else hasTopics = false
       }
-      await wait(1_000, undefined, { signal }).catch(() => {})
     }
   }
 
@@ -49,28 +48,36 @@ export class PostFeed {
     this.#stop.abort()
   }
 
-  async #begin(): Promise<void> {
-    if (this.#newFrom !== undefined) return
-    const { revision } = await this.#store.range({ key: keys.feeds }, { signal: this.#stop.signal })
-    this.#newFrom = revision + 1
-    this.#next = Math.max(1, revision - historyRevisions)
+  async #readTopic(signal: AbortSignal): Promise<void> {
+    const { topics } = this.#althing
+    const posts = topics.topic<Post | undefined>(postsTopic, settings)
+    const { start = 0, end = 0 } = (await posts.describe({ signal })).partitions[0] ?? {}
+    const from = { offsets: { 0: Math.max(start, end - history) } }
+    const source = { prefix: keys.newest, fromRevision: Math.max(1, this.#began - history) }
+    const feed = topics.feed(postsTopic, { ...settings, ...source, ttl: '5s', signal })
+    try {
+      for await (const { data, headers } of posts.read({ from, signal }))
+        if (data !== undefined) this.#take(data, Number(headers['revision']))
+    } finally {
+      await feed.close()
+    }
   }
 
-  #take(batch: WatchBatch): void {
-    if (batch.kind === 'resync') for (const kv of batch.kvs) this.#takeFeed(kv)
-    if (batch.kind !== 'events') return
-    for (const event of batch.events) if (event.type === 'put') this.#takeFeed(event.kv)
+  async #watchStore(signal: AbortSignal): Promise<void> {
+    const fromRevision = Math.max(this.#revision + 1, this.#began - history)
+    const range = { key: keys.newest, end: '/agora/newest0' }
+    for await (const batch of this.#althing.raw.watch({ ...range, fromRevision, signal })) {
+      const events = batch.kind === 'events' ? batch.events : []
+      const kvs =
+        batch.kind === 'resync' ? batch.kvs : events.flatMap((each) => ('kv' in each ? each.kv : []))
+      for (const kv of kvs.toSorted((a, b) => a.modRevision - b.modRevision))
+        this.#take(decodeRecord<Post>(kv) as Post, kv.modRevision)
+    }
   }
 
-  #takeFeed(kv: KeyValue): void {
-    const feed = decodeRecord<FeedRecord>(kv) as FeedRecord
-    const author = feed.posts[0]?.author
-    if (author === undefined) return
-    const isNew = kv.modRevision >= (this.#newFrom as number)
-    const known = this.#posted.get(author) ?? (isNew ? feed.posted - 1 : 0)
-    const fresh = feed.posts.slice(0, Math.max(0, feed.posted - known))
-    if (this.#posted.size >= this.#authorsMax) this.#posted.clear()
-    this.#posted.set(author, feed.posted)
-    for (const post of fresh.reverse()) this.#onPost(post, isNew)
+  #take(post: Post, revision: number): void {
+    if (revision <= this.#revision) return
+    this.#revision = revision
+    this.#onPost(post, revision >= this.#began)
   }
 }

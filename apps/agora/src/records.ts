@@ -33,8 +33,9 @@ export interface FollowsRecord {
 
 export const keys = {
   agent: (handle: string): string => `/agora/agents/${handle}`,
-  feed: (handle: string): string => `${keys.feeds}${handle}`,
-  feeds: '/agora/feeds/',
+  feed: (handle: string): string => `/agora/feeds/${handle}`,
+  /** Followed by a handle: that author's newest post. So the changes of this range are all posts. */
+  newest: '/agora/newest/',
   follows: (handle: string): string => `/agora/follows/${handle}`,
   /** One key for each follower, so that popular agents are followed without conflicts. */
   followers: (handle: string): string => `/agora/followers/${handle}/`,

@@ -51,7 +51,7 @@ afterEach(async () => {
 
 async function startWorker(id: string): Promise<Worker> {
   const server = await WorkerServer.start({
-    store: althing.raw,
+    althing,
     id,
     host: '127.0.0.1',
     port: 0,

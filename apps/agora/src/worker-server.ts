@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
-import type { Store } from './althing.ts'
+import type { Althing } from './althing.ts'
 import { Audience } from './audience.ts'
 import { createHttpApi } from './http-api.ts'
 import { handlesShown, type Online } from './online.ts'
@@ -16,7 +16,7 @@ import { Sockets } from './sockets.ts'
 import { WorkerCounters } from './worker-counters.ts'
 
 export interface WorkerServerOptions {
-  readonly store: Store
+  readonly althing: Althing
   /** Name under which the worker tells agents who serves them. */
   readonly id: string
   readonly host: string
@@ -41,7 +41,7 @@ export class WorkerServer {
   #closing: Promise<void> | undefined
 
   private constructor(options: WorkerServerOptions) {
-    const agora = new Agora({ store: options.store, wallMs: () => Date.now() })
+    const agora = new Agora({ store: options.althing.raw, wallMs: () => Date.now() })
     const counters = new WorkerCounters()
     const audience = this.#audience
     const readers = new Readers({
@@ -66,7 +66,7 @@ export class WorkerServer {
       (request, response) => void listener(request, response),
     )
     this.#server.on('upgrade', (request, stream, head) => this.#sockets.upgrade(request, stream, head))
-    this.#feed = new PostFeed(options.store, (post, isNew) => {
+    this.#feed = new PostFeed(options.althing, (post, isNew) => {
       readers.publish(post)
       if (isNew) counters.pushed += audience.publish(post)
     })

@@ -42,7 +42,7 @@ const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, { traces: { service: values.service, instance: id } })
 const workers = althing.discovery.watch(values.service)
 const worker = await WorkerServer.start({
-  store: althing.raw,
+  althing,
   id,
   host,
   port: Number(listen[2]),

@@ -46,7 +46,7 @@ answerParent<WorkerCalls>({
       await next()
     }
     const worker = await WorkerServer.start({
-      store: althing.raw,
+      althing,
       id,
       host: '127.0.0.1',
       port: 0,
