@@ -221,7 +221,8 @@ export class Instance {
       of: { topic, partition },
       format,
       settings: direct.source.settings,
-      steps: direct.steps,
+      // Without an operator each event goes on at once, so a failure can name its message.
+      steps: stage.operator === undefined ? [() => (event) => this.#work.passOn(event)] : direct.steps,
       end: job.ends?.find(([name]) => name === topic)?.[1][partition],
       keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,
     })

@@ -39,11 +39,18 @@ export class StageWork {
     return this.#state.passedMs < this.watermarkMs
   }
 
+  /** For a stage without an operator. */
+  passOn(event: StreamEvent): void {
+    this.eventsIn++
+    if (event.clockMs > event.timeMs) this.eventsLate++
+    this.#outputs.results(event)
+  }
+
   async process(events: readonly StreamEvent[], input: number): Promise<void> {
     this.eventsIn += events.length
     await this.#asUser(async () => {
       const operator = this.#operator
-      if (operator === undefined) return events.forEach((event) => this.#outputs.results(event))
+      if (operator === undefined) return
       const takesLate = operator.takesLate.includes(input)
       const taken: StreamEvent[] = []
       for (const given of events) {
