@@ -111,14 +111,13 @@ async function run(operation: Operation, input: Values, options: TargetOptions):
         ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
         : {}),
     }
-    const answer = await Promise.resolve(operation.run(desk, input, {})).finally(() =>
-      paired?.then(
-        (each) => each.close(),
-        () => undefined,
-      ),
-    )
-    const text = operation.show?.(answer, input, world.clock.wallMs())
-    await print(options.json, answer, text ?? `${visibleJson(JSON.stringify(answer, undefined, 2))}\n`)
+    try {
+      const answer = await operation.run(desk, input, {})
+      const text = operation.show?.(answer, input, world.clock.wallMs())
+      await print(options.json, answer, text ?? `${visibleJson(JSON.stringify(answer, undefined, 2))}\n`)
+    } finally {
+      await (await paired?.catch(() => undefined))?.close()
+    }
   })
 }
 

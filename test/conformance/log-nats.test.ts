@@ -7,7 +7,7 @@ import { killInMiddleOfAppends, logBedOn } from './beds/log-bed.ts'
 import { openNatsBed } from './beds/nats-bed.ts'
 import { describeLogConformance, describeUntested } from './register.ts'
 
-/** Three servers take minutes, most of them in elections: `ALTHING_TEST_SERVERS=3`. */
+/** Three servers take half a minute more, most of it in elections: `ALTHING_TEST_SERVERS=3`. */
 const members = process.env['ALTHING_TEST_SERVERS'] === '3' ? 3 : 1
 const capabilities: LogCapabilities = {
   durability: members === 1 ? 'disk' : 'quorum-disk',
