@@ -22,8 +22,8 @@ export const topicMutations: readonly Mutation[] = [
   {
     name: 'fetched-batches-not-synced',
     file: 'engines/log/partition-host.ts',
-    find: '    }\n    await segments.sync()',
-    replace: '    }',
+    find: '    await segments.sync()\n',
+    replace: '',
     source: "a snapshot from the leader stands for batches on the follower's own disk",
     expected: ['node-goes-on', 'records-are-kept'],
     recipe: 'log',

@@ -31,13 +31,30 @@ export class Compaction {
   readonly #options: CompactionOptions
   /** Before this offset no key is there twice. */
   #cleanEnd = 0
+  #lastTurn: Promise<unknown> = Promise.resolve()
 
   constructor(options: CompactionOptions) {
     this.#options = options
   }
 
   /** One pass, if a third or more of the sealed bytes are new since the last. Rejects with `no-space`, and as {@link Segments.step} does. */
-  async run(wallMs: number): Promise<void> {
+  run(wallMs: number): Promise<void> {
+    return this.#inTurn(() => this.#pass(wallMs))
+  }
+
+  /** Rewrites one sealed segment. `false`: it has been merged or removed meanwhile. Rejects as {@link Compaction.run} does. */
+  thin(segment: Segment, isKept: (record: LogRecord) => boolean): Promise<boolean> {
+    const isThere = (): boolean => this.#options.segments.sealed.includes(segment)
+    return this.#inTurn(async () => isThere() && (await this.#rewrite([segment], isKept)))
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#lastTurn.then(work)
+    this.#lastTurn = result.catch(() => undefined)
+    return result
+  }
+
+  async #pass(wallMs: number): Promise<void> {
     const { segments, model, segmentBytes } = this.#options
     const settled = segments.sealed.filter(({ end }) => end <= model.stable)
     const dirty = settled.filter(({ end }) => end > this.#cleanEnd)

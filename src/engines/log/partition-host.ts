@@ -16,6 +16,7 @@ import type { CopyStart, NodeId, ReplicatedGroup } from '../../replication/repli
 import type { Callback, GroupCopy } from '../core/group-copy.ts'
 import { makeFrame } from './frame.ts'
 import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
+import { MissedDeletions } from './missed-deletions.ts'
 import { PartitionReaders } from './partition-readers.ts'
 import { PartitionUpkeep } from './partition-upkeep.ts'
 import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
@@ -58,6 +59,7 @@ export class PartitionHost implements GroupCopy {
   readonly #segments: Segments
   readonly #readers: PartitionReaders
   readonly #upkeep: PartitionUpkeep
+  readonly #missedDeletions: MissedDeletions
   #noRoom: string | undefined
   #uncommittedBytes = 0
   readonly #frozen = new Set<FrozenPartition>()
@@ -106,6 +108,7 @@ export class PartitionHost implements GroupCopy {
       files: start.files,
       upkeepMs: options.upkeepMs ?? 10_000,
     })
+    this.#missedDeletions = new MissedDeletions(segments, this.#upkeep.compaction)
   }
 
   /** Takes a command or a query of a client; the bytes are this copy's from now on. Only the leader serves: the others say `unavailable`. */
@@ -245,8 +248,9 @@ export class PartitionHost implements GroupCopy {
   /** Gets all that the leader has now, which is at least what its snapshot stands for. */
   async #fetch(from: NodeId): Promise<void> {
     const segments = this.#segments
-    const { fetch } = this.#options
+    const { fetch, world, settings } = this.#options
     assert(fetch !== undefined, 'a copy that has a leader can reach it')
+    this.#missedDeletions.suspect(world.clock.wallMs())
     for (let goal = Number.POSITIVE_INFINITY; segments.end < goal; ) {
       const { low: base, high: end, frames } = decodeFrames(await fetch(from, segments.end))
       goal = Math.min(goal, end)
@@ -255,6 +259,10 @@ export class PartitionHost implements GroupCopy {
       // Waits for the disk, and ends the fetch when the copy is closed.
       await segments.step(async () => {})
     }
+    await this.#missedDeletions.makeGood(
+      settings(),
+      async (offset) => decodeFrames(await fetch(from, offset)).frames,
+    )
     await segments.sync()
   }
 

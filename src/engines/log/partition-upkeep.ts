@@ -20,8 +20,8 @@ const openRoundsMax = 30
 
 /** What a copy of a partition does by itself from time to time: the leader trims by the topic's retention, and every copy compacts. */
 export class PartitionUpkeep {
+  readonly compaction: Compaction
   readonly #options: PartitionUpkeepOptions
-  readonly #compaction: Compaction
   #timer: Timer | undefined
   #lastEnd = 0
   #openRounds = 0
@@ -29,7 +29,7 @@ export class PartitionUpkeep {
 
   constructor(options: PartitionUpkeepOptions) {
     this.#options = options
-    this.#compaction = new Compaction(options)
+    this.compaction = new Compaction(options)
     this.#arm()
   }
 
@@ -66,7 +66,7 @@ export class PartitionUpkeep {
     if (settings?.compact !== true || this.#isClosed) return
     this.#openRounds = segments.hasOpenSegment ? this.#openRounds + 1 : 0
     if (this.#openRounds >= openRoundsMax) segments.seal()
-    await this.#compaction.run(world.clock.wallMs())
+    await this.compaction.run(world.clock.wallMs())
   }
 
   async #retain({ retentionMs, retentionBytes }: TopicSettings): Promise<void> {

@@ -62,6 +62,11 @@ export class Segments {
     return this.#end
   }
 
+  /** Of the last frame. */
+  get timeMs(): number | undefined {
+    return this.#all.at(-1)?.timeMs
+  }
+
   get bytes(): number {
     return this.#all.reduce((sum, { bytes }) => sum + bytes, 0)
   }

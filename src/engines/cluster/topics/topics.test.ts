@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
 import { asAlthingError } from '../../../contracts/errors.ts'
 import type { Log } from '../../../contracts/log.ts'
+import { tombstoneMs } from '../../log/compaction.ts'
 import { PartitionHost } from '../../log/partition-host.ts'
 import { openClusterStore } from '../cluster-store.ts'
 import { eventually, GrowingCluster, sleep } from '../growing-cluster.test-support.ts'
@@ -69,6 +70,36 @@ describe('topics of a cluster', () => {
       expect(cluster.ends.size).toBe(0)
     },
   )
+
+  test('a deleted key does not come back from a follower that was away for longer than deletions are kept', async () => {
+    const cluster = new GrowingCluster(1, 3, small)
+    await cluster.client(async (world) => {
+      const store = cluster.store(world)
+      const log = await store.openLog()
+      await log.create({ name: 'orders', partitions: 1, compact: true })
+      const record = (key: string, value?: string) => ({
+        key: bytesFromText(key),
+        value: value === undefined ? undefined : bytesFromText(value),
+      })
+      await log.append(first, { records: [record('gone', 'deleted'), record('kept', 'stays')] })
+      await append(log, 0, 30)
+      const late = (leaderOf(cluster) % 3) + 1
+      cluster.processOf(late).crash('kill')
+      await log.append(first, { records: [record('gone')] })
+      for (const id of [1, 2, 3]) cluster.processOf(id).clock.stepWall(2 * tombstoneMs)
+      await append(log, 30, 100)
+      await sleep(world, 20_000)
+      const expected = ['stays', ...numbers(97, 100)]
+      expect(await readAll(log)).toEqual(expected)
+      cluster.processOf(late).start()
+      await eventually(world, 'caught up', () => copyOn(cluster, late)?.model.highWatermark === 103)
+      await sleep(world, 20_000)
+      copyOn(cluster, leaderOf(cluster))?.group.transferLeadership(late)
+      await eventually(world, 'it leads', () => leaderOf(cluster) === late)
+      expect(await readAll(log)).toEqual(expected)
+      await store.close()
+    })
+  })
 
   test('a new topic waits for a founder that has not started yet', async () => {
     const cluster = new GrowingCluster(1, 3, small)
