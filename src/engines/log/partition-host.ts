@@ -127,7 +127,8 @@ export class PartitionHost implements GroupCopy {
     const segments = this.#segments
     const frames = await segments.read(offset, fetchBytes)
     // The base is asked last: what a trim took away during the read must not pass for a gap.
-    if (!this.group.isLeaderReady || segments.base > this.model.start) throw this.#notLeading()
+    // A new leader serves too: it may need this follower to commit its first entry.
+    if (this.group.role !== 'leader' || segments.base > this.model.start) throw this.#notLeading()
     return encodeFrames(segments.base, segments.end, frames)
   }
 

@@ -101,6 +101,25 @@ describe('topics of a cluster', () => {
     })
   })
 
+  test('a new leader whose only follower must fetch first gets its quorum', async () => {
+    const cluster = new GrowingCluster(1, 3, small)
+    await cluster.client(async (world) => {
+      const store = cluster.store(world)
+      const log = await store.openLog()
+      await log.create({ name: 'orders', partitions: 1 })
+      const leader = leaderOf(cluster)
+      const late = (leader % 3) + 1
+      cluster.processOf(late).crash('kill')
+      await append(log, 0, 50)
+      await sleep(world, 2_000)
+      cluster.processOf(leader).crash('kill')
+      cluster.processOf(late).start()
+      await eventually(world, 'one leads', () => leaderOf(cluster) !== 0)
+      expect(await readAll(log)).toEqual(numbers(0, 50))
+      await store.close()
+    })
+  })
+
   test('a new topic waits for a founder that has not started yet', async () => {
     const cluster = new GrowingCluster(1, 3, small)
     cluster.processOf(3).crash('kill')
