@@ -110,9 +110,22 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     nowMs,
     after: (delayMs, action) => simulation.after(delayMs, action),
     random: (name) => simulation.random(name),
+    strike: (user, pauseMs) => {
+      const isDue = options.faults.length > 0 && simulation.nowMs < configuration.seconds * 1000
+      if (isDue) simulation.after(0, () => strike(simulation, user.process, pauseMs))
+      return isDue
+    },
     handOverPartitions: () => simulation.after(0, () => bed.handOverPartitions()),
   })
   return { simulation, configuration, bed, observations, workload, phase }
+}
+
+function strike(simulation: Simulation, name: string, pauseMs: number | undefined): void {
+  const process = simulation.processes.find((each) => each.name === name)
+  if (process?.isRunning !== true) return
+  if (pauseMs === undefined) return process.restart('kill')
+  process.pause()
+  simulation.after(pauseMs, () => process.resume())
 }
 
 function named(kind: string, count: number, program: UserProgram): NamedProgram[] {

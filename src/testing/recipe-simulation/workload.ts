@@ -15,6 +15,8 @@ export interface WorkloadStage {
   /** For what is outside of all processes, and dies with none of them: the browsers of clients. */
   after(delayMs: number, action: () => void): () => void
   random(name: string): SeededRandom
+  /** Stops a user's process for so long, or else kills and restarts it: for moments too short to be hit by chance. False when faults are over. */
+  strike(user: User, pauseMs?: number): boolean
   /** See `RecipeBed`. */
   handOverPartitions(): void
 }

@@ -1,5 +1,6 @@
 import { prefixRange } from '../../../base/bytes.ts'
 import { asAlthingError, refusal } from '../../../contracts/errors.ts'
+import type { Log } from '../../../contracts/log.ts'
 import type { KeyValue } from '../../../contracts/store.ts'
 import { pause } from '../../../contracts/waiting.ts'
 import { recordIn } from '../../../coordination/key-operations.ts'
@@ -53,6 +54,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
     transactionsRunAgain: 0,
     transactionsRefused: 0,
     mailedAgain: 0,
+    pausesBeforeDecisions: 0,
+    deathsBeforeMarkers: 0,
   }
   readonly #sent = new Map<string, SentMessage>()
   /** Orders that were published together with a key of their name. */
@@ -158,10 +161,30 @@ class TopicWorkload extends Workload<{ seen: number }> {
 
   #shop(user: User): Shop {
     const program = `${user.name}-${++this.#programs}`
-    const service = new TopicService({ ...user, program })
+    const service = new TopicService({ ...user, program, openLog: () => this.#openLog(user) })
     const partitioner = user.random.pick(['key', 'round-robin'] as const)
     const orders = service.topic<string>('orders', { partitions, partitioner })
     return { user, program, service, orders, invoices: service.topic<FoundMessage>('invoices') }
+  }
+
+  /** Now and then the process stops between the records of a transaction and its decision, or dies between the decision and its marker. */
+  async #openLog(user: User): Promise<Log> {
+    const { world, random, configuration } = user
+    const log = (await user.store.openLog?.()) as Required<Log>
+    const [append, endTransaction] = [log.append.bind(log), log.endTransaction.bind(log)]
+    const sometimes = async (count: 'pausesBeforeDecisions' | 'deathsBeforeMarkers', pauseMs?: number) => {
+      if (!random.chance(0.02) || !this.stage.strike(user, pauseMs)) return
+      this.counts[count]++
+      await pause(world, 1)
+    }
+    log.append = async (to, request, call) => {
+      const reply = await append(to, request, call)
+      if (request.transaction !== undefined)
+        await sometimes('pausesBeforeDecisions', configuration.ttlMs + 1_000)
+      return reply
+    }
+    log.endTransaction = (...args) => sometimes('deathsBeforeMarkers').then(() => endTransaction(...args))
+    return log
   }
 
   async #publishAll(shop: Shop): Promise<void> {
