@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import type { Log } from '../../src/contracts/log.ts'
 import type { Store } from '../../src/contracts/store.ts'
-import type { ConformanceBed, ConformanceOptions } from '../../src/testing/conformance/bed.ts'
-import type { ConformanceCase } from '../../src/testing/conformance/conformance-case.ts'
+import type { BedOf, ConformanceOptions } from '../../src/testing/conformance/bed.ts'
+import type { CaseOf } from '../../src/testing/conformance/conformance-case.ts'
 import { logConformance } from '../../src/testing/conformance/log-conformance.ts'
 import type { LogConformanceOptions } from '../../src/testing/conformance/log-scene.ts'
 import { storeConformance } from '../../src/testing/conformance/store-conformance.ts'
 
 /** A bed that is closed when its cases are done. */
-export interface TestBed<Client = Store> extends ConformanceBed<Client>, AsyncDisposable {}
+export interface TestBed<Client = Store> extends BedOf<Client>, AsyncDisposable {}
 
 /** In place of {@link describeConformance} where the engine cannot be started here: `npm test` names it as not tested. */
 export function describeUntested(engine: string, why: string, contract: 'store' | 'log' = 'store'): void {
@@ -42,7 +42,7 @@ export function describeLogConformance(
 
 function describeCases<Client>(
   title: string,
-  cases: readonly ConformanceCase<Client, string>[],
+  cases: readonly CaseOf<Client, string>[],
   openBed: () => Promise<TestBed<Client>>,
   isConcurrent: (area: string) => boolean = () => false,
 ): void {

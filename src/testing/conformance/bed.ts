@@ -6,7 +6,7 @@ import type { World } from '../../contracts/world.ts'
  * A server (or an embedded store) on which cases are played, one after the other. Cases keep to keys of their own, so the bed may be an old one and may be
  * used again; nobody else may write to it meanwhile. Close what is left of it when the cases are done.
  */
-export interface ConformanceBed<Client = Store> {
+export interface BedOf<Client> {
   /** Measures time and waits. */
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   /**
@@ -21,6 +21,9 @@ export interface ConformanceBed<Client = Store> {
   /** Ability `cut`: breaks every connection between the clients and the server at once, answers on their way included. */
   cut?(): void
 }
+
+/** For the cases of the store contract. */
+export type ConformanceBed = BedOf<Store>
 
 /** What a bed, or its engine, has beyond what every one must. */
 export type ConformanceAbility =

@@ -1,12 +1,15 @@
 import type { Store, StoreCapabilities } from '../../contracts/store.ts'
 import type { Guarantee } from '../../coordination/guarantees.ts'
-import type { ConformanceAbility, ConformanceBed, ConformanceOptions } from './bed.ts'
+import type { BedOf, ConformanceAbility, ConformanceOptions } from './bed.ts'
 import { Scene } from './scene.ts'
 
 /** A claim of the engine's capabilities that a case proves. */
 export type ConformanceClaim = Guarantee | 'exactly-once' | 'watch-progress'
 
-export interface ConformanceCase<Client = Store, Claim = ConformanceClaim> {
+export type ConformanceCase = CaseOf<Store, ConformanceClaim>
+
+/** A case of either contract. */
+export interface CaseOf<Client, Claim> {
   /** A behaviour, unique in the suite. */
   readonly name: string
   /** The part of the contract. */
@@ -16,7 +19,7 @@ export interface ConformanceCase<Client = Store, Claim = ConformanceClaim> {
   /** Why the case does not apply: the engine does not claim it, or the bed cannot show it. To be listed with the result; the case need not be run. */
   readonly absence?: string
   /** Rejects when the behaviour is not shown. Leaves nothing open, and no keys or leases of its own unless it fails. */
-  run(bed: ConformanceBed<Client>): Promise<void>
+  run(bed: BedOf<Client>): Promise<void>
 }
 
 type Play = (scene: Scene) => Promise<void>

@@ -1,5 +1,6 @@
 /** The conformance suites of the store and log contracts, for engines of Althing and of others. See `docs/blocks/conformance.md`. */
 export type {
+  BedOf,
   ConformanceAbility,
   ConformanceBed,
   ConformanceOptions,
@@ -10,7 +11,7 @@ export {
   type ConcurrentRunResult,
   type JudgedHistory,
 } from './concurrent-run.ts'
-export type { ConformanceCase, ConformanceClaim } from './conformance-case.ts'
+export type { CaseOf, ConformanceCase, ConformanceClaim } from './conformance-case.ts'
 export type { DrawnCommand } from './differential/command.ts'
 export {
   type DifferentialOptions,
@@ -20,5 +21,10 @@ export {
 export type { Difference } from './differential/play.ts'
 export { logConformance } from './log-conformance.ts'
 export type { LogAbility, LogClaim, LogConformanceOptions } from './log-scene.ts'
-export { type ConformanceReport, type ConformanceResult, runConformance } from './run-conformance.ts'
+export {
+  type ConformanceReport,
+  type ConformanceResult,
+  runConformance,
+  runLogConformance,
+} from './run-conformance.ts'
 export { storeConformance } from './store-conformance.ts'

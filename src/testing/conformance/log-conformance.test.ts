@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Log } from '../../contracts/log.ts'
 import { openLocalStore } from '../../engines/local/local-store.ts'
 import { logConformance } from './log-conformance.ts'
-import { runConformance } from './run-conformance.ts'
+import { runLogConformance } from './run-conformance.ts'
 import { simulate } from './simulated-bed.test-support.ts'
 
 /** Replaces members of a right log. */
@@ -75,7 +75,7 @@ function failuresOf(make: Mistake, area: string): Promise<string[]> {
     }
     const first = await open()
     const cases = logConformance({ capabilities: first.capabilities }).filter((each) => each.area === area)
-    const { failed } = await runConformance(cases, { world, open })
+    const { failed } = await runLogConformance(cases, { world, open })
     await first.close()
     await store.close()
     return failed.map((result) => result.case.name)

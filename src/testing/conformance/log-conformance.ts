@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { Log, LogCapabilities } from '../../contracts/log.ts'
-import { type ConformanceCase, lacking } from './conformance-case.ts'
+import { type CaseOf, lacking } from './conformance-case.ts'
 import { argumentCases, callCases } from './log-cases/calls.ts'
 import { faultCases } from './log-cases/faults.ts'
 import { offsetCases, retentionCases } from './log-cases/offsets.ts'
@@ -66,9 +66,9 @@ const holds: Readonly<Record<LogClaim, (capabilities: LogCapabilities) => boolea
 }
 
 /** The conformance suite of the log contract, to be run as that of the store. The bed's `open` gives a log of its own at each call. */
-export function logConformance(options: LogConformanceOptions): readonly ConformanceCase<Log, LogClaim>[] {
+export function logConformance(options: LogConformanceOptions): readonly CaseOf<Log, LogClaim>[] {
   return Object.entries(areas).flatMap(([area, cases]) =>
-    Object.entries(cases).map(([name, each]): ConformanceCase<Log, LogClaim> => {
+    Object.entries(cases).map(([name, each]): CaseOf<Log, LogClaim> => {
       const definition = typeof each === 'function' ? { play: each } : each
       const { proves, play }: LogCaseDefinition = definition
       const absence = absenceOf(definition, options)

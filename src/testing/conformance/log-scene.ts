@@ -10,7 +10,7 @@ import type {
   Partition,
   TopicSettings,
 } from '../../contracts/log.ts'
-import { type ConformanceBed, lacksAbility } from './bed.ts'
+import { type BedOf, lacksAbility } from './bed.ts'
 import { bytesOf } from './plain.ts'
 import { Stage } from './stage.ts'
 
@@ -59,13 +59,13 @@ export class LogScene extends Stage<Log> {
   readonly #logs: Log[] = []
   readonly #topics = new Set<string>()
 
-  private constructor(bed: ConformanceBed<Log>, capabilities: LogCapabilities) {
+  private constructor(bed: BedOf<Log>, capabilities: LogCapabilities) {
     super(bed)
     this.capabilities = capabilities
     this.prefix = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}-`
   }
 
-  static async play(bed: ConformanceBed<Log>, capabilities: LogCapabilities, body: Play): Promise<void> {
+  static async play(bed: BedOf<Log>, capabilities: LogCapabilities, body: Play): Promise<void> {
     const scene = new LogScene(bed, capabilities)
     try {
       await scene.inTime(async () => {

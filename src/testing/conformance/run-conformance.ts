@@ -1,41 +1,51 @@
+import type { Log } from '../../contracts/log.ts'
 import type { Store } from '../../contracts/store.ts'
-import type { ConformanceBed } from './bed.ts'
-import type { ConformanceCase, ConformanceClaim } from './conformance-case.ts'
+import type { BedOf } from './bed.ts'
+import type { CaseOf, ConformanceClaim } from './conformance-case.ts'
+import type { LogClaim } from './log-scene.ts'
 
-export interface ConformanceResult<Client = Store, Claim = ConformanceClaim> {
-  readonly case: ConformanceCase<Client, Claim>
+export interface ResultOf<Client, Claim> {
+  readonly case: CaseOf<Client, Claim>
   /** `absent`: the case does not apply, for the reason that it states. */
   readonly status: 'passed' | 'failed' | 'absent'
   readonly error?: unknown
 }
 
-export interface ConformanceReport<Client = Store, Claim = ConformanceClaim> {
-  readonly passed: readonly ConformanceResult<Client, Claim>[]
-  readonly failed: readonly ConformanceResult<Client, Claim>[]
-  readonly absent: readonly ConformanceResult<Client, Claim>[]
+export interface ReportOf<Client, Claim> {
+  readonly passed: readonly ResultOf<Client, Claim>[]
+  readonly failed: readonly ResultOf<Client, Claim>[]
+  readonly absent: readonly ResultOf<Client, Claim>[]
 }
 
+export type ConformanceResult = ResultOf<Store, ConformanceClaim>
+export type ConformanceReport = ReportOf<Store, ConformanceClaim>
+
 /** Runs the cases one after the other, for programs that have no test runner. Never rejects because of a case. */
-export async function runConformance<Client = Store, Claim = ConformanceClaim>(
-  cases: readonly ConformanceCase<Client, Claim>[],
-  bed: ConformanceBed<Client>,
-  onResult: (result: ConformanceResult<Client, Claim>) => void = () => {},
-): Promise<ConformanceReport<Client, Claim>> {
-  const results: ConformanceResult<Client, Claim>[] = []
+export const runConformance = runCases<Store, ConformanceClaim>
+
+/** The same for the cases of the log contract. */
+export const runLogConformance = runCases<Log, LogClaim>
+
+async function runCases<Client, Claim>(
+  cases: readonly CaseOf<Client, Claim>[],
+  bed: BedOf<Client>,
+  onResult: (result: ResultOf<Client, Claim>) => void = () => {},
+): Promise<ReportOf<Client, Claim>> {
+  const results: ResultOf<Client, Claim>[] = []
   for (const each of cases) {
     const result = await runCase(each, bed)
     results.push(result)
     onResult(result)
   }
-  const having = (status: ConformanceResult['status']): typeof results =>
+  const having = (status: ResultOf<Client, Claim>['status']): typeof results =>
     results.filter((result) => result.status === status)
   return { passed: having('passed'), failed: having('failed'), absent: having('absent') }
 }
 
 async function runCase<Client, Claim>(
-  each: ConformanceCase<Client, Claim>,
-  bed: ConformanceBed<Client>,
-): Promise<ConformanceResult<Client, Claim>> {
+  each: CaseOf<Client, Claim>,
+  bed: BedOf<Client>,
+): Promise<ResultOf<Client, Claim>> {
   if (each.absence !== undefined) return { case: each, status: 'absent' }
   try {
     await each.run(bed)

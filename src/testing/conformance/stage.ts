@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { World } from '../../contracts/world.ts'
-import { type ConformanceBed, lacksAbility } from './bed.ts'
+import { type BedOf, lacksAbility } from './bed.ts'
 import { patienceMs } from './watched-batches.ts'
 
 /** A case that takes longer has failed: what it waits for does not come. */
@@ -8,11 +8,11 @@ const caseMsMax = 55_000
 
 /** What a case of either contract has of its bed: time, waits and faults. */
 export class Stage<Client> {
-  readonly bed: ConformanceBed<Client>
+  readonly bed: BedOf<Client>
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
   readonly #endings: (() => void)[] = []
 
-  protected constructor(bed: ConformanceBed<Client>) {
+  protected constructor(bed: BedOf<Client>) {
     this.bed = bed
     this.world = bed.world
   }
