@@ -56,13 +56,13 @@ function Offsets({ group, onLook }: Pick<GroupPanelProps, 'group' | 'onLook'>) {
       test="offsets"
       heads={[t('partition'), numbers(t('lag')), numbers(t('oldest')), '', numbers(t('offset')), t('owner')]}
     >
-      {group.partitions.map(({ partition, lag = 0, unreadSinceMs, offset, owner }) => (
+      {group.partitions.map(({ partition, lag, unreadSinceMs, offset, owner }) => (
         <tr key={partition}>
           <td>{partition}</td>
           <td class="number">{count(lag)}</td>
           <td class="number nowrap">{age(unreadSinceMs)}</td>
           <td>
-            {lag === 0 ? null : (
+            {(lag ?? 0) === 0 ? null : (
               <button
                 class="button small"
                 type="button"

@@ -75,8 +75,13 @@ function Message({ message }: { readonly message: MessageView }) {
         <span class="mono preview">{valueBytes === undefined ? t('noValue') : preview}</span>
       </summary>
       <div class="key-detail">
-        <Facts of={[[t('key'), key], ...Object.entries(headers)]} />
-        {valueBytes === undefined ? null : <ValueView bytes={bytes} />}
+        <Facts
+          of={[
+            [t('key'), key],
+            ...Object.entries(headers).map(([name, text]) => [t('header'), `${name}: ${text}`] as const),
+          ]}
+        />
+        {valueBytes === undefined ? <p>{t('noValue')}</p> : <ValueView bytes={bytes} />}
         {(valueBytes ?? 0) > bytes.length ? (
           <p class="dim">{t('cut', { shown: size(bytes.length), size: size(valueBytes) })}</p>
         ) : null}

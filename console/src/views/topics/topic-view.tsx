@@ -28,6 +28,9 @@ export function TopicView({ name }: { readonly name: string }) {
         {topic === undefined ? null : <p>{retentionText(topic)}</p>}
       </div>
       <PartProblem problem={problem ?? topic?.problem} />
+      {topic === undefined ? null : (
+        <TroublePanel topic={topic} isKnown={(problem ?? topic.problem) === undefined} />
+      )}
       {topic === undefined ? null : <Parts topic={topic} onChange={refresh} />}
     </>
   )
@@ -42,7 +45,6 @@ function Parts({ topic, onChange }: { readonly topic: TopicReport; readonly onCh
   }
   return (
     <>
-      <TroublePanel topic={topic} />
       <Segments label={t('topic')} values={tabs} current={tab} textOf={t} onChoose={setTab} />
       {tab === 'groups' && topic.groups.length === 0 ? <p class="notice">{t('noGroups')}</p> : null}
       {(tab === 'groups' ? topic.groups : []).map((group) => (

@@ -10,10 +10,10 @@ export function TroubleBadge({ kind }: Pick<Trouble, 'kind'>) {
   return <Badge tone={kind === 'silent' || kind === 'held' ? 'bad' : 'warn'}>{t(`badge.${kind}`)}</Badge>
 }
 
-/** What is stuck, since when, why, and what to do. */
-export function TroublePanel({ topic }: { readonly topic: TopicReport }) {
+/** What is stuck, since when, why, and what to do. `isKnown`: the report is fresh and whole. */
+export function TroublePanel({ topic, isKnown }: { readonly topic: TopicReport; readonly isKnown: boolean }) {
   const troubles = troublesOf(topic, clusterNowMs.value)
-  if (troubles.length === 0) return <p class="notice ok">{t('allWell')}</p>
+  if (troubles.length === 0) return isKnown ? <p class="notice ok">{t('allWell')}</p> : null
   return (
     <Panel title={t('attention')}>
       <ul class="findings" data-test="troubles">
