@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import type { Log } from '../../contracts/log.ts'
+import { putJson } from '../../coordination/key-operations.ts'
 import type { Desk, Operation } from '../../coordination/operation.ts'
 import { type App, simulate, sleep } from '../../coordination/test-bed.test-support.ts'
+import { GrowingCluster } from '../../engines/cluster/growing-cluster.test-support.ts'
+import { GroupKeys, writerKeys } from './topic-keys.ts'
 import { operations } from './topic-operations.ts'
 import { TopicService } from './topic-service.ts'
 
@@ -34,10 +37,13 @@ const records = (count: number) => Array.from({ length: count }, () => ({ value:
 test('only create makes a topic, and only configure changes it', async () => {
   await simulate(async (app) => {
     const { ask, shown } = operatorAt(app)
+    const { plan } = new GroupKeys('orders', 'of-another-log')
+    await app.store.txn({ then: [putJson(plan, {})] })
     const given = { group: 'billing', to: 'start', before: 'end', data: '1' }
     for (const called of Object.keys(operations) as Name[])
       if (called !== 'list' && called !== 'create')
         await expect(ask(called, given), called).rejects.toMatchObject({ code: 'not-found' })
+    expect((await app.store.range({ key: plan })).count).toBe(1)
     await expect(ask('create', { retentionTime: 'long' })).rejects.toThrow('retentionTime is "long"')
     expect(await ask('list')).toEqual([])
     const settings = { partitions: 2, retentionTime: '7d', retentionSize: '1MiB' }
@@ -135,6 +141,21 @@ test('a group is shown with its lag, and is reset only without members', async (
   })
 })
 
+test('a partition that does not answer is named, and the others are shown', async () => {
+  const cluster = new GrowingCluster(1)
+  await cluster.client(async (world) => {
+    const store = cluster.store(world)
+    const { ask } = operatorAt({ store, world, accept: [] })
+    await ask('create', { partitions: 2 })
+    await ask('resetOffsets', { group: 'billing', to: 'start' })
+    await ask('publish', { data: '1', partition: 1 })
+    for (const { copies } of cluster.running) copies.get(2)?.close()
+    const [topic] = await ask('list')
+    expect(topic?.partitions).toMatchObject([{ problem: expect.any(String) }, { end: 1 }])
+    expect(topic?.groups[0]?.partitions.map(({ lag }) => lag)).toEqual([undefined, 1])
+  })
+})
+
 test('an open transaction is shown once it holds readers up, with its age', async () => {
   await simulate(async (app) => {
     const { ask, shown } = operatorAt(app)
@@ -148,9 +169,10 @@ test('an open transaction is shown once it holds readers up, with its age', asyn
       transaction: 1,
     })
     expect((await ask('show')).partitions[0]?.heldUp).toBeUndefined()
+    await app.store.txn({ then: [putJson(writerKeys('p').alive, { program: 'shop' })] })
     await sleep(app.world, 90_000)
     expect(await shown('show')).toMatch(
-      /readers wait at 1: a transaction of p has been open for 1m ?(29|30|31)s/,
+      /readers wait at 1: a transaction of shop has been open for 1m ?(29|30|31)s/,
     )
   })
 })

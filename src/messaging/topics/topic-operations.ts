@@ -28,7 +28,7 @@ const partitionReport = z.object({
   start: whole.optional().describe('the lowest offset that can be read'),
   end: whole.optional().describe('the offset after the last message'),
   heldUp: z
-    .object({ producer: z.string(), offset: whole, sinceMs: z.number() })
+    .object({ producer: z.string(), program: z.string().optional(), offset: whole, sinceMs: z.number() })
     .optional()
     .describe('readers wait at a transaction that has been open for five seconds or more'),
 }) satisfies Describes<PartitionReport>

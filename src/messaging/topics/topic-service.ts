@@ -61,6 +61,7 @@ export class TopicService extends Service {
     this.#transactions = new Transactions({
       store,
       world,
+      program,
       random: world.random,
       catalog: this.#catalog,
       closing: this.closing,

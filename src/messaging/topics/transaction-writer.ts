@@ -17,6 +17,8 @@ export interface WriterParts {
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly log: Log
+  /** Shown to operators while its transaction holds readers up. */
+  readonly program: string
   /** Of the service. */
   readonly closing: AbortSignal
 }
@@ -52,7 +54,10 @@ export class TransactionWriter {
     const writer = new TransactionWriter(parts, id, lease)
     const none: Decision = { transaction: 0, partitions: [] }
     try {
-      await parts.store.txn({ then: [putJson(alive, {}, lease.id), putJson(decision, none)] }, call)
+      await parts.store.txn(
+        { then: [putJson(alive, { program: parts.program }, lease.id), putJson(decision, none)] },
+        call,
+      )
       return writer
     } catch (error) {
       void writer.#retire()

@@ -20,6 +20,7 @@ import { type PooledWriter, WriterPool } from './writer-pool.ts'
 
 export interface TransactionParts extends DraftParts {
   readonly world: World
+  readonly program: string
   /** Of the service. */
   readonly closing: AbortSignal
   keeper(): LeaseKeeper
@@ -89,9 +90,10 @@ export class Transactions {
     this.#assertWanted(call)
     this.#sweepNowAndThen(log)
     const open = (): Promise<TransactionWriter> =>
-      TransactionWriter.open({ store, world, log, closing, keeper: this.#parts.keeper() }, call).catch(
-        unchanged,
-      )
+      TransactionWriter.open(
+        { store, world, log, closing, program: this.#parts.program, keeper: this.#parts.keeper() },
+        call,
+      ).catch(unchanged)
     return await this.#writers.use(open, call, (writer) => {
       this.#assertWanted(call)
       return writer.commit(changes, call)

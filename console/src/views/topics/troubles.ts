@@ -20,7 +20,9 @@ export function troublesOf({ partitions, groups }: TopicReport, nowMs: number): 
   return [
     ...(silent.length === 0 ? [] : [{ kind: 'silent', partitions: numbersOf(silent) } as const]),
     ...partitions.flatMap(({ partition, heldUp }): Trouble[] =>
-      heldUp === undefined ? [] : [{ kind: 'held', partitions: [partition], ...heldUp }],
+      heldUp === undefined
+        ? []
+        : [{ kind: 'held', partitions: [partition], ...heldUp, producer: heldUp.program ?? heldUp.producer }],
     ),
     ...groups.flatMap((group) => [...waiting(group, nowMs), ...missed(group)]),
   ]

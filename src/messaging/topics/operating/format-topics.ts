@@ -95,8 +95,8 @@ function formatGroup({ name, members, lag, partitions }: GroupReport, nowMs: num
 
 function partitionNote({ problem, heldUp }: PartitionReport, nowMs: number): string {
   if (heldUp === undefined) return problem ?? ''
-  const { producer, offset, sinceMs } = heldUp
-  return `readers wait at ${offset}: a transaction of ${producer} has been open for ${ageText(sinceMs, nowMs)}`
+  const { producer, program = producer, offset, sinceMs } = heldUp
+  return `readers wait at ${offset}: a transaction of ${program} has been open for ${ageText(sinceMs, nowMs)}`
 }
 
 function messageLine(message: MessageView): string {

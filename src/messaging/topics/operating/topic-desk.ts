@@ -144,8 +144,10 @@ export class TopicDesk {
     return changes
   }
 
-  remove(name: string): Promise<void> {
-    return this.#topic(name).remove(this.#call)
+  async remove(name: string): Promise<void> {
+    // Groups of a topic that this log lacks may belong to another log, and must stay.
+    await this.#settings(name)
+    await this.#topic(name).remove(this.#call)
   }
 
   #settings(name: string): Promise<TopicSettings> {

@@ -1,12 +1,14 @@
+import { objectFromBytes } from '../../../base/json-bytes.ts'
 import { asAlthingError, isAlthingError } from '../../../contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../contracts/log.ts'
 import type { CallOptions, Store } from '../../../contracts/store.ts'
 import type { World } from '../../../contracts/world.ts'
+import { readKeys } from '../../../coordination/key-operations.ts'
 import { storedNames } from '../../stored-names.ts'
 import { lagOf } from '../group-overview.ts'
 import { type GroupView, readGroup } from '../group-view.ts'
 import { allPartitions } from '../positions.ts'
-import { GroupKeys, groupsPrefix } from '../topic-keys.ts'
+import { GroupKeys, groupsPrefix, writerKeys } from '../topic-keys.ts'
 
 export interface PartitionReport {
   readonly partition: number
@@ -18,7 +20,12 @@ export interface PartitionReport {
   readonly end?: number | undefined
   /** Readers wait at a transaction that has been open for five seconds or more. */
   readonly heldUp?:
-    | { readonly producer: string; readonly offset: number; readonly sinceMs: number }
+    | {
+        readonly producer: string
+        readonly program?: string | undefined
+        readonly offset: number
+        readonly sinceMs: number
+      }
     | undefined
 }
 
@@ -145,14 +152,22 @@ export class TopicReporter {
       if (open[0] === undefined) return report
       const offset = Math.max(start, open[0].offset)
       const sinceMs = offset < end ? await this.#heldSinceMs(of, offset) : undefined
-      return sinceMs === undefined
-        ? report
-        : { ...report, heldUp: { producer: open[0].producer, offset, sinceMs } }
+      if (sinceMs === undefined) return report
+      const { producer } = open[0]
+      return { ...report, heldUp: { producer, program: await this.#programOf(producer), offset, sinceMs } }
     } catch (cause) {
       const error = asAlthingError(cause)
       if (error.code === 'permission-denied' || error.code === 'aborted') throw error
       return { partition, problem: error.message }
     }
+  }
+
+  /** `undefined` for a writer that has ended, and for a caller who may not read its key. */
+  async #programOf(producer: string): Promise<string | undefined> {
+    const [alive] = await readKeys(this.#source.store, [writerKeys(producer).alive], this.#call).catch(
+      () => [],
+    )
+    return (alive && objectFromBytes<{ program: string }>(alive.value)?.program) || undefined
   }
 
   /** Records of an open transaction cannot be read, so their time is searched, to the second. `undefined`: they are young. */
