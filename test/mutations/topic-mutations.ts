@@ -29,6 +29,14 @@ export const topicMutations: readonly Mutation[] = [
     recipe: 'log',
   },
   {
+    name: 'new-leader-serves-no-fetch',
+    file: 'engines/log/partition-host.ts',
+    find: "this.group.role !== 'leader' || segments.base",
+    replace: '!this.group.isLeaderReady || segments.base',
+    source: 'a new leader may need the follower that fetches to commit its first entry',
+    test: 'engines/cluster/topics/topics.test.ts',
+  },
+  {
     name: 'repeated-append-stored-again',
     file: 'models/log/partition-model.ts',
     find: 'if (epoch === last.epoch && sequence === last.sequence) return { ok: true, offset: last.offset }',
