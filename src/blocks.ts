@@ -150,6 +150,7 @@ export const blocks = {
   streams: {
     needs: streamRequirements,
     create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
+    operations: () => import('./streams/stream-operations.ts'),
   },
   caches: {
     needs: cacheRequirements,

@@ -26,6 +26,8 @@ import { t as resilienceText } from './views/resilience/text.ts'
 import { SchedulesView } from './views/schedules/schedules-view.tsx'
 import { t as scheduleText } from './views/schedules/text.ts'
 import { ServicesView } from './views/services-view.tsx'
+import { StreamsView } from './views/streams/streams-view.tsx'
+import { t as streamText } from './views/streams/text.ts'
 import { t as topicText } from './views/topics/text.ts'
 import { TopicsView } from './views/topics/topics-view.tsx'
 import { t as traceText } from './views/traces/text.ts'
@@ -73,6 +75,7 @@ export const menu = {
   locks: { page: LocksView, title: () => t('nav.locks'), tally: () => locks.value.length },
   queues: { page: QueuesView, title: () => queueText('title') },
   topics: { page: TopicsView, title: () => topicText('title') },
+  streams: { page: StreamsView, title: () => streamText('title') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
   compute: { page: ComputeView, title: () => computeText('title') },
   caches: { page: CachesView, title: () => cacheText('title') },

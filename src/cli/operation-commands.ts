@@ -10,6 +10,7 @@ import { masterKeysOf } from '../node/config-keys.ts'
 import { openPairedLog, type PairedLog } from '../node/paired-log.ts'
 import { kindOf, typedText } from '../node/typed-text.ts'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
+import { NodeDisk } from '../world/disk.ts'
 import { print } from './output.ts'
 import { openNode } from './open-node.ts'
 import { addressesOf, type TargetOptions, withStore, withTargetOptions } from './target.ts'
@@ -105,6 +106,7 @@ async function run(operation: Operation, input: Values, options: TargetOptions):
         logUrl === undefined
           ? undefined
           : async () => (await (paired ??= openPairedLog(logUrl, { world }))).openLog(),
+      openDisk: (folder) => new NodeDisk(folder),
       secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }),
       signer: (given) => given ?? userName(),
       ...(url.startsWith('althing:')

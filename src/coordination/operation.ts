@@ -1,7 +1,7 @@
 import type { z } from 'zod'
 import type { Log } from '../contracts/log.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
+import type { Disk, World } from '../contracts/world.ts'
 import type { SecretKeys } from './config/secret-box.ts'
 
 /** What an operation takes, by name. */
@@ -14,6 +14,8 @@ export interface Desk {
   readonly world: World
   /** Where topics are kept, with the rights of who asks. Default: in the store's own log. */
   readonly openLog?: (() => Promise<Log>) | undefined
+  /** Any folder of this machine. Only a command has it: a node opens no files for its callers. */
+  readonly openDisk?: ((folder: string) => Disk) | undefined
   /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
   secrets(): SecretKeys
   /** The name to record for a change: that of who has signed in, else the given one. `undefined`: nobody is named. */

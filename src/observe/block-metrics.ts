@@ -30,6 +30,15 @@ interface GroupGauges {
   readonly unreadSinceMs?: number | undefined
 }
 
+/** A stage of a stream job, summed over its instances. */
+interface StageGauges {
+  readonly job: string
+  readonly stage: string
+  readonly lag: number
+  readonly eventsLate: number
+  readonly watermarkMs?: number | undefined
+}
+
 /** A cache of the cluster's own store, summed over the processes that have it open. */
 interface CacheGauges {
   readonly name: string
@@ -72,6 +81,7 @@ export interface BlockGauges {
   readonly compute?: ComputeGauges | undefined
   readonly queues: readonly QueueGauges[]
   readonly topics?: readonly TopicGauges[] | undefined
+  readonly stages?: readonly StageGauges[] | undefined
   readonly caches: readonly CacheGauges[]
   readonly policies: readonly PolicyGauges[]
   /** When the store last refused a write under a lock that had been lost. */
@@ -121,6 +131,19 @@ export const blockMetrics: MetricTable<BlockGauges> = {
   'topic_members{topic,group}': [
     'Members of a consumer group',
     ({ topics }) => byGroup(topics, ({ members }) => members.length),
+  ],
+
+  'stream_lag{stream,stage}': [
+    'Messages of its topics that a stage of a stream job has not read yet',
+    ({ stages = [] }) => stages.map(({ job, stage, lag }) => [job, stage, lag]),
+  ],
+  'stream_late_events_total{stream,stage}': [
+    'Events that came to a stage after its watermark had passed them',
+    ({ stages = [] }) => stages.map(({ job, stage, eventsLate }) => [job, stage, eventsLate]),
+  ],
+  'stream_watermark_timestamp_seconds{stream,stage}': [
+    'The lowest watermark of a stage',
+    ({ stages = [] }) => stages.map(({ job, stage, watermarkMs }) => [job, stage, seconds(watermarkMs)]),
   ],
 
   'compute_tasks{tenant,state}': [

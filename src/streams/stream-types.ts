@@ -102,13 +102,27 @@ export interface StageDescription {
   readonly sinks: readonly string[]
   /** `'origin'`: it cannot keep up, and earlier stages wait for it. `'held'`: it waits for a later stage. */
   readonly pressure: 'none' | 'origin' | 'held'
+  /** Absent while all partitions that feed it are level. */
+  readonly slowest?: SlowestPartition | undefined
+  readonly totals: StageTotals
   readonly instances: readonly InstanceDescription[]
+}
+
+/** The instances of a stage together: the sums, the busiest one's share, and the lowest watermark. */
+export type StageTotals = Omit<InstanceDescription, 'partition' | 'owner' | 'committedAtMs'>
+
+/** The partition that holds a stage's watermark back. */
+export interface SlowestPartition {
+  readonly topic: string
+  readonly partition: number
+  /** How far it is behind the fastest, in event time. Absent: it has had no event. */
+  readonly behindMs?: number | undefined
 }
 
 export interface InstanceDescription {
   readonly partition: number
   /** The process that runs it. */
-  readonly owner: string | undefined
+  readonly owner?: string | undefined
   readonly eventsIn: number
   readonly eventsOut: number
   readonly eventsLate: number
@@ -117,14 +131,14 @@ export interface InstanceDescription {
   /** The share of that time that it worked, from 0 to 1. */
   readonly busy: number
   /** No more events before this time are expected. Absent before the first event, and once it has finished. */
-  readonly watermarkMs: number | undefined
+  readonly watermarkMs?: number | undefined
   /** Unread messages of its topics. */
   readonly lag: number
   /** What earlier stages have sent it, and it has not taken yet. */
   readonly backlogBytes: number
   readonly stateBytes: number
   /** Of its last checkpoint. */
-  readonly committedAtMs: number | undefined
+  readonly committedAtMs?: number | undefined
 }
 
 export interface JobSummary {
@@ -134,7 +148,9 @@ export interface JobSummary {
   /** The processes that run it. */
   readonly members: readonly string[]
   /** What last ended one of them, until a process joins again. */
-  readonly failure: { readonly instance: string; readonly message: string; readonly atMs: number } | undefined
+  readonly failure?:
+    | { readonly instance: string; readonly message: string; readonly atMs: number }
+    | undefined
 }
 
 export interface JobDescription extends JobSummary {

@@ -18,6 +18,10 @@ export type { JobDetails, JobState, JobSummary } from '../../../src/messaging/qu
 export type { QueueSummary } from '../../../src/messaging/queues/queue-overview.ts'
 export type { MessageView } from '../../../src/messaging/topics/operating/message-finder.ts'
 export type { GroupReport, TopicReport } from '../../../src/messaging/topics/operating/topic-report.ts'
+export type {
+  JobDescription as StreamJobDescription,
+  StageDescription,
+} from '../../../src/streams/stream-types.ts'
 export type { Explanation, Wait, WaitKind } from '../../../src/observe/analysis/bottleneck.ts'
 export type { LogLine } from '../../../src/observe/logs/log-line.ts'
 export type { RouteReport, ServiceLink } from '../../../src/observe/analysis/routes.ts'

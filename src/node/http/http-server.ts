@@ -25,6 +25,7 @@ import { PolicyOverview } from '../../resilience/cluster/policy-overview.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { topicsPrefix } from '../../engines/log/topic-catalog.ts'
 import { reportTopics } from '../../messaging/topics/operating/topic-report.ts'
+import { serveStreams } from '../../streams/operating/serve-streams.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
 import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
 import type { BlockGauges } from '../../observe/block-metrics.ts'
@@ -202,23 +203,26 @@ function watchAlerts(
 /** Only the leader tells of them, so that sums over all nodes are right. A scrape does not wait for a store that cannot answer. */
 async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<BlockGauges> {
   if (node.status().role !== 'leader') return { queues: [], caches: [], policies: [], sessions: [] }
-  const [queues, caches, { policies }, sessions, refused, compute, unfinished, topics] = await Promise.all([
-    new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
-    new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-    PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
-      .then((view) => view.status(0))
-      .catch(() => undefined),
-    readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-    topicsAt(node, own, world).catch(() => undefined),
-  ])
+  const [queues, caches, { policies }, sessions, refused, compute, unfinished, topics, stages] =
+    await Promise.all([
+      new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+      new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+      new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
+      new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+      lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+      PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
+        .then((view) => view.status(0))
+        .catch(() => undefined),
+      readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+      topicsAt(node, own, world).catch(() => undefined),
+      stagesAt(own, world).catch(() => undefined),
+    ])
   return {
     transactions: unfinished?.counts,
     compute,
     queues,
     topics,
+    stages,
     caches,
     policies,
     sessions,
@@ -239,6 +243,17 @@ async function topicsAt(node: ClusterNode, store: Store, world: World): Promise<
     timer.cancel()
     await log.close()
   }
+}
+
+function stagesAt(store: Store, world: World): Promise<BlockGauges['stages']> {
+  const call = { timeoutMs: blocksTimeoutMs / 2 }
+  return serveStreams({ store, world }, async (streams) => {
+    const jobs = (await streams.list(call)).map(async ({ name: job }) => {
+      const { stages = [] } = (await streams.describe(job, call).catch(() => undefined)) ?? {}
+      return stages.map((stage) => ({ job, stage: stage.name, ...stage.totals }))
+    })
+    return (await Promise.all(jobs)).flat()
+  })
 }
 
 export async function closeContext(context: HttpContext): Promise<void> {

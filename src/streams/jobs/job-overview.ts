@@ -7,9 +7,11 @@ import { backlogBytesMax } from '../running/outputs.ts'
 import { timeOf } from '../state/state-keys.ts'
 import { endOfTime } from '../stream-event.ts'
 import type { InstanceDescription, JobDescription, JobSummary, StageDescription } from '../stream-types.ts'
-import { type JobParts, shelfOf } from './job-parts.ts'
+import { type JobParts, shelvesOf } from './job-parts.ts'
 import { type InstanceId, instancesOf, jobsPrefix, JobView, type StageRecord } from './job-records.ts'
 import { shufflesOf } from './open-job.ts'
+import { slowestPartitions } from './slowest-partition.ts'
+import { totalsOf } from './stage-totals.ts'
 
 /** An instance commits whenever it has taken events: without a commit for so long, its last rate is over. */
 const staleMs = 10_000
@@ -34,16 +36,23 @@ export async function describeJob(parts: JobParts, name: string, call: CallOptio
   const view = await JobView.read(parts.store, name, call)
   const { stages, checkpoints } = view.job
   const seen = { view, log: await parts.topics.catalog.log(), wallMs: parts.world.clock.wallMs(), call }
-  const described = stages.map(
-    async (stage): Promise<StageDescription> => ({
+  const ids = instancesOf(stages)
+  const slowest = slowestPartitions(view)
+  const described = stages.map(async (stage): Promise<StageDescription> => {
+    const instances = await Promise.all(
+      ids.filter((id) => id.stage === stage).map((id) => describeInstance(seen, id)),
+    )
+    return {
       name: stage.name,
       kind: stage.shape.kind,
       inputs: stage.inputs,
       sinks: stage.sinks,
       pressure: pressureOf(view, stage),
-      instances: await Promise.all(instancesOf([stage]).map((id) => describeInstance(seen, id))),
-    }),
-  )
+      slowest: slowest.get(stage.name),
+      totals: totalsOf(instances),
+      instances,
+    }
+  })
   return { ...summaryOf(view), checkpoints, stages: await Promise.all(described) }
 }
 
@@ -57,6 +66,7 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
       'conflict',
       `the stream job '${name}' is running in ${summaryOf(view).members.join('; ')}: close it there first`,
     )
+  const shelves = shelvesOf(parts, job)
   const stop = {
     op: 'put',
     key: keys.job,
@@ -66,7 +76,7 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
   const log = await topics.catalog.log()
   const existing = new Set((await log.topics(call)).map((topic) => topic.name))
   for (const { topic } of shufflesOf(view)) if (existing.has(topic)) await log.remove(topic, call)
-  for (const id of instancesOf(job.stages)) await shelfOf(parts, job, id).clear()
+  for (const shelf of shelves) await shelf.clear()
   await store.txn({ then: [{ op: 'delete', ...keys.all }] }, call)
 }
 

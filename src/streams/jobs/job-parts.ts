@@ -5,7 +5,7 @@ import type { TopicInternals } from '../../messaging/topics/topic-service.ts'
 import { FolderShelf } from '../state/folder-shelf.ts'
 import type { Shelf } from '../state/shelf.ts'
 import { StoreShelf } from '../state/store-shelf.ts'
-import type { InstanceId, JobRecord } from './job-records.ts'
+import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
 
 /** What the service gives to all that works on jobs. */
 export interface JobParts {
@@ -30,6 +30,11 @@ export function shelfOf(
   return openDisk === undefined
     ? new FolderShelf(world.disk, `${folder}/${name}`)
     : new FolderShelf(openDisk(folder), name)
+}
+
+/** Throws where this process may not open their folder, so call it before you change anything. */
+export function shelvesOf(parts: JobParts, place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>): Shelf[] {
+  return instancesOf(place.stages).map((id) => shelfOf(parts, place, id))
 }
 
 export async function withShelf<T>(shelf: Shelf, work: (shelf: Shelf) => Promise<T>): Promise<T> {

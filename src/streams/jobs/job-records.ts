@@ -15,6 +15,7 @@ import { recordIn } from '../../coordination/key-operations.ts'
 import { byCreation, readWholeRange } from '../../coordination/range-pages.ts'
 import type { OperatorShape } from '../graph.ts'
 import type { RunInfo } from '../state/run-format.ts'
+import { instancesMax } from '../stream-options.ts'
 import type { JobSummary } from '../stream-types.ts'
 
 export const jobsPrefix = '/althing/streams/jobs/'
@@ -80,7 +81,11 @@ export function instanceName({ stage, partition }: InstanceId): string {
   return `${stage.name}/${partition}`
 }
 
+/** Nodes read records that others wrote, so their size is checked. */
 export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
+  const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
+  if (!(count <= instancesMax))
+    throw refusal('invalid-argument', `the record has ${count} partitions, but a job at most ${instancesMax}`)
   return stages.flatMap((stage) =>
     Array.from({ length: stage.partitions }, (_, partition) => ({ stage, partition })),
   )

@@ -17,7 +17,7 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
-import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
+import { type JobParts, shelfOf, shelvesOf, withShelf } from './job-parts.ts'
 import {
   type Checkpoint,
   type InstanceId,
@@ -54,6 +54,8 @@ export async function takeSavepoint(
   const { keys, job } = await JobView.read(store, request.job, { signal })
   if (job.ends !== undefined)
     throw refusal('conflict', `'${request.job}' is a batch run, which has no savepoints`)
+  // A process that may not open the state must not pause the job.
+  shelvesOf(parts, job)
   const lease = await keeper.keep(pauseTtlMs, { signal })
   try {
     const compare = [isAbsent(prefix + request.name), isAbsent(keys.pause)]
@@ -89,9 +91,9 @@ export async function listSavepoints(
 }
 
 export async function removeSavepoint(parts: JobParts, name: string, call: CallOptions): Promise<void> {
-  const savepoint = await readSavepoint(parts, name, call)
+  const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
   await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
-  await clearCopies(parts, savepoint)
+  for (const shelf of shelves) await shelf.clear()
 }
 
 /** Stages may be new, and old ones may be gone. One with an old name takes over its state, so it must mean the same by it. Rejects with `conflict` or `not-found`. */
@@ -186,7 +188,7 @@ async function clearCopies(
   parts: JobParts,
   place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
 ): Promise<void> {
-  for (const id of instancesOf(place.stages)) await shelfOf(parts, place, id).clear()
+  for (const shelf of shelvesOf(parts, place)) await shelf.clear()
 }
 
 async function readSavepoint({ store }: JobParts, name: string, call: CallOptions): Promise<SavepointRecord> {

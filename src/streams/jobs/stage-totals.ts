@@ -1,0 +1,17 @@
+import type { InstanceDescription, StageTotals } from '../stream-types.ts'
+
+export function totalsOf(instances: readonly InstanceDescription[]): StageTotals {
+  const all = (field: keyof StageTotals): number[] => instances.map((each) => each[field] ?? 0)
+  const sum = (field: keyof StageTotals): number => all(field).reduce((total, value) => total + value, 0)
+  return {
+    eventsIn: sum('eventsIn'),
+    eventsOut: sum('eventsOut'),
+    eventsLate: sum('eventsLate'),
+    eventsPerSecond: sum('eventsPerSecond'),
+    busy: Math.max(...all('busy')),
+    watermarkMs: Math.min(...all('watermarkMs')) || undefined,
+    lag: sum('lag'),
+    backlogBytes: sum('backlogBytes'),
+    stateBytes: sum('stateBytes'),
+  }
+}
