@@ -261,6 +261,32 @@ describe('an option that is `undefined` counts as not given, by', () => {
     })
   })
 
+  test('event stores and change feeds', async () => {
+    await simulated(async (world, store) => {
+      await using topics = new TopicService({ store, world })
+      const events = topics.events('a', { ...none('EventStoreOptions'), types: { made: {} } })
+      const made = [{ type: 'made', data: 1 }] as const
+      const snapshot = { ...none('SnapshotOptions'), name: 'count' }
+      const count = { initial: () => 0, apply: (sum: number) => sum + 1, snapshot }
+      await events.append('b', made, { ...none('AppendOptions'), expectedVersion: 0 })
+      expect(await events.execute('b', count, () => made, none('ExecuteOptions'))).toBe(2)
+      const first = await events.read('b', none('ReadStreamOptions'))[Symbol.asyncIterator]().next()
+      expect(first.value).toMatchObject({ version: 1 })
+      const projection = events.projection('c', {
+        ...none('ProjectionOptions'),
+        apply: ({ version }, state) => state.put('last', version),
+      })
+      projection.start(none('StartOptions'))
+      await projection.caughtUp()
+      const { items } = await events.readModel('c').list('', none('ReadModelListOptions'))
+      expect(items).toEqual([{ key: 'last', value: 2 }])
+      topics.feed('d', { ...none('FeedOptions'), prefix: '/copy/' })
+      topics.sink('a', { ...none('SinkOptions'), prefix: '/copy/' })
+      const copied = await topics.topic('d').read()[Symbol.asyncIterator]().next()
+      expect(copied.value).toMatchObject({ key: '/copy/b' })
+    })
+  })
+
   test('the primitives', async () => {
     await simulated(async (world, store) => {
       const parts = { store, world, ...none('PrimitiveServiceOptions') }

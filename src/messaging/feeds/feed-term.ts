@@ -8,7 +8,7 @@ import {
 } from '../../base/bytes.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { logLimits } from '../../contracts/log.ts'
-import type { KeyValue, WatchEvent } from '../../contracts/store.ts'
+import type { KeyValue, WatchBatch, WatchEvent } from '../../contracts/store.ts'
 import type { ExclusiveHold } from '../../coordination/exclusive-hold.ts'
 import { staleToken } from '../../coordination/fencing.ts'
 import { putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
@@ -17,6 +17,7 @@ import type { TopicAccess } from '../topic-access.ts'
 import type { Topic } from '../topics/topic.ts'
 import type { NewTopicMessage } from '../topics/topic-types.ts'
 import { inChunks } from './in-chunks.ts'
+import { readAhead } from './read-ahead.ts'
 import { ownPrefix } from './user-prefix.ts'
 
 export interface FeedTermParts {
@@ -76,14 +77,29 @@ export class FeedTerm {
     const { revision = 0, key } = this.#position
     const isNew = (change: Change): boolean => change.revision > revision || change.key > (key ?? '')
     const fromRevision = key === undefined ? revision + 1 : revision
-    for await (const batch of access.store.watch({ ...range, fromRevision, progressMs, signal })) {
-      if (batch.kind === 'created') continue
-      if (batch.kind === 'resync') await this.#reconcile(batch)
-      const changes = batch.kind === 'events' ? batch.events.map(changeOf).filter(isNew).filter(isUsers) : []
-      if (changes.length > 0 || batch.revision >= (this.#position.revision ?? 0) + idleRevisions)
-        await this.#publish(changes, batch.revision, (last) => ({ revision: last.revision, key: last.key }))
+    const watch = access.store.watch({ ...range, fromRevision, progressMs, signal })
+    // What happens during one commit shares the next.
+    for await (const batches of readAhead(watch, bytesOfBatch, chunkLimits.bytesMax)) {
+      const changes: Change[] = []
+      let reached = 0
+      for (const batch of batches) {
+        if (batch.kind === 'events') for (const event of batch.events) changes.push(changeOf(event))
+        if (batch.kind === 'resync') {
+          await this.#follow(changes.splice(0).filter(isNew), reached)
+          await this.#reconcile(batch)
+        }
+        if (batch.kind !== 'created') reached = batch.revision
+      }
+      await this.#follow(changes.filter(isNew), reached)
       progressed()
     }
+  }
+
+  /** `all`: the changes from the position up to `revision`. */
+  async #follow(all: readonly Change[], revision: number): Promise<void> {
+    const changes = all.filter(isUsers)
+    if (changes.length > 0 || revision >= (this.#position.revision ?? 0) + idleRevisions)
+      await this.#publish(changes, revision, (last) => ({ revision: last.revision, key: last.key }))
   }
 
   /** Writes its token into the position, so that no transaction of an earlier term can commit any more. */
@@ -185,6 +201,13 @@ function isUsers({ key }: Change): boolean {
 
 function bytesOf({ key, value }: Change): number {
   return key.length + (value?.length ?? 0)
+}
+
+/** A resync holds the whole range, so nothing is read past it. */
+function bytesOfBatch(batch: WatchBatch): number {
+  if (batch.kind === 'resync') return Infinity
+  const events = batch.kind === 'events' ? batch.events : []
+  return events.reduce((sum, event) => sum + bytesOf(changeOf(event)), logLimits.recordOverheadBytes)
 }
 
 function fits(change: Change): boolean {

@@ -57,6 +57,23 @@ describe('a feed', () => {
       expect(message?.headers).toEqual({ revision: String(first) })
     }))
 
+  test('publishes the changes of many revisions in one transaction when they come faster than it commits', () =>
+    simulate(async (app) => {
+      let appends = 0
+      const openLog = changedLog(app, (log) => ({
+        append: (...call) => sleep(app.world, 500).then(() => (appends++, log.append(...call))),
+      }))
+      const [store, topics] = [new TypedStore(app.store), topicsOf({ ...app, openLog })]
+      topics.feed('users', { ...users, fromRevision: 1 })
+      for (const n of upTo(100)) await store.put('/users/ann', n)
+      await untilChanges(
+        app,
+        topics,
+        upTo(100).map((n) => `ann=${n}`),
+      )
+      expect(appends).toBeLessThan(10)
+    }))
+
   test('begins at a revision if told so, but only the first time', () =>
     simulate(async (app) => {
       const [store, topics] = [new TypedStore(app.store), topicsOf(app)]
