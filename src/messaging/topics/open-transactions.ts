@@ -2,16 +2,34 @@
 import { prefixRange } from '../../base/bytes.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { Log, Partition, TransactionMarker } from '../../contracts/log.ts'
-import type { CallOptions, Store } from '../../contracts/store.ts'
+import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
-import { deleteKey, readKeys, recordIn } from '../../coordination/key-operations.ts'
+import { deleteKey, isAbsent, putJson, readKeys, recordIn } from '../../coordination/key-operations.ts'
+import { randomId } from '../../coordination/names.ts'
 import { readWholeRange } from '../../coordination/range-pages.ts'
-import { writerKeys, writersPrefix } from './topic-keys.ts'
+import { storeIdKey, writerKeys, writersPrefix } from './topic-keys.ts'
 
 /** The last transaction that a writer committed; number 0 before the first. */
 export interface Decision {
   readonly transaction: number
   readonly partitions: readonly Partition[]
+}
+
+/**
+ * An id that says where the writer's transactions are decided. Programs on other stores may read the same log: they find no key of the writer, and must not take it for dead.
+ * A store in memory leaves nobody behind who could tell, so its writers name none.
+ */
+export async function newWriterId(store: Store, world: World, call: CallOptions): Promise<string> {
+  const id = randomId(world, 12)
+  if (store.capabilities.durability === 'memory') return id
+  const read = { op: 'range', key: storeIdKey } as const
+  const request = {
+    compare: [isAbsent(storeIdKey)],
+    then: [putJson(storeIdKey, id.slice(0, 12)), read],
+    else: [read],
+  }
+  const reply = (await store.txn(request, call)).replies.at(-1)
+  return `${recordIn<string>((reply?.op === 'range' ? reply.kvs[0] : undefined) as KeyValue)}@${id}`
 }
 
 /** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */
@@ -24,7 +42,11 @@ export async function resolveOpenTransactions(
   try {
     for (const { producer, transaction } of (await log.state(of, { signal })).open) {
       const keys = writerKeys(producer)
-      const [alive, decision] = await readKeys(store, [keys.alive, keys.decision], { signal })
+      const [alive, decision, own] = await readKeys(store, [keys.alive, keys.decision, storeIdKey], {
+        signal,
+      })
+      const decidedIn = /^(\w+)@/.exec(producer)?.[1]
+      if (decidedIn !== undefined && (own === undefined || recordIn<string>(own) !== decidedIn)) continue
       const isCommitted = decision !== undefined && recordIn<Decision>(decision).transaction === transaction
       if (!isCommitted && alive !== undefined) continue
       const outcome = isCommitted ? 'commit' : 'abort'
@@ -59,7 +81,7 @@ export async function sweepDecisions(store: Store, log: Log, call: CallOptions):
   const { kvs } = await readWholeRange(store, prefixRange(writersPrefix), call)
   const keys = new Set(kvs.map(({ key }) => key))
   for (const kv of kvs) {
-    const producer = kv.key.slice(writersPrefix.length).split('/')[0] as string
+    const producer = decodeURIComponent(kv.key.slice(writersPrefix.length).split('/')[0] as string)
     const { alive, decision } = writerKeys(producer)
     if (kv.key !== decision || keys.has(alive)) continue
     const { transaction, partitions } = recordIn<Decision>(kv)

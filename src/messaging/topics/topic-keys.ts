@@ -10,11 +10,13 @@ import type { Assignment } from './topic-types.ts'
  *     NAME/groups/GROUP/offsets/N    where the group goes on in partition N
  *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token
  *     NAME/groups/GROUP/plan         which member is to have which partition
+ *     _writers/store                 the id of this store, which begins the ids of its writers
  *     _writers/ID/alive              on the lease of a writer of transactions; no topic's name begins with `_`
  *     _writers/ID/decision           its last committed transaction
  */
 export const topicsPrefix = '/althing/topics/'
 export const writersPrefix = `${topicsPrefix}_writers/`
+export const storeIdKey = `${writersPrefix}store`
 
 export interface MemberRecord {
   readonly program: string

@@ -6,8 +6,7 @@ import type { World } from '../../contracts/world.ts'
 import { deleteKey, isPresent, putJson, recordIn } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
-import { randomId } from '../../coordination/names.ts'
-import { type Decision, writeMarkers } from './open-transactions.ts'
+import { type Decision, newWriterId, writeMarkers } from './open-transactions.ts'
 import { throughOutages } from './outages.ts'
 import { writerKeys } from './topic-keys.ts'
 import type { Changes } from './transaction-draft.ts'
@@ -48,7 +47,7 @@ export class TransactionWriter {
   }
 
   static async open(parts: WriterParts, call: CallOptions): Promise<TransactionWriter> {
-    const id = randomId(parts.world, 12)
+    const id = await newWriterId(parts.store, parts.world, call)
     const { alive, decision } = writerKeys(id)
     const lease = await parts.keeper.keep(ttlMs, call)
     const writer = new TransactionWriter(parts, id, lease)

@@ -10,6 +10,7 @@ import {
   overriding,
   sleep,
 } from '../../coordination/test-bed.test-support.ts'
+import { openLocalStore } from '../../engines/local/local-store.ts'
 import { TypedStore } from '../../store/typed-store.ts'
 import {
   collect,
@@ -21,7 +22,7 @@ import {
   take,
   withTopics,
 } from './topic-bed.test-support.ts'
-import { writersPrefix } from './topic-keys.ts'
+import { storeIdKey, writersPrefix } from './topic-keys.ts'
 import { TopicService } from './topic-service.ts'
 import type { TopicTransaction } from './transaction-draft.ts'
 
@@ -77,9 +78,9 @@ describe('a transaction', () => {
         new TypedStore(app.store).put('total', await tx.get('total')),
       )
       await expect(outrun).rejects.toMatchObject({ code: 'conflict', outcome: 'none' })
-      expect((await keysUnder(app.store, writersPrefix)).length).toBeLessThanOrEqual(2 * 16)
+      expect((await keysUnder(app.store, writersPrefix)).length).toBeLessThanOrEqual(1 + 2 * 16)
       await topics.close()
-      expect(await keysUnder(app.store, writersPrefix)).toEqual([])
+      expect(await keysUnder(app.store, writersPrefix)).toEqual([storeIdKey])
     }))
 
   test('refuses too many keys, a foreign topic, and work after its end', () =>
@@ -134,6 +135,24 @@ describe('a transaction', () => {
     }),
   )
 
+  test('is not aborted by a reader on another store, which cannot see its writer', () =>
+    withTopics(async (topics, app) => {
+      const slow = deciding(app, async (request) => {
+        await sleep(app.world, 3_000)
+        return await app.store.txn(request)
+      })
+      const store = await openLocalStore({ world: app.world })
+      const stranger = new TopicService({
+        world: app.world,
+        store,
+        openLog: app.store.openLog?.bind(app.store),
+      })
+      const seen = collect(stranger.topic('out').read())
+      await slow.transaction((tx) => tx.publish(slow.topic('out'), 'committed'))
+      expect(await dataOf(topics.topic('out'))).toEqual(['committed'])
+      await eventually(app.world, () => expect(seen).toHaveLength(1))
+    }))
+
   test('whose markers failed is finished by the sweep, before its decision goes', () =>
     withTopics(async (topics, app) => {
       const failing = serviceWith(app, () => ({ endTransaction: () => Promise.reject(noAnswer()) }))
@@ -141,7 +160,7 @@ describe('a transaction', () => {
       await sleep(app.world, 1_000)
       await topics.transaction((tx) => tx.put('key', 1))
       await eventually(app.world, async () =>
-        expect(await keysUnder(app.store, writersPrefix)).toHaveLength(2),
+        expect(await keysUnder(app.store, writersPrefix)).toHaveLength(3),
       )
       expect(await dataOf(topics.topic('out'))).toEqual([1, 2])
     }))
