@@ -53,20 +53,21 @@ const three: readonly Given[] = [
 
 describe('a balancer', () => {
   test('the instance that answers sooner', async () => {
-    await withBalancer(
-      three.slice(0, 2),
-      { policy: 'least-latency' },
-      async (balancer, _discovery, settled) => {
-        let slow = balancer.pick()
-        while (slow.instance.id !== 'a') {
-          slow.done()
-          slow = balancer.pick()
-        }
-        await settled()
-        slow.done()
-        expect(shares(pickMany(balancer, 50))['b']).toBeGreaterThanOrEqual(45)
-      },
-    )
+    await withBed(async ({ store, world, accept }) => {
+      const discovery = new Discovery({ store, world, accept })
+      for (const id of ['a', 'b']) await discovery.register({ service: 'api', id, address: `${id}:80` })
+      // By the real clock, a pause of this process would make the fast one slow.
+      let nowMs = world.clock.monotonicMs()
+      const clock = { monotonicMs: () => nowMs, wallMs: () => world.clock.wallMs() }
+      const caller = new Discovery({ store, world: { ...world, clock }, accept })
+      const balancer = await caller.balancer('api', { policy: 'least-latency' })
+      let slow = balancer.pick()
+      for (; slow.instance.id !== 'a'; slow = balancer.pick()) slow.done()
+      nowMs += 200
+      slow.done()
+      expect(shares(pickMany(balancer, 50))['b']).toBeGreaterThanOrEqual(45)
+      await Promise.all([caller.close(), discovery.close()])
+    })
   })
 
   test('one instance for each address', async () => {
