@@ -23,6 +23,8 @@ import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
 import { benchScale } from './areas/scale.ts'
 import { benchStore } from './areas/store.ts'
+import { benchStreamSize } from './areas/stream-size.ts'
+import { benchStreams } from './areas/streams.ts'
 import { benchTopic } from './areas/topic.ts'
 import { benchTopicSize } from './areas/topic-size.ts'
 import { benchTransactions } from './areas/transactions.ts'
@@ -54,6 +56,8 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'queue') return benchQueue(ourCluster, options, print)
   if (area === 'topic') return benchTopic(options, print)
   if (area === 'topic-size') return benchTopicSize(options, print)
+  if (area === 'streams') return benchStreams(options, print)
+  if (area === 'stream-size') return benchStreamSize(print)
   if (area === 'cache') return benchCache(ourCluster, options, print)
   if (area === 'cache-size') return benchCacheSize(print)
   if (area === 'queue-size') return benchQueueSize(print)

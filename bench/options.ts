@@ -16,6 +16,8 @@ export const areas = [
   'queue-size',
   'topic',
   'topic-size',
+  'streams',
+  'stream-size',
   'cache',
   'cache-size',
   'resilience',
@@ -85,6 +87,8 @@ Areas
   queue-size          the cost of a job while 1,000, 100,000 and 1,000,000 wait
   topic               batches, single messages, consumption and delay: embedded, one node and three beside Redis Streams and NATS
   topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
+  streams             a windowed count and a join, rate and delay, beside the same written by hand over Redis Streams
+  stream-size         the cost of an event with 10,000, 1,000,000 and 10,000,000 keys of state
   cache               get, set and read-through hits beside lru-cache, bentocache and cacheable; loads of a hot key in 8 processes
   cache-size          memory and time of an entry in a cache of 1,000, 100,000 and 1,000,000, beside lru-cache
   resilience          what a policy adds to a call that succeeds, beside cockatiel

@@ -7,6 +7,7 @@ import { runFanOut } from './fan-out.ts'
 import type { LoadRequest } from './load.ts'
 import { runLocks } from './locks.ts'
 import { runQueues } from './queues.ts'
+import { runStreams } from './streams.ts'
 import { runTopics } from './topics.ts'
 
 async function run(request: LoadRequest): Promise<unknown> {
@@ -15,6 +16,7 @@ async function run(request: LoadRequest): Promise<unknown> {
   if (request.kind === 'locks') return await runLocks(request)
   if (request.kind === 'queues') return await runQueues(request)
   if (request.kind === 'topics') return await runTopics(request)
+  if (request.kind === 'streams') return await runStreams(request)
   if (request.kind === 'cache-rush') return await runCacheRush(request)
   if (request.kind === 'fan-out') {
     const driver = await connectStore(request.target)

@@ -14,6 +14,7 @@ export type LoadRequest =
   | LocksRequest
   | QueuesRequest
   | TopicsRequest
+  | StreamsRequest
   | CacheRushRequest
 
 export interface ClosedLoopRequest {
@@ -137,6 +138,23 @@ export interface LocksReport {
 }
 
 /** Jobs added and done, by one process. */
+export interface StreamsRequest {
+  readonly kind: 'streams'
+  /** Ours where the topic is partitioned by the key already, ours where it is not, or the peer. */
+  readonly subject: 'partitioned' | 'shuffled' | 'by hand'
+  readonly url: string
+  readonly logic: 'window' | 'join'
+}
+
+export interface StreamsReport {
+  /** Events a second. */
+  readonly rate: number
+  /** The same text for the same results. */
+  readonly results: string
+  readonly p50Ms: number
+  readonly p99Ms: number
+}
+
 export interface TopicsRequest {
   readonly kind: 'topics'
   readonly target: TopicTarget
@@ -203,7 +221,7 @@ export function durationMs(request: LoadRequest): number {
   if (request.kind === 'closed-loop') return request.warmupMs + request.measuredMs
   if (request.kind === 'fan-out' || request.kind === 'cache-rush') return 60_000
   // The last of those who wait for one lock has it a while after the end.
-  if (request.kind === 'queues' || request.kind === 'topics') return 600_000
+  if (request.kind === 'queues' || request.kind === 'topics' || request.kind === 'streams') return 600_000
   if (request.kind === 'locks') return 2 * (request.warmupMs + request.measuredMs) + 60_000
   const contenders = request.kind === 'engine-rates' ? request.bare.length + 1 : 1
   // A slice waits for the calls that it has begun.

@@ -18,6 +18,8 @@ import {
   type LocksRequest,
   type QueuesReport,
   type QueuesRequest,
+  type StreamsReport,
+  type StreamsRequest,
   type TopicsReport,
   type TopicsRequest,
 } from './load.ts'
@@ -33,6 +35,7 @@ export function runLoad(request: EngineRecipeRequest): Promise<EngineRecipeRepor
 export function runLoad(request: LocksRequest): Promise<LocksReport>
 export function runLoad(request: QueuesRequest): Promise<QueuesReport>
 export function runLoad(request: TopicsRequest): Promise<TopicsReport>
+export function runLoad(request: StreamsRequest): Promise<StreamsReport>
 export function runLoad(request: CacheRushRequest): Promise<CacheRushReport>
 export async function runLoad(request: LoadRequest): Promise<unknown> {
   const { stdout } = await promisify(execFile)(process.execPath, [program, JSON.stringify(request)], {
