@@ -79,6 +79,11 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
   membership: [[['b alive', 'a alive']]],
   sessions: [['1: hello']],
   'simulate-your-code': [['failing seeds:', []]],
+  'stream-jobs': [[750]],
+  streams: [
+    ['/home', 0, 2],
+    ['/home', 60_000, 1],
+  ],
   topics: [['ada', 7, 0]],
   tracing: [['ada has ordered, 6 are left']],
   tree: [['/workers/w-0000000000'], [1, 'children-changed'], [['w-0000000001']]],
