@@ -46,6 +46,29 @@ const heavy = [
   'test/fuzz.test.ts',
 ]
 
+/** Left out of the quick run too: they test the tools of this project, or take many seconds. */
+const slow = [
+  '{bench,scripts}/**',
+  'src/testing/**',
+  'src/cli/simulator/**',
+  'src/node/observe/**',
+  'src/node/gateway-server.test.ts',
+  'src/node/http/wrong-requests.test.ts',
+  'src/replication/{wal,storage}/**',
+  'src/engines/{cluster/groups,cluster/membership,etcd,nats}/**',
+  'src/world/http-proxy/**',
+  'test/{compatibility,soak}/**',
+  'test/{architecture,undefined-options}.test.ts',
+]
+
+/** These use sockets, files, threads, processes or Intl. The others run in the simulator, which is the same on every version of Node.js. */
+const ofRuntime = [
+  'src/{base,bullmq,cli,client,compute,contracts,frameworks,node,observe,store,world}/**/*.test.ts',
+  'src/{coordination/cron,engines/local,streams/state,traffic}/**/*.test.ts',
+  'test/{block-conventions,documented-examples,readme}.test.ts',
+  'test/compatibility/{embedded,program,topics}.test.ts',
+]
+
 export default defineConfig({
   test: {
     projects: [
@@ -63,6 +86,15 @@ export default defineConfig({
           ...shared,
           name: 'unit-light',
           ...unitFiles,
+          exclude: [...unitFiles.exclude, ...heavy, ...slow],
+        },
+      },
+      {
+        resolve: { alias },
+        test: {
+          ...shared,
+          name: 'unit-runtime',
+          include: ofRuntime,
           exclude: [...unitFiles.exclude, ...heavy],
         },
       },

@@ -5,12 +5,12 @@ const oneAtATime = ['--no-file-parallelism']
 /** On two cores vitest would run one file at a time; these wait for much of their time, or are many. */
 const twoAtATime = ['--maxWorkers=2']
 
-/** Without the seeds and random inputs: for the quick run, and for a second runtime, on which these would show nothing new. */
-export const unitLight = ['--project', 'unit-light', ...twoAtATime]
+/** For a second version of Node.js: the tests that could end otherwise there. */
+export const unitOfRuntime = ['--project', 'unit-runtime', ...twoAtATime]
 
 /** A few files of a suite. */
-const only = (suite, files, leavesOut) => ({
-  args: ['--project', suite, ...twoAtATime, ...files.map((file) => `test/${suite}/${file}.test.ts`)],
+const only = (suite, files, leavesOut, more = twoAtATime) => ({
+  args: ['--project', suite, ...more, ...files.map((file) => `test/${suite}/${file}.test.ts`)],
   leavesOut,
 })
 
@@ -23,7 +23,10 @@ const all = [
     name: 'unit',
     args: ['--project', 'unit', ...twoAtATime],
     holds: () => true,
-    quick: { args: unitLight, leavesOut: 'seeds and random inputs by the thousand' },
+    quick: {
+      args: ['--project', 'unit-light', ...twoAtATime],
+      leavesOut: 'seeds and random inputs by the thousand, and the slowest files',
+    },
   },
   {
     name: 'conformance',
@@ -33,19 +36,22 @@ const all = [
       'conformance',
       ['local', 'cluster', 'etcd', 'nats', 'postgres', 'redis'],
       'all but the store contract on each engine',
+      ['--maxWorkers=4'],
     ),
   },
   {
     name: 'recipes',
     args: ['--project', 'recipes', ...twoAtATime],
     holds: below('test/recipes', '.test.ts'),
-    quick: only('recipes', ['cluster'], 'outside engines'),
   },
   {
     name: 'simulation',
     args: ['--project', 'simulation', ...twoAtATime],
     holds: below('test/simulation', '.test.ts'),
-    quick: only('simulation', ['recipes', 'trace'], 'the store'),
+    quick: only('simulation', ['recipes'], 'all but one pass over each block', [
+      '-t',
+      'keeps what it promises',
+    ]),
   },
   {
     name: 'processes',

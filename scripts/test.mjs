@@ -9,7 +9,7 @@ import { enginesLine, notTestedLines } from './not-tested.mjs'
 import { build, install } from './prepare.mjs'
 import { capture, during, line, seconds } from './run.mjs'
 import { programs, provide } from './servers.mjs'
-import { inGroups, suites, unitLight } from './suites.mjs'
+import { inGroups, suites, unitOfRuntime } from './suites.mjs'
 import { inTree } from './tree.mjs'
 
 const isQuick = process.env.CI !== 'true'
@@ -112,7 +112,7 @@ async function onOtherRuntime() {
   const name = `unit, Node ${ltsVersion.split('.')[0]}`
   const node = await ltsNode()
   if (node === undefined) notTested.push(`${name}: its binary could not be fetched`)
-  else await together([{ name, args: unitLight, node }])
+  else await together([{ name, args: unitOfRuntime, node }])
 }
 
 async function everything() {
@@ -128,7 +128,7 @@ async function everything() {
   if (!isQuick) await onOtherRuntime()
 }
 
-const howToRunAll = 'Everything, in under an hour: CI=true npm test'
+const howToRunAll = 'Everything, in under 45 minutes: CI=true npm test'
 if (isQuick) line(`Quick run. ${howToRunAll}`)
 try {
   await everything()
