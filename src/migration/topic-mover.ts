@@ -43,6 +43,7 @@ const withoutTopics = 'To move only the keys, leave the topics out (--without-to
 export class TopicMover {
   readonly #options: TopicMoverOptions
   #logs: { from?: Log | undefined; to?: Log | undefined } = {}
+  #hasWarned = false
 
   constructor(options: TopicMoverOptions) {
     this.#options = options
@@ -111,7 +112,14 @@ export class TopicMover {
         // A cluster of a release without topics.
         if (log.capabilities.transactions === 'markers' && isAlthingError(error, 'incompatible-peer'))
           return []
-        throw error
+        if (!isAlthingError(error, 'permission-denied')) throw error
+        // Rights that were enough to move a store must stay so.
+        if (!this.#hasWarned)
+          this.#options.world.logger.log('warn', 'topics are not moved: they may not be listed', {
+            reason: error.message,
+          })
+        this.#hasWarned = true
+        return []
       })
       return found ?? []
     })
