@@ -138,8 +138,7 @@ describe.each(Object.keys(rows) as BlockName[])('%s', (block) => {
     const althing = await opened()
     await use(althing)
     expect(names).toContainEqual(expect.stringContaining(`althing.${block}.`))
-    // Keys that begin with a zero byte are the engine's own.
-    const { kvs } = await althing.raw.range({ key: '\x01', end: null })
+    const { kvs } = await althing.raw.range({ key: '\0', end: null })
     expect(kvs.filter(({ key }) => !key.startsWith('/althing/'))).toEqual([])
   })
 

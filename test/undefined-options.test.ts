@@ -30,6 +30,7 @@ import { createMiddleware } from 'althing/express'
 import { createSessionStore } from 'althing/fastify'
 import { ComputeService } from 'althing/compute'
 import { createIdempotency } from 'althing/hono'
+import { aggregates, StreamService } from 'althing/streams'
 import { TransactionService } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
 import { createFailureDetector, Membership, openDatagramTransport } from 'althing/membership'
@@ -114,6 +115,23 @@ describe('an option that is `undefined` counts as not given, by', () => {
         expect(await compute.run('one', 0, none(type))).toBe(1)
       await compute.deploy('web', 'one', none('DeployOptions'))
       await compute.mapReduce('job', { ...none('MapReduceOptions'), input: [1] })
+    })
+  })
+
+  test('stream jobs', async () => {
+    await simulated(async (world, store) => {
+      await using topics = new TopicService({ store, world })
+      await using streams = new StreamService({ ...none('StreamServiceOptions'), store, world, topics })
+      await using _job = await streams.run(
+        'a',
+        (flow) =>
+          flow
+            .from(topics.topic('a'), none('SourceOptions'))
+            .keyBy()
+            .aggregate('b', aggregates.count(), none('StateOptions')),
+        none('JobOptions'),
+      )
+      expect(await streams.savepoint('a', 'c', none('SavepointOptions'))).toMatchObject({ job: 'a' })
     })
   })
 

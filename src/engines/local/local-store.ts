@@ -109,7 +109,7 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
     const durability = directory === undefined ? 'memory' : 'disk'
     const loadTopics = async (): Promise<LocalTopics> => {
       const { LocalTopics } = await lateModule(() => import('./local-topics.ts'))
-      return new LocalTopics({ ...options, node, host, durability, failed })
+      return await LocalTopics.open({ ...options, node, durability, failed })
     }
     store = new LocalStore(world, host, durability, () => node.close(), loadTopics)
     // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.

@@ -5,12 +5,13 @@ import type { CallOptions } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import type { GroupId } from '../../replication/group-id.ts'
 import type { RaftGroupOptions } from '../../replication/raft-group.ts'
-import { openCopy } from '../../replication/replicated-group.ts'
-import type { NodeStorage, OpenedGroup } from '../../replication/storage/node-storage.ts'
+import { type CopyStart, openCopy } from '../../replication/replicated-group.ts'
+import type { NodeStorage } from '../../replication/storage/node-storage.ts'
 import { groupKeys, groupsMax } from '../cluster/groups/group-descriptor.ts'
 import { SystemStore } from '../cluster/system-store.ts'
 import { defaultTimeoutMs, type Settle, withDeadline } from '../core/deadline.ts'
-import type { StoreHost } from '../core/store-host.ts'
+import type { GroupCopy } from '../core/group-copy.ts'
+import { StoreHost } from '../core/store-host.ts'
 import { BuiltInLog, type PartitionCall } from '../log/built-in-log.ts'
 import { PartitionHost, type PartitionOptions } from '../log/partition-host.ts'
 import { ReadPacer } from '../log/read-pacer.ts'
@@ -20,18 +21,19 @@ export interface LocalTopicsOptions
   extends Pick<RaftGroupOptions, 'snapshotEntries' | 'snapshotBytes' | 'snapshotAgeMs'> {
   readonly world: World
   readonly node: NodeStorage
-  /** Group 1, which keeps the list of topics. */
-  readonly host: StoreHost
   readonly durability: 'memory' | 'disk'
   readonly log?: PartitionOptions | undefined
   failed(error: AlthingError): void
 }
 
+/** A store of its own keeps the list of topics: a program may read and delete every key of group 1. */
+const listGroup: GroupId = 2
 const diskLow = 'the disk is all but full: trim or remove topics, or make room on the disk'
 
 /** The topics of the embedded engine: each partition is a group of one, on the write-ahead log of the store. */
 export class LocalTopics {
   readonly #options: LocalTopicsOptions
+  readonly #list: StoreHost
   readonly #system: SystemStore
   readonly #catalog: TopicCatalog
   readonly #pacer: ReadPacer
@@ -40,10 +42,18 @@ export class LocalTopics {
   #lastChange: Promise<unknown> = Promise.resolve()
   #isClosed = false
 
-  constructor(options: LocalTopicsOptions) {
+  /** Rejects with `corrupt` or `disk-failed`. */
+  static async open(options: LocalTopicsOptions): Promise<LocalTopics> {
+    const { world } = options
+    const list = await runAlone(options, listGroup, undefined, (start) => StoreHost.open(start, { world }))
+    return new LocalTopics(options, list)
+  }
+
+  private constructor(options: LocalTopicsOptions, list: StoreHost) {
+    this.#list = list
     this.#options = options
     this.#pacer = new ReadPacer(options.world)
-    this.#system = new SystemStore(options.host)
+    this.#system = new SystemStore(list)
     this.#catalog = new TopicCatalog(this.#system)
   }
 
@@ -89,7 +99,7 @@ export class LocalTopics {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const host of this.#hosts.values()) host.close()
+    for (const host of [this.#list, ...this.#hosts.values()]) host.close()
     await this.#lastChange
   }
 
@@ -136,7 +146,7 @@ export class LocalTopics {
     }
     if (this.#hosts.size + settings.partitions > groupsMax)
       throw refusal('conflict', `there are ${this.#hosts.size} partitions already, and may be ${groupsMax}`)
-    const first = this.#system.get<number>(groupKeys.counter)?.value ?? 2
+    const first = this.#system.get<number>(groupKeys.counter)?.value ?? listGroup + 1
     const groups = Array.from({ length: settings.partitions }, (_, i) => first + i)
     await this.#system.change([
       { key: groupKeys.counter, value: first + groups.length },
@@ -169,44 +179,44 @@ export class LocalTopics {
       this.#hosts.delete(id)
       await node.removeGroup(id)
     }
-    for (const id of wanted) {
-      if (this.#hosts.has(id)) continue
-      await this.#run(
-        id,
-        node.groups.get(id) ?? (await node.createGroup(id, { voters: [1], model: logModel })),
-      )
-    }
+    for (const id of wanted) if (!this.#hosts.has(id)) await this.#run(id)
   }
 
-  async #run(id: GroupId, opened: OpenedGroup): Promise<void> {
-    const { world, log, snapshotEntries, snapshotBytes, snapshotAgeMs } = this.#options
-    const ready = createDeferred<void>()
-    const failed = (error: AlthingError): void => {
-      ready.reject(error)
-      this.#options.failed(error)
-    }
-    const observer = { leaderReady: () => ready.resolve(), failed }
-    const host = await openCopy(
-      opened,
-      { world, raft: { id: 1 }, keepEntries: 0, observer, snapshotEntries, snapshotBytes, snapshotAgeMs },
-      (start) =>
-        PartitionHost.open(start, {
-          ...log,
-          world,
-          pacer: this.#pacer,
-          settings: () => this.#catalog.settingsOf(id),
-        }),
-    )
-    host.group.start()
-    try {
-      await ready.promise
-      if (this.#isClosed) throw closed()
-    } catch (error) {
+  async #run(id: GroupId): Promise<void> {
+    const { world, log } = this.#options
+    const options = { ...log, world, pacer: this.#pacer, settings: () => this.#catalog.settingsOf(id) }
+    const host = await runAlone(this.#options, id, logModel, (start) => PartitionHost.open(start, options))
+    if (this.#isClosed) {
       host.close()
-      throw error
+      throw closed()
     }
     this.#hosts.set(id, host)
   }
+}
+
+/** Makes the group of one if it is new, and resolves when it has applied its log. */
+async function runAlone<Copy extends GroupCopy>(
+  options: LocalTopicsOptions,
+  id: GroupId,
+  model: string | undefined,
+  open: (start: CopyStart) => Promise<Copy>,
+): Promise<Copy> {
+  const { world, node, snapshotEntries, snapshotBytes, snapshotAgeMs } = options
+  const opened = node.groups.get(id) ?? (await node.createGroup(id, { voters: [1], model }))
+  const ready = createDeferred<void>()
+  const failed = (error: AlthingError): void => {
+    ready.reject(error)
+    options.failed(error)
+  }
+  const observer = { leaderReady: () => ready.resolve(), failed }
+  const replication = { world, raft: { id: 1 }, keepEntries: 0, observer }
+  const copy = await openCopy(opened, { ...replication, snapshotEntries, snapshotBytes, snapshotAgeMs }, open)
+  copy.group.start()
+  await ready.promise.catch((error: unknown) => {
+    copy.close()
+    throw error
+  })
+  return copy
 }
 
 function closed(): AlthingError {

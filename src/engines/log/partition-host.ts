@@ -13,6 +13,7 @@ import {
 } from '../../models/log/commands.ts'
 import { PartitionModel, type PartitionReply } from '../../models/log/partition-model.ts'
 import type { CopyStart, NodeId, ReplicatedGroup } from '../../replication/replicated-group.ts'
+import type { GroupFiles } from '../../replication/storage/group-files.ts'
 import type { Callback, GroupCopy } from '../core/group-copy.ts'
 import { makeFrame } from './frame.ts'
 import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
@@ -71,17 +72,19 @@ export class PartitionHost implements GroupCopy {
     for await (const chunk of start.snapshot ?? []) chunks.push(chunk)
     if (start.snapshot !== undefined) model.restore(chunks)
     const { segmentBytes = 32 * 1024 * 1024 } = options
+    const { files } = start
+    assert(files !== undefined, 'a partition has a folder')
     let host: PartitionHost | undefined
     const failed = (cause: unknown): void => host?.group.fail(cause)
-    const segments = await Segments.open({ files: start.files, segmentBytes, failed }, model.highWatermark)
+    const segments = await Segments.open({ files, segmentBytes, failed }, model.highWatermark)
     segments.dropBefore(model.start)
-    host = new PartitionHost(start, { ...options, segmentBytes }, model, segments)
+    host = new PartitionHost(start, { ...options, segmentBytes, files }, model, segments)
     return host
   }
 
   private constructor(
     start: CopyStart,
-    options: PartitionHostOptions & { readonly segmentBytes: number },
+    options: PartitionHostOptions & { readonly segmentBytes: number; readonly files: GroupFiles },
     model: PartitionModel,
     segments: Segments,
   ) {
@@ -105,7 +108,6 @@ export class PartitionHost implements GroupCopy {
     this.#upkeep = new PartitionUpkeep({
       ...parts,
       settings: () => (this.#frozen.size > 0 ? undefined : options.settings()),
-      files: start.files,
       upkeepMs: options.upkeepMs ?? 10_000,
     })
     this.#missedDeletions = new MissedDeletions(segments, this.#upkeep.compaction)

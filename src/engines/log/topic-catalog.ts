@@ -3,7 +3,7 @@ import type { Partition, TopicSettings } from '../../contracts/log.ts'
 import type { GroupId } from '../../replication/group-id.ts'
 import type { SystemChange, SystemEntry, SystemStore } from '../cluster/system-store.ts'
 
-/** Kept as JSON under `\0topics/NAME` of group 1. */
+/** Kept as JSON under `\0topics/NAME` of group 1, and by the embedded engine in a store apart. */
 export interface TopicEntry {
   readonly settings: TopicSettings
   /** Of its partitions, in their order. */
