@@ -115,9 +115,7 @@ export class TopicMover {
         if (!isAlthingError(error, 'permission-denied')) throw error
         // Rights that were enough to move a store must stay so.
         if (!this.#hasWarned)
-          this.#options.world.logger.log('warn', 'topics are not moved: they may not be listed', {
-            reason: error.message,
-          })
+          process.emitWarning(`topics are not moved, because they may not be listed: ${error.message}`)
         this.#hasWarned = true
         return []
       })
