@@ -6,6 +6,7 @@ import { sampleCalls, samplesOfAll } from '../observe/alerts/cluster-samples.ts'
 import { lastRefusedToken } from '../../coordination/refused-tokens.ts'
 import type { Credentials } from '../../access/access-control.ts'
 import { node as nodeRef } from '../../access/principal.ts'
+import { sharedAbortController } from '../../base/shared-abort.ts'
 import type { RangeReply, RangeRequest, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
@@ -235,7 +236,7 @@ async function topicsAt(node: ClusterNode, store: Store, world: World): Promise<
   const log = await store.openLog?.()
   if (log === undefined) return []
   // A silent partition uses up a whole call, and the others are still worth telling.
-  const limit = new AbortController()
+  const limit = sharedAbortController()
   const timer = world.timers.after(2 * blocksTimeoutMs, () => limit.abort())
   try {
     return await reportTopics({ store, world, log }, { timeoutMs: blocksTimeoutMs / 2, signal: limit.signal })
