@@ -323,6 +323,33 @@ describe('a job', () => {
     })
   })
 
+  test('leaves no copies of a savepoint that was cut short', async () => {
+    await simulated(async (althing) => {
+      const { streams, raw } = althing
+      const state = { key: '/althing/streams/s', end: '/althing/streams/t' }
+      await filled(althing, 'clicks', [['a', 1]])
+      const job = await counting(althing)
+      await taken(althing, 1)
+      const cutShort = async () => {
+        const stop = new AbortController()
+        const saving = failureOf(streams.savepoint('job', 'cut', { signal: stop.signal }))
+        for await (const { kind } of raw.watch(state)) if (kind === 'events') break
+        stop.abort()
+        expect(await saving).toMatchObject({ code: 'aborted' })
+      }
+      const before = (await raw.range(state)).kvs
+      await cutShort()
+      expect((await raw.range(state)).kvs).not.toEqual(before)
+      await streams.savepoint('job', 'whole')
+      await streams.removeSavepoint('whole')
+      expect((await raw.range(state)).kvs).toEqual(before)
+      await cutShort()
+      await job.close()
+      await streams.remove('job')
+      expect((await raw.range(state)).kvs).toEqual([])
+    })
+  })
+
   test('a slow operator holds its source up, and is named as the origin', async () => {
     await simulated(async (althing) => {
       const { world, streams } = althing

@@ -10,6 +10,7 @@ import type { InstanceDescription, JobDescription, JobSummary, StageDescription 
 import { type JobParts, shelvesOf } from './job-parts.ts'
 import { type InstanceId, instancesOf, jobsPrefix, JobView, type StageRecord } from './job-records.ts'
 import { shufflesOf } from './open-job.ts'
+import { clearUnsavedCopies } from './savepoints.ts'
 import { slowestPartitions } from './slowest-partition.ts'
 import { totalsOf } from './stage-totals.ts'
 
@@ -77,6 +78,7 @@ export async function removeJob(parts: JobParts, name: string, call: CallOptions
   const existing = new Set((await log.topics(call)).map((topic) => topic.name))
   for (const { topic } of shufflesOf(view)) if (existing.has(topic)) await log.remove(topic, call)
   for (const shelf of shelves) await shelf.clear()
+  await clearUnsavedCopies(parts, await JobView.read(store, name, call))
   await store.txn({ then: [{ op: 'delete', ...keys.all }] }, call)
 }
 

@@ -6,6 +6,7 @@
  *     owners/INSTANCE     on the lease of the member that runs the instance; its revision is the fencing token
  *     checkpoints/INSTANCE
  *     pause               while a savepoint is taken
+ *     copies/ID           state that was copied for a savepoint, until the savepoint is stored
  *     failure
  */
 import { type ByteString, type KeySpan, prefixRange } from '../../base/bytes.ts'
@@ -98,6 +99,7 @@ export class JobKeys {
   readonly pause: ByteString
   readonly failure: ByteString
   readonly members: ByteString
+  readonly copies: ByteString
   readonly #prefix: ByteString
 
   constructor(name: string) {
@@ -108,6 +110,7 @@ export class JobKeys {
     this.pause = `${this.#prefix}pause`
     this.failure = `${this.#prefix}failure`
     this.members = `${this.#prefix}members/`
+    this.copies = `${this.#prefix}copies/`
   }
 
   owner(instance: InstanceId): ByteString {

@@ -59,7 +59,8 @@ export async function takeSavepoint(
   const lease = await keeper.keep(pauseTtlMs, { signal })
   try {
     const compare = [isAbsent(prefix + request.name), isAbsent(keys.pause)]
-    if (!(await store.txn({ compare, then: [putJson(keys.pause, {}, lease.id)] }, { signal })).succeeded)
+    const paused = await store.txn({ compare, then: [putJson(keys.pause, {}, lease.id)] }, { signal })
+    if (!paused.succeeded)
       throw refusal(
         'conflict',
         `there is a savepoint '${request.name}' already, or another one is being taken`,
@@ -68,6 +69,9 @@ export async function takeSavepoint(
     for (let before = ''; world.clock.monotonicMs() < endMs; await pause(world, lookEveryMs, signal, true)) {
       if (signal.aborted) throw abortedError(signal)
       const view = await JobView.read(store, request.job, { signal })
+      if (view.revisionOf(keys.pause) !== paused.revision)
+        throw refusal('lost', `the stream job '${request.job}' has gone on, because this process was cut off`)
+      await clearUnsavedCopies(parts, view)
       const now = instancesOf(job.stages)
         .map((id) => view.revisionOf(keys.checkpoint(id)))
         .join()
@@ -94,6 +98,15 @@ export async function removeSavepoint(parts: JobParts, name: string, call: CallO
   const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
   await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
   for (const shelf of shelves) await shelf.clear()
+}
+
+/** Of savepoints that were cut short. The caller has paused or stopped the job, so none of them can be stored any more. */
+export async function clearUnsavedCopies(parts: JobParts, { kvs, keys, job }: JobView): Promise<void> {
+  for (const key of kvs.keys()) {
+    if (!key.startsWith(keys.copies)) continue
+    await clearCopies(parts, { ...job, id: key.slice(keys.copies.length) })
+    await parts.store.txn({ then: [deleteKey(key)] })
+  }
 }
 
 /** Stages may be new, and old ones may be gone. One with an old name takes over its state, so it must mean the same by it. Rejects with `conflict` or `not-found`. */
@@ -147,6 +160,11 @@ async function trySave(
   const { job, keys } = view
   const place = { id: randomId(world, 6), checkpoints: job.checkpoints, stages: job.stages }
   const instances: [string, Checkpoint][] = []
+  const note = keys.copies + place.id
+  // Once the pause has ended or the job is being removed, another process may clear the copies.
+  const isOwn = [keys.pause, keys.job].map((key) => writtenAt(key, view.revisionOf(key)))
+  if (!(await store.txn({ compare: isOwn, then: [putJson(note, {})] }, { signal })).succeeded)
+    return undefined
   try {
     for (const id of instancesOf(job.stages)) {
       const checkpoint = view.checkpointOf(id) as Checkpoint
@@ -171,16 +189,17 @@ async function trySave(
   const record = { ...place, name, job: jobName, atMs: Math.floor(world.clock.wallMs()), bytes, instances }
   const then = [
     putJson(prefix + name, record),
+    deleteKey(note),
     ...(stop ? [putJson(keys.job, { ...job, isStopped: true })] : []),
   ]
-  const compare = [isAbsent(prefix + name), ...(stop ? unchanged(view) : [])]
+  const compare = [isAbsent(prefix + name), ...isOwn, ...(stop ? unchanged(view) : [])]
   if ((await store.txn({ compare, then }, { signal })).succeeded) return record
   await clearCopies(parts, place)
   return undefined
 }
 
 function unchanged(view: JobView): ReturnType<typeof writtenAt>[] {
-  const keys = [view.keys.job, ...instancesOf(view.job.stages).map((id) => view.keys.checkpoint(id))]
+  const keys = instancesOf(view.job.stages).map((id) => view.keys.checkpoint(id))
   return keys.map((key) => writtenAt(key, view.revisionOf(key)))
 }
 
