@@ -3,10 +3,11 @@ import { logTargets, snapshotTargets } from './targets/disk-targets.ts'
 import { dnsTargets } from './targets/dns-targets.ts'
 import { httpTargets } from './targets/http-targets.ts'
 import { partitionTargets } from './targets/partition-targets.ts'
+import { streamTargets } from './targets/stream-targets.ts'
 import { wireTargets } from './targets/wire-targets.ts'
 
 const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>> = {
-  wire: () => [...wireTargets(), ...dnsTargets(), ...partitionTargets()],
+  wire: () => [...wireTargets(), ...dnsTargets(), ...partitionTargets(), ...streamTargets()],
   log: logTargets,
   snapshot: snapshotTargets,
   http: httpTargets,

@@ -1,4 +1,5 @@
 import { Packr, Unpackr } from 'msgpackr'
+import { AlthingError } from '../../contracts/errors.ts'
 
 // Records tell objects from maps. The other types come back as they went, which JSON would not do: that would show only after a crash.
 const options = { useRecords: true, moreTypes: true, copyBuffers: true, useBigIntExtension: true }
@@ -10,8 +11,13 @@ export function packValue(value: unknown): Uint8Array {
   return packr.pack(value)
 }
 
+/** Throws `corrupt`. */
 export function unpackValue(bytes: Uint8Array): unknown {
-  return unpackr.unpack(bytes)
+  try {
+    return unpackr.unpack(bytes)
+  } catch (cause) {
+    throw new AlthingError('corrupt', 'an event or a value of a stream job cannot be read', { cause })
+  }
 }
 
 function refuseFunction(): never {
