@@ -25,8 +25,7 @@ export const topicMutations: readonly Mutation[] = [
     find: '    await segments.sync()\n',
     replace: '',
     source: "a snapshot from the leader stands for batches on the follower's own disk",
-    expected: ['node-goes-on', 'records-are-kept'],
-    recipe: 'log',
+    test: 'engines/cluster/topics/topics.test.ts',
   },
   {
     name: 'new-leader-serves-no-fetch',
@@ -122,8 +121,7 @@ export const topicMutations: readonly Mutation[] = [
     find: 'isRefused ? undefined : await this.#settle(error)',
     replace: 'undefined',
     source: 'a commit whose answer was lost may have happened',
-    expected: ['exactly-once', 'observers-converge', 'all-or-nothing'],
-    recipe: 'topics',
+    test: 'messaging/topics/transactions.test.ts',
   },
   {
     name: 'commit-passes-the-message-at-work',

@@ -101,7 +101,7 @@ describe('topics of a cluster', () => {
     })
   })
 
-  test('a new leader whose only follower must fetch first gets its quorum', async () => {
+  test('a new leader whose only follower must fetch first gets its quorum, and what was fetched outlasts a loss of power', async () => {
     const cluster = new GrowingCluster(1, 3, small)
     await cluster.client(async (world) => {
       const store = cluster.store(world)
@@ -115,6 +115,9 @@ describe('topics of a cluster', () => {
       cluster.processOf(leader).crash('kill')
       cluster.processOf(late).start()
       await eventually(world, 'one leads', () => leaderOf(cluster) !== 0)
+      cluster.processOf(late).disk.conditions.crashRule = 'lost'
+      cluster.processOf(late).restart('power')
+      await sleep(world, 5_000)
       expect(await readAll(log)).toEqual(numbers(0, 50))
       await store.close()
     })
