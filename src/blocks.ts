@@ -151,6 +151,7 @@ export const blocks = {
     needs: streamRequirements,
     create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
     operations: () => import('./streams/stream-operations.ts'),
+    simulated: { streams: () => import('./testing/recipe-simulation/workloads/streams.ts') },
   },
   caches: {
     needs: cacheRequirements,

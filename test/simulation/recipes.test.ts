@@ -10,6 +10,10 @@ import { type FaultClass, faultClasses } from '../../src/testing/world/fault-cla
 
 /** A few seeds of each here; `althing sim RECIPE --seeds 1..1000` runs many. */
 const seeds = [1, 2]
+/** Their runs cost several times as much. With seed 5 a job of streams goes on from a savepoint; seed 7 has the other operators. */
+const fewerSeeds: Partial<Record<RecipeName, Record<RecipeEngine, readonly number[]>>> = {
+  streams: { local: [5, 7], cluster: [5] },
+}
 const engines: readonly RecipeEngine[] = ['local', 'cluster']
 const cases = recipeNames.flatMap((recipe) => engines.map((engine) => ({ recipe, engine })))
 
@@ -50,7 +54,7 @@ describe('the recipes in the simulator', () => {
   test.each(cases)('$recipe keeps what it promises under all faults on engine $engine', async (each) => {
     const problems: string[] = []
     let rounds = 0
-    for (const seed of seeds) {
+    for (const seed of fewerSeeds[each.recipe]?.[each.engine] ?? seeds) {
       const report = await run(each.recipe, each.engine, seed)
       problems.push(...problemOf(report))
       rounds += report.calls
@@ -64,13 +68,14 @@ describe('the recipes in the simulator', () => {
   })
 
   test.each(recipeNames)('%s takes the same course whatever its stack traces say', async (recipe) => {
-    const first = await run(recipe, 'cluster', 1)
+    const engine = recipe in fewerSeeds ? 'local' : 'cluster'
+    const first = await run(recipe, engine, 1)
     const { stackTraceLimit } = Error
     onTestFinished(() => {
       Error.stackTraceLimit = stackTraceLimit
     })
     Error.stackTraceLimit = 0
-    expect((await run(recipe, 'cluster', 1)).logHash).toBe(first.logHash)
+    expect((await run(recipe, engine, 1)).logHash).toBe(first.logHash)
   })
 
   test.each(engines)('take the same course twice from the same seed on engine %s', async (engine) => {
