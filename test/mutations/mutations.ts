@@ -2,6 +2,7 @@ import { coordinationMutations } from './coordination-mutations.ts'
 import { eventMutations } from './event-mutations.ts'
 import { serviceMutations } from './service-mutations.ts'
 import { storeMutations } from './store-mutations.ts'
+import { streamMutations } from './stream-mutations.ts'
 import { topicMutations } from './topic-mutations.ts'
 
 export const mutations = [
@@ -10,4 +11,5 @@ export const mutations = [
   ...serviceMutations,
   ...topicMutations,
   ...eventMutations,
+  ...streamMutations,
 ]

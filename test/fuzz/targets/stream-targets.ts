@@ -17,7 +17,7 @@ export function streamTargets(): FuzzTarget[] {
   })
   const run = (input: Buffer): string => {
     try {
-      return `${Math.min(9, readShuffled(input).events.length)} events`
+      return `accepted ${Math.min(9, readShuffled(input).events.length)} events`
     } catch (error) {
       return refusal(error, ['corrupt'])
     }
