@@ -1,6 +1,6 @@
 import { bytesCodec, open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import type { TopicDriver } from './topic-driver.ts'
+import { readCount, type TopicDriver } from './topic-driver.ts'
 
 export async function openOurTopic(url: string, name: string): Promise<TopicDriver> {
   const folder = url === 'file:' ? temporaryFolder('topic') : undefined
@@ -10,7 +10,7 @@ export async function openOurTopic(url: string, name: string): Promise<TopicDriv
     publish: (message) => topic.publish(message),
     publishMany: (messages) => topic.publishMany(messages.map((data) => ({ data }))),
     async consume(count, handle) {
-      await using consumer = topic.consume('bench', { commit: 'manual', from: 'start' })
+      await using consumer = topic.consume('bench', { commit: 'manual', from: 'start', batchSize: readCount })
       let left = count
       for await (const batch of consumer.batches()) {
         for (const { data } of batch.messages) handle(data)
