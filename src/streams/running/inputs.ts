@@ -51,8 +51,8 @@ export interface SourceParts extends InputParts {
 }
 
 const batchSize = 1_000
-/** Each reader holds two reads of a sixteenth of what readers share. */
-const sharing = 16
+/** Small reads: their events are garbage before the collector has to move them. */
+const sharing = 128
 const trimEveryMs = 10_000
 
 /** A partition of a user's topic. Its watermark follows from its own messages alone, so the same events are late in every run. */

@@ -1,7 +1,6 @@
 import { createDeferred } from '../../base/deferred.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { Log } from '../../contracts/log.ts'
-import { settledWithin } from '../../contracts/waiting.ts'
 import { putJson, writtenAt } from '../../coordination/key-operations.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
@@ -132,7 +131,10 @@ export class Instance {
   async #wait(): Promise<void> {
     const beganMs = this.#nowMs
     const waitMs = this.#hasUncommitted ? Math.min(tendEveryMs, this.#commitAtMs - beganMs) : tendEveryMs
-    await settledWithin(this.#parts.world, this.#changed.promise, Math.max(0, waitMs))
+    // A job keeps its process alive, also on `memory:`.
+    const timer = this.#parts.world.timers.after(Math.max(0, waitMs), () => this.wake(), true)
+    await this.#changed.promise
+    timer.cancel()
     this.#since.idleMs += this.#nowMs - beganMs
   }
 

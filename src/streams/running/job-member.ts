@@ -128,7 +128,7 @@ export class JobMember {
         if (!mayPass(error)) return await this.#fail(id, error)
         const fields = { job: keys.name, instance: instanceName(id), error: errorText(error) }
         world.logger.log('warn', 'an instance of a stream job goes back to its checkpoint', fields)
-        await pause(world, backoff.nextMs(), signal)
+        await pause(world, backoff.nextMs(), signal, true)
       }
     }
   }

@@ -2,7 +2,7 @@ import { hashOfKey } from './bloom-filter.ts'
 import type { RunInfo } from './run-format.ts'
 import { scanRuns } from './run-scan.ts'
 import { type Expiry, isExpired, type RunStack } from './run-stack.ts'
-import { isTimed, keyAfter, timedKey, timeOf } from './state-keys.ts'
+import { keyAfter, timedKey, timeOf } from './state-keys.ts'
 import { unpackValue } from './value-codec.ts'
 
 /** One key of the state, in memory. Change it with {@link KeyedState.set}. */
@@ -108,10 +108,11 @@ export class KeyedState implements Expiry {
   /** Makes the changes durable. They count once a checkpoint names the runs. */
   async forCheckpoint(): Promise<{ runs: RunInfo[]; committed(): Promise<void> }> {
     const { frontier } = this
-    const changed = this.#dirty.filter(({ key }) => !isTimed(key) || key >= frontier)
+    const changed = this.#dirty.map(({ key }) => key).filter((key) => key >= frontier)
     for (const cell of this.#dirty) cell.isDirty = false
     this.#dirty = []
-    if (changed.length > 0) await this.#write(changed.sort((a, b) => (a.key < b.key ? -1 : 1)))
+    // Texts sort by themselves in half the time that a function takes.
+    if (changed.length > 0) await this.#write(changed.sort().map((key) => this.#young.get(key) as Cell))
     if (this.isFull) {
       this.#old = this.#young
       this.#young = new Map()

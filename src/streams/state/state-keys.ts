@@ -18,10 +18,6 @@ export function timedKey(timeMs: number, key: string): string {
   return known.text + key
 }
 
-export function isTimed(stateKey: string): boolean {
-  return stateKey < plainPrefix
-}
-
 export function timeOf(timed: string): number {
   return Number.parseInt(timed.slice(1, 1 + timeDigits), 36)
 }
