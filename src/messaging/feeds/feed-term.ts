@@ -207,7 +207,7 @@ function bytesOf({ key, value }: Change): number {
 function bytesOfBatch(batch: WatchBatch): number {
   if (batch.kind === 'resync') return Infinity
   const events = batch.kind === 'events' ? batch.events : []
-  return events.reduce((sum, event) => sum + bytesOf(changeOf(event)), logLimits.recordOverheadBytes)
+  return events.reduce<number>((sum, event) => sum + bytesOf(changeOf(event)), logLimits.recordOverheadBytes)
 }
 
 function fits(change: Change): boolean {
