@@ -4,7 +4,8 @@ const althing = await open('memory:')
 await althing.store.put('/prices/tea', 3)
 
 const prices = althing.topics.topic<number>('prices', { compact: true })
-althing.topics.feed('prices', { prefix: '/prices/', compact: true })
+await prices.describe() // makes the topic
+althing.topics.feed('prices', { prefix: '/prices/' })
 althing.topics.sink('prices', { prefix: '/copy' })
 
 for await (const { key, data } of prices.read()) {
@@ -12,7 +13,7 @@ for await (const { key, data } of prices.read()) {
   if (data === 4) break
   await althing.store.put('/prices/tea', 4)
 }
-for await (const change of althing.store.watch('/copy/', { fromRevision: 1 }))
+for await (const change of althing.store.watch('/copy/prices/tea', { fromRevision: 1 }))
   if (change.type === 'put' && change.item.value === 4) break
 console.log((await althing.store.get('/copy/prices/tea'))?.value) // 4
 await althing.close()
