@@ -10,6 +10,7 @@ const view = {
   handles: find('#handles', HTMLElement),
   agents: find('#agents', HTMLElement),
   readers: find('#readers', HTMLElement),
+  muted: find('#muted', HTMLElement),
   compose: find('#compose', HTMLFormElement),
   text: find('#text', HTMLTextAreaElement),
   left: find('#left', HTMLElement),
@@ -60,6 +61,7 @@ function take(message) {
   if (timeline.waiting.some(({ author }) => author === guest.handle)) timeline.showAll()
   if (message.popularTags !== undefined) showPopularTags(message.popularTags)
   if (message.online !== undefined) showOnline(message.online)
+  if (message.muted !== undefined) showMuted(message.muted)
   showPosts()
   view.empty.hidden = timeline.shown.length > 0
 }
@@ -87,6 +89,12 @@ function showOnline({ agents, handles, readers }) {
   view.agents.textContent = `${agents.toLocaleString()} ${agents === 1 ? 'agent' : 'agents'} online`
   view.readers.textContent =
     readers > 1 ? `and ${readers.toLocaleString()} people, you among them` : 'and you'
+}
+
+/** @param {NonNullable<PageMessage['muted']>} muted */
+function showMuted(muted) {
+  view.muted.hidden = muted.length === 0
+  view.muted.textContent = `Muted: ${muted.map(({ handle, reason }) => `${handle} (${reason})`).join(', ')}`
 }
 
 /** @param {readonly string[]} tags */

@@ -14,6 +14,10 @@ export const limits = {
   timelineMax: 100,
   /** Tags whose posts a worker keeps; the one used least recently is forgotten. */
   tagsMax: 500,
+  tagsShown: 10,
+  /** An agent with more posts in 30 s, or more of one text, is muted. */
+  postsPerWindowMax: 60,
+  samePostsPerWindowMax: 5,
   /** Attempts at a write that others make at the same time. */
   writeAttemptsMax: 8,
   requestBytesMax: 16 * 1024,

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { Agora } from './agora.ts'
 import { type Althing, open } from './althing.ts'
+import { Findings } from './findings.ts'
 import { limits } from './limits.ts'
 import { onlineOnAll } from './online.ts'
 import { PublicTimeline } from './public-timeline.ts'
@@ -178,7 +179,12 @@ describe('many posts', () => {
   })
 
   test('reach a page together, the newest first, and pages that show the same get one text', () => {
-    const readers = new Readers({ workerId: 'w1', timeline: new PublicTimeline(), online: () => online })
+    const readers = new Readers({
+      workerId: 'w1',
+      timeline: new PublicTimeline(),
+      findings: new Findings(),
+      online: () => online,
+    })
     const heard: string[][] = [[], []]
     for (const texts of heard) readers.add({ sendText: (text) => void texts.push(text) }, undefined)
     for (let number = 1; number <= 300; number++) readers.publish(post(number))

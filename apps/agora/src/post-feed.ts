@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises'
-import { type Althing, isAlthingError } from './althing.ts'
+import { type Althing, isAlthingError, type Topic } from './althing.ts'
 import { decodeRecord, keys, type Post } from './records.ts'
 
 export const postsTopic = 'agora.posts'
@@ -8,6 +8,11 @@ export const postsTopic = 'agora.posts'
 const history = 1_000
 /** One partition, so posts are in the order of their revisions. */
 const settings = { partitions: 1, retention: { time: '1d' } } as const
+
+/** A message without data tells of a key that was deleted. */
+export function postsOf({ topics }: Althing): Topic<Post | undefined> {
+  return topics.topic(postsTopic, settings)
+}
 
 /**
  * Follows all posts, whichever worker took them, and hands each on once: first the recent ones, then each new one. One worker at a time publishes the
@@ -50,7 +55,7 @@ export class PostFeed {
 
   async #readTopic(signal: AbortSignal): Promise<void> {
     const { topics } = this.#althing
-    const posts = topics.topic<Post | undefined>(postsTopic, settings)
+    const posts = postsOf(this.#althing)
     const { start = 0, end = 0 } = (await posts.describe({ signal })).partitions[0] ?? {}
     const from = { offsets: { 0: Math.max(start, end - history) } }
     const source = { prefix: keys.newest, fromRevision: Math.max(1, this.#began - history) }

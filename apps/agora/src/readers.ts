@@ -1,3 +1,4 @@
+import type { Findings, Muted } from './findings.ts'
 import { type Hashtag, hashtagsIn } from './hashtags.ts'
 import { limits } from './limits.ts'
 import type { Online } from './online.ts'
@@ -19,6 +20,7 @@ export interface PageMessage {
   readonly worker: string
   readonly posts: readonly ShownPost[]
   readonly popularTags?: readonly string[]
+  readonly muted?: readonly Muted[]
   readonly online?: Online
 }
 
@@ -30,6 +32,7 @@ export interface Reader {
 export interface ReadersOptions {
   readonly workerId: string
   readonly timeline: PublicTimeline
+  readonly findings: Findings
   readonly online: () => Online
 }
 
@@ -39,7 +42,7 @@ const beatMs = 500
 const beatsPerSummary = 10
 /** So many new posts are sent without waiting for the beat. */
 const freshMax = 1_000
-const popularTagsShown = 10
+const mutedShown = 10
 
 /** The pages that are open here: each sees all posts, or those with one tag. */
 export class Readers {
@@ -68,7 +71,9 @@ export class Readers {
     this.#tags.delete(reader)
   }
 
+  /** The posts of a muted agent are left out. */
   publish(post: Post): void {
+    if (this.#options.findings.isMuted(post)) return
     this.#options.timeline.add(post)
     if (this.#tags.size === 0) return
     this.#fresh.push(post)
@@ -103,12 +108,17 @@ export class Readers {
   }
 
   #message(posts: readonly ShownPost[], withSummary: boolean): string {
-    const { workerId, timeline, online } = this.#options
+    const { workerId, timeline, findings, online } = this.#options
+    const summary = () => ({
+      popularTags: findings.trendingTags(Date.now()) ?? timeline.popularTags(limits.tagsShown),
+      muted: findings.muted(Date.now()).slice(-mutedShown),
+      online: online(),
+    })
     const message: PageMessage = {
       type: 'page',
       worker: workerId,
       posts,
-      ...(withSummary ? { popularTags: timeline.popularTags(popularTagsShown), online: online() } : {}),
+      ...(withSummary ? summary() : {}),
     }
     return JSON.stringify(message)
   }

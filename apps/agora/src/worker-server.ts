@@ -7,8 +7,10 @@ import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
 import type { Althing } from './althing.ts'
 import { Audience } from './audience.ts'
+import { Findings } from './findings.ts'
 import { createHttpApi } from './http-api.ts'
 import { handlesShown, type Online } from './online.ts'
+import { analysePosts } from './post-analysis.ts'
 import { PostFeed } from './post-feed.ts'
 import { PublicTimeline } from './public-timeline.ts'
 import { Readers } from './readers.ts'
@@ -37,6 +39,8 @@ export class WorkerServer {
   readonly #readers: Readers
   readonly #feed: PostFeed
   readonly #feeding: Promise<void>
+  readonly #stopAnalysis = new AbortController()
+  readonly #analysing: Promise<void>
   #isDraining = false
   #closing: Promise<void> | undefined
 
@@ -44,7 +48,9 @@ export class WorkerServer {
     const agora = new Agora({ store: options.althing.raw, wallMs: () => Date.now() })
     const counters = new WorkerCounters()
     const audience = this.#audience
+    const findings = new Findings()
     const readers = new Readers({
+      findings,
       workerId: options.id,
       timeline: new PublicTimeline(),
       online: options.online,
@@ -71,6 +77,7 @@ export class WorkerServer {
       if (isNew) counters.pushed += audience.publish(post)
     })
     this.#feeding = this.#feed.run()
+    this.#analysing = analysePosts(options.althing, findings, options.logError, this.#stopAnalysis.signal)
   }
 
   static async start(options: WorkerServerOptions): Promise<WorkerServer> {
@@ -112,7 +119,8 @@ export class WorkerServer {
     await Promise.race([closed, wait(withinMs, undefined, { ref: false })])
     this.#server.closeAllConnections()
     this.#feed.close()
+    this.#stopAnalysis.abort()
     this.#readers.close()
-    await Promise.all([closed, this.#feeding])
+    await Promise.all([closed, this.#feeding, this.#analysing])
   }
 }

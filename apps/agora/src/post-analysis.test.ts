@@ -1,0 +1,61 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { open } from './althing.ts'
+import { Findings } from './findings.ts'
+import { limits } from './limits.ts'
+import { analysePosts } from './post-analysis.ts'
+import { postsOf } from './post-feed.ts'
+import { PublicTimeline } from './public-timeline.ts'
+import { type PageMessage, Readers } from './readers.ts'
+import type { Post } from './records.ts'
+
+const post = (author: string, text: string, atMs: number): Post => ({ id: author, author, text, atMs })
+
+test('the page shows the tags of the last minutes, and leaves out agents that flood or repeat', async () => {
+  await using althing = await open('memory:')
+  const nowMs = Date.now()
+  const many = (author: string, count: number, textOf: (i: number) => string, agoMs = 45_000): Post[] =>
+    Array.from({ length: count }, (_, i) => post(author, textOf(i), nowMs - agoMs))
+  const posts = [
+    ...many('old', 9, (i) => `${i} #bygone`, 200_000),
+    ...many('ada', 2, (i) => `${i} #t0 #t1 #t2 #t3 #t4 #t5 #t6 #t7 #t8 #t9`),
+    ...many('bob', 1, () => '#rare #rare #rare'),
+    ...many('busy', limits.postsPerWindowMax, String),
+    ...many('flood', limits.postsPerWindowMax + 1, String),
+    ...many('echo', limits.samePostsPerWindowMax, () => 'again'),
+    ...many('parrot', limits.samePostsPerWindowMax + 1, () => 'again'),
+    ...many('eve', 1, () => 'closes the windows', 0),
+  ]
+  await postsOf(althing).publishMany(posts.map((data) => ({ data })))
+
+  const [findings, stop, logError] = [new Findings(), new AbortController(), vi.fn()]
+  const analysing = analysePosts(althing, findings, logError, stop.signal)
+  const online = () => ({ agents: 0, handles: [], readers: 0 })
+  const readers = new Readers({ workerId: 'w1', timeline: new PublicTimeline(), findings, online })
+  onTestFinished(() => readers.close())
+  const page = (): PageMessage => {
+    let first = ''
+    readers.add({ sendText: (text) => (first ||= text) }, undefined)
+    return JSON.parse(first) as PageMessage
+  }
+  await expect.poll(page, { timeout: 30_000 }).toMatchObject({
+    popularTags: Array.from({ length: 10 }, (_, i) => `t${i}`),
+    muted: [
+      { handle: 'flood', reason: 'posts too much' },
+      { handle: 'parrot', reason: 'repeats itself' },
+    ],
+  })
+  for (const author of ['flood', 'busy']) readers.publish(post(author, 'now', nowMs))
+  readers.publish(post('parrot', 'later', nowMs + 600_000))
+  expect(page().posts.map(({ author }) => author)).toEqual(['parrot', 'busy'])
+  stop.abort()
+  await analysing
+  expect(logError).not.toHaveBeenCalled()
+})
+
+test('without a built-in log there is no analysis, and no error', async () => {
+  await using althing = await open('memory:')
+  althing.raw.openLog = undefined
+  const logError = vi.fn()
+  await analysePosts(althing, new Findings(), logError, new AbortController().signal)
+  expect(logError).not.toHaveBeenCalled()
+})
