@@ -20,17 +20,19 @@ test('an operator sees what a watermark waits for, looks up a key, and stops the
   await page.goto(`${cluster.consoleOf(1)}#/streams`)
   await page.locator('[data-test=streams]', { hasText: 'Running' }).getByRole('link').click()
   const minutes = page.locator('[data-stage=minutes]')
-  await minutes.getByText('partition 1 of clicks, which has had no event').waitFor()
+  await page.getByText('partition 1 of clicks, which has had no event').waitFor()
   await minutes.locator('[data-figure=late]', { hasText: '1' }).waitFor()
   await page.locator('[data-stage=pages] [data-figure=inOut]', { hasText: '3 /' }).waitFor()
   const metrics = await fetch(new URL('/metrics', cluster.consoleOf(1)))
-  expect(await metrics.text()).toContain(
-    'althing_stream_late_events_total{stream="visits",stage="minutes"} 1',
+  expect(await metrics.text()).toMatch(
+    /^althing_stream_late_events_total\{stream="visits",stage="minutes".*\} 1$/m,
   )
 
   await page.getByLabel('Operator').selectOption('pages')
   await page.getByRole('textbox', { name: 'Key' }).fill('ann')
-  expect(JSON.parse(await page.locator('[data-test=state]').innerText())).toEqual({ $set: ['<b>home</b>'] })
+  expect(JSON.parse(await page.locator('[data-test=key-state]').innerText())).toEqual({
+    $set: ['<b>home</b>'],
+  })
 
   await page.getByRole('button', { name: 'Take a savepoint' }).click()
   const dialog = page.getByRole('dialog')

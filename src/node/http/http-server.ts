@@ -26,6 +26,7 @@ import { PolicyOverview } from '../../resilience/cluster/policy-overview.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { topicsPrefix } from '../../engines/log/topic-catalog.ts'
 import { reportTopics } from '../../messaging/topics/operating/topic-report.ts'
+import { jobsPrefix } from '../../streams/jobs/job-records.ts'
 import { serveStreams } from '../../streams/operating/serve-streams.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
 import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
@@ -216,7 +217,7 @@ async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<Bl
         .catch(() => undefined),
       readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
       topicsAt(node, own, world).catch(() => undefined),
-      stagesAt(own, world).catch(() => undefined),
+      stagesAt(node, own, world).catch(() => undefined),
     ])
   return {
     transactions: unfinished?.counts,
@@ -246,9 +247,10 @@ async function topicsAt(node: ClusterNode, store: Store, world: World): Promise<
   }
 }
 
-function stagesAt(store: Store, world: World): Promise<BlockGauges['stages']> {
+async function stagesAt(node: ClusterNode, store: Store, world: World): Promise<BlockGauges['stages']> {
+  if (node.host.model.range({ ...prefixRange(jobsPrefix), countOnly: true }).count === 0) return []
   const call = { timeoutMs: blocksTimeoutMs / 2 }
-  return serveStreams({ store, world }, async (streams) => {
+  return await serveStreams({ store, world }, async (streams) => {
     const jobs = (await streams.list(call)).map(async ({ name: job }) => {
       const { stages = [] } = (await streams.describe(job, call).catch(() => undefined)) ?? {}
       return stages.map((stage) => ({ job, stage: stage.name, ...stage.totals }))

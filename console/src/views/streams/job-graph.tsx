@@ -33,7 +33,7 @@ export function JobGraph({ stages }: { readonly stages: readonly StageDescriptio
         {rows.map((row, i) => (
           <div key={i} class="job-row" style={{ gridRow: `${i + 1}` }}>
             {'stage' in row ? (
-              <Stage stage={row.stage} />
+              <Stage stage={row.stage} slowest={newSlowest(row.stage, stages)} />
             ) : (
               <a class="job-topic break" href={`#/topics/${row.topic}`}>
                 <span class="dim">{t('topic')}</span> <span class="mono">{row.topic}</span>
@@ -53,8 +53,15 @@ export function JobGraph({ stages }: { readonly stages: readonly StageDescriptio
   )
 }
 
-function Stage({ stage }: { readonly stage: StageDescription }) {
-  const { name, kind, inputs, pressure, slowest, totals, instances } = stage
+/** A partition holds all later stages back too, but is named at the first only. */
+function newSlowest(stage: StageDescription, stages: readonly StageDescription[]) {
+  const isSame = ({ slowest }: StageDescription): boolean =>
+    slowest?.topic === stage.slowest?.topic && slowest?.partition === stage.slowest?.partition
+  return stages.find(isSame) === stage ? stage.slowest : undefined
+}
+
+function Stage({ stage, slowest }: { readonly stage: StageDescription } & Pick<StageDescription, 'slowest'>) {
+  const { name, kind, inputs, pressure, totals, instances } = stage
   const names = inputs.map((from) => ('topic' in from ? from.topic : from.stage)).join(', ')
   return (
     <div class={`job-stage ${pressure}`} data-stage={name}>

@@ -38,7 +38,7 @@ export function StatePanel({ job: { name, stages } }: { readonly job: StreamJobD
       <div aria-live="polite">
         {problem === undefined ? null : <p class="job-state notice warn break">{problem}</p>}
         {value === undefined ? null : (
-          <pre class="job-state notice mono" data-test="state">
+          <pre class="job-state notice mono" data-test="key-state">
             {value.state === undefined ? t('noState') : JSON.stringify(value.state, undefined, 2)}
           </pre>
         )}
