@@ -1,3 +1,5 @@
+import { types } from 'node:util'
+
 /** State for people to read. A value that JSON lacks becomes an object with one field that names its kind, such as `{ "$set": [1, 2] }`. */
 export function stateJson(value: unknown): unknown {
   if (value === undefined || value === null) return null
@@ -7,7 +9,7 @@ export function stateJson(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(stateJson)
   if (value instanceof Map) return { $map: [...value].map(stateJson) }
   if (value instanceof Set) return { $set: [...value].map(stateJson) }
-  if (value instanceof Date) return { $date: value.toJSON() }
+  if (types.isDate(value)) return { $date: value.toJSON() }
   if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString('base64') }
   if (value instanceof Error || value instanceof RegExp) return { $text: String(value) }
   const fields = Object.entries(value).filter(([, field]) => field !== undefined)
