@@ -47,13 +47,14 @@ import {
   shrinkViolation,
 } from 'althing/testing/checkers'
 import { HistoryRecorder, pairOperations } from 'althing/testing/history'
-import { concurrentRun, differentialRun, storeConformance } from 'althing/testing/conformance'
+import { concurrentRun, differentialRun, logConformance, storeConformance } from 'althing/testing/conformance'
 import { Simulation } from 'althing/testing/world'
 import { createGateway, createKeyHash, HashRing } from 'althing/traffic'
 import { createNodeWorld, NodeHttpProxyHost } from 'althing/world'
-import type { Store, World } from 'althing/contracts'
+import type { LogCapabilities, Store, World } from 'althing/contracts'
 import { checkOptions as checkPostgres } from '../src/engines/postgres/options.ts'
 import { checkOptions as checkRedis } from '../src/engines/redis/options.ts'
+import { checkKafkaOptions } from '../src/engines/kafka/kafka-options.ts'
 import { checkNatsOptions } from '../src/engines/nats/nats-options.ts'
 import { manifestExports } from './architecture/public-folders.ts'
 import { root } from './architecture/source-tree.ts'
@@ -377,6 +378,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       )
     same(checkRedis, 'RedisStoreOptions', 'redis://127.0.0.1:1')
     same(checkPostgres, 'PostgresStoreOptions', 'postgres://127.0.0.1:1/a')
+    same(checkKafkaOptions, 'KafkaLogOptions', 'kafka://127.0.0.1:1')
     same(checkNatsOptions, 'NatsStoreOptions', 'nats://127.0.0.1:1')
   })
 
@@ -491,6 +493,9 @@ describe('an option that is `undefined` counts as not given, by', () => {
     })
     expect(difference.difference).toBeUndefined()
     expect(storeConformance({ capabilities, ...none('ConformanceOptions') }).length).toBeGreaterThan(50)
+    const log = await althing.raw.openLog?.()
+    const ofLog = { ...none('LogConformanceOptions'), capabilities: log?.capabilities as LogCapabilities }
+    expect(logConformance(ofLog).length).toBeGreaterThan(50)
   })
 })
 

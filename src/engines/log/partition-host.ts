@@ -73,7 +73,6 @@ export class PartitionHost implements GroupCopy {
     if (start.snapshot !== undefined) model.restore(chunks)
     const { segmentBytes = 32 * 1024 * 1024 } = options
     const { files } = start
-    assert(files !== undefined, 'a partition has a folder')
     let host: PartitionHost | undefined
     const failed = (cause: unknown): void => host?.group.fail(cause)
     const segments = await Segments.open({ files, segmentBytes, failed }, model.highWatermark)

@@ -17,8 +17,7 @@ export interface OpenedGroup {
   readonly storage: RaftStorage
   /** What a raft machine starts from; entries may begin before the snapshot's end. */
   readonly restored: RestoredCopy
-  /** Absent where a caller has put the group together by itself: it can then hold a store only. */
-  readonly files?: GroupFiles
+  readonly files: GroupFiles
 }
 
 /** How much room the disk has. */
