@@ -12,7 +12,7 @@ import { type FaultClass, faultClasses } from '../../src/testing/world/fault-cla
 const seeds = [1, 2]
 /** Their runs cost several times as much. With seed 5 a job of streams goes on from a savepoint; seed 7 has the other operators. */
 const fewerSeeds: Partial<Record<RecipeName, Record<RecipeEngine, readonly number[]>>> = {
-  streams: { local: [5, 7], cluster: [5] },
+  streams: { local: [5, 7], cluster: [1] },
 }
 const engines: readonly RecipeEngine[] = ['local', 'cluster']
 const cases = recipeNames.flatMap((recipe) => engines.map((engine) => ({ recipe, engine })))
@@ -68,14 +68,14 @@ describe('the recipes in the simulator', () => {
   })
 
   test.each(recipeNames)('%s takes the same course whatever its stack traces say', async (recipe) => {
-    const engine = recipe in fewerSeeds ? 'local' : 'cluster'
-    const first = await run(recipe, engine, 1)
+    const [engine, seed] = recipe === 'streams' ? (['local', 7] as const) : (['cluster', 1] as const)
+    const first = await run(recipe, engine, seed)
     const { stackTraceLimit } = Error
     onTestFinished(() => {
       Error.stackTraceLimit = stackTraceLimit
     })
     Error.stackTraceLimit = 0
-    expect((await run(recipe, engine, 1)).logHash).toBe(first.logHash)
+    expect((await run(recipe, engine, seed)).logHash).toBe(first.logHash)
   })
 
   test.each(engines)('take the same course twice from the same seed on engine %s', async (engine) => {

@@ -49,7 +49,7 @@ function drawPlan({ random: randomOf, configuration }: WorkloadStage) {
 /** Every user publishes clicks and prices, and joins and leaves one job. In some runs the job is stopped at a savepoint, and another goes on from there. */
 class StreamWorkload extends Workload {
   readonly leavesNothingUnder = jobs.flatMap((name) => [new JobKeys(name).members, new JobKeys(name).pause])
-  readonly counts = { memberships: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
+  readonly counts = { memberships: 0, expulsions: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
   readonly #plan = drawPlan(this.stage)
   #violation: InvariantViolation | undefined
   #names = 0
@@ -69,7 +69,7 @@ class StreamWorkload extends Workload {
         await rest(user)
       }
     }
-    await Promise.all([publishing(), working(), this.#upgrade(program)])
+    await Promise.all([publishing(), working(), this.#expel(user), this.#upgrade(program)])
     await program.close()
   }
 
@@ -166,6 +166,18 @@ class StreamWorkload extends Workload {
     if (job !== undefined) await settledWithin(user.world, job.done, stayMs)
     await program.close()
     if (taken() > before) this.rounds++
+  }
+
+  /** Ends the lease of a member now and then. It still has a last commit to make, while the others take its instances. */
+  async #expel(user: User): Promise<void> {
+    while (!user.isStopping()) {
+      await pause(user.world, 250)
+      const { members } = this.#view(this.#jobName)
+      if (members.length < 2 || !user.random.chance(0.1 / user.configuration.users)) continue
+      const { lease } = user.random.pick(members)
+      if (await succeeded(user, () => user.store.revokeLease(lease), ['lease-not-found']))
+        this.counts.expulsions++
+    }
   }
 
   async #upgrade({ user, streams }: Program): Promise<void> {
