@@ -35,6 +35,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'queue', engine: 'cluster', seed: 19 },
     // A session that was lost while it was held never let go of the loop.
     { recipe: 'sessions', engine: 'cluster', seed: 80 },
+    // Clients were told a start that lay past every high watermark they had heard of.
+    { recipe: 'log', engine: 'cluster', seed: 114 },
   ]
 
 async function run(

@@ -107,6 +107,7 @@ export class PartitionHistory {
         throw this.#violation('records-are-kept', `offset ${offset} was deleted before its time`)
     }
     this.#start = Math.max(this.#start, start)
+    this.#highWatermark = Math.max(this.#highWatermark, start)
   }
 
   /** `before` is what was {@link PartitionHistory.known} when the call began. */
