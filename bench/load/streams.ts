@@ -25,7 +25,11 @@ export async function runStreams({ subject, url, logic: kind }: StreamsRequest):
       subject === 'by hand'
         ? openStreamByHand(url, name, logic)
         : await openOurStream(url, name, logic, subject === 'shuffled')
-    return await work(driver).finally(() => driver.close())
+    try {
+      return await work(driver)
+    } finally {
+      await driver.close()
+    }
   }
   return {
     ...(await using({ kind, spanMs: spansMs[kind] }, (driver) => rateOf(driver, sides))),

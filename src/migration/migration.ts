@@ -91,7 +91,11 @@ export class Migration {
     const target = found?.role === 'target' ? found : undefined
     if (target === undefined && options.replace !== true) await assertEmpty(options)
     const topics = topicMoverOf(options)
-    await topics?.check(target === undefined && options.replace !== true).finally(() => topics.rest())
+    try {
+      await topics?.check(target === undefined && options.replace !== true)
+    } finally {
+      await topics?.rest()
+    }
     const source = await sourceMarker(options, target)
     const run = randomId(options.world)
     const next: TargetMarker =

@@ -35,10 +35,8 @@ test.each(readdirSync(storedFile('topics')))(
       ['again', { savepoint: 'kept' }, 0],
     ] as const) {
       await using _job = await runTotals(althing, job, options)
-      const results = althing.topics
-        .topic(job)
-        .read({ from: { offsets: { 0: offset } } })
-        [Symbol.asyncIterator]()
+      const reading = althing.topics.topic(job).read({ from: { offsets: { 0: offset } } })
+      const results = reading[Symbol.asyncIterator]()
       expect((await results.next()).value).toMatchObject({ key: 'even', data: 10 })
       await results.return?.()
     }

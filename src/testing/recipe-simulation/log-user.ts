@@ -102,7 +102,7 @@ export class LogUser {
         throw error
       })
     const reply = await tried(this.user, call)
-    if (typeof reply === 'number') return void history.started(reply)
+    if (typeof reply === 'number') return history.started(reply)
     if (reply !== undefined) history.read(offset, reply)
     return reply
   }

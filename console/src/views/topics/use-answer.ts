@@ -19,13 +19,14 @@ export function useAnswer<Question, T>(
   useEffect(() => {
     if (question === undefined) return
     let isOver = false
-    const timer = setTimeout(async () => {
+    const answer = async (): Promise<void> => {
       const found = await ask(question).then(
         (value) => ({ value }),
         (error: unknown) => ({ problem: error instanceof Error ? error.message : String(error) }),
       )
       if (!isOver) setAnswer({ ...found, key })
-    }, delayMs)
+    }
+    const timer = setTimeout(() => void answer(), delayMs)
     return () => {
       isOver = true
       clearTimeout(timer)
