@@ -55,11 +55,11 @@ export const streamMutations: readonly Mutation[] = [
     ...wrongResults,
   },
   {
-    name: 'stream-publishes-before-its-checkpoint',
+    name: 'stream-publishes-outside-its-commit',
     file: 'streams/running/instance.ts',
     find: 'const revision = await topics.commit({\n      appends,',
     replace:
-      'await topics.commit({ appends, compare, then: [] }); const revision = await topics.commit({ appends: [],',
+      'await topics.commit({ appends, compare: [], then: [] }); const revision = await topics.commit({ appends: [],',
     source: 'results that are committed apart from the offsets come again after a crash',
     ...wrongResults,
   },

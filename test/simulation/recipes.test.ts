@@ -37,6 +37,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'sessions', engine: 'cluster', seed: 80 },
     // Clients were told a start that lay past every high watermark they had heard of.
     { recipe: 'log', engine: 'cluster', seed: 114 },
+    // The disk is full while a topic is made.
+    { recipe: 'streams', engine: 'local', seed: 26 },
   ]
 
 async function run(

@@ -24,6 +24,8 @@ const jobs = ['first', 'second'] as const
 const savepoint = 'upgrade'
 const folder = 'checkpoints'
 const statePrefix = '/althing/streams/state/'
+/** The call that makes a topic is told when the disk has no room for it. */
+const noRoom = ['disk-failed']
 
 interface Program {
   readonly user: User
@@ -59,7 +61,7 @@ class StreamWorkload extends Workload {
     const publishing = async (): Promise<void> => {
       while (!user.isStopping()) {
         const id = `e${++this.#names}`
-        await succeeded(user, () => publishClicks(program.topics, user.random, id, user.nowMs()))
+        await succeeded(user, () => publishClicks(program.topics, user.random, id, user.nowMs()), noRoom)
         await pause(user.world, user.random.exponential(150 * user.configuration.users))
       }
     }
@@ -161,7 +163,7 @@ class StreamWorkload extends Workload {
       this.#checkpoints.reduce((sum, each) => sum + (each?.figures.eventsIn ?? 0), 0)
     const before = taken()
     // `conflict`: the job was stopped just now.
-    const job = await tried(user, () => this.#join(program), ['conflict'])
+    const job = await tried(user, () => this.#join(program), ['conflict', ...noRoom])
     const stayMs = Math.min(user.random.exponential(5_000), 8_000)
     if (job !== undefined) await settledWithin(user.world, job.done, stayMs)
     await program.close()
