@@ -72,7 +72,8 @@ describe('a replicated cache', () => {
     const a = await cacheOf<string[]>(first, options)
     const b = await cacheOf<string[]>(second, options)
     a.set('k', ['a'])
-    await expect.poll(() => world.clock.wallMs()).toBeGreaterThan(world.clock.wallMs())
+    // Each cache has set its clock by whole milliseconds, so the next one may not be later for both.
+    await expect.poll(() => world.clock.wallMs()).toBeGreaterThan(world.clock.wallMs() + 100)
     b.set('k', ['b'])
     await second.join([first.self.address])
     const seen = (cache: typeof a): unknown => [cache.get('k')].flat(2)
