@@ -96,8 +96,9 @@ export async function listSavepoints(
 
 export async function removeSavepoint(parts: JobParts, name: string, call: CallOptions): Promise<void> {
   const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
-  await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
   for (const shelf of shelves) await shelf.clear()
+  // Last, so that a removal that was cut short can be repeated.
+  await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
 }
 
 /** Of savepoints that were cut short. The caller has paused or stopped the job, so none of them can be stored any more. */
