@@ -53,7 +53,7 @@ export interface CopyStart {
   readonly snapshot: AsyncIterable<Uint8Array> | undefined
   /** Up to here commands come from the log at the start. */
   readonly replayedIndex: number
-  readonly files: GroupFiles
+  readonly files: GroupFiles | undefined
   /** Sets the protocol up over the model; it runs when it is started. */
   replicate(model: GroupModel, events: ReplicationEvents): ReplicatedGroup
 }

@@ -196,9 +196,9 @@ export class ClusterNode {
     return this.#book.members
   }
 
-  async start(own: Omit<OpenedGroup, 'files'>): Promise<void> {
+  async start(own: OpenedGroup): Promise<void> {
     try {
-      await this.#start({ ...(this.#storage.groups.get(ownGroup) as OpenedGroup), ...own })
+      await this.#start(own)
     } catch (error) {
       // Its timer would keep the process of a node that cannot start.
       this.#watch.close()

@@ -14,6 +14,7 @@ import {
 import { PartitionModel, type PartitionReply } from '../../models/log/partition-model.ts'
 import type { CopyStart, NodeId, ReplicatedGroup } from '../../replication/replicated-group.ts'
 import type { GroupFiles } from '../../replication/storage/group-files.ts'
+import { filesOf } from '../../replication/storage/node-storage.ts'
 import type { Callback, GroupCopy } from '../core/group-copy.ts'
 import { makeFrame } from './frame.ts'
 import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
@@ -72,7 +73,7 @@ export class PartitionHost implements GroupCopy {
     for await (const chunk of start.snapshot ?? []) chunks.push(chunk)
     if (start.snapshot !== undefined) model.restore(chunks)
     const { segmentBytes = 32 * 1024 * 1024 } = options
-    const { files } = start
+    const files = filesOf(start)
     let host: PartitionHost | undefined
     const failed = (cause: unknown): void => host?.group.fail(cause)
     const segments = await Segments.open({ files, segmentBytes, failed }, model.highWatermark)

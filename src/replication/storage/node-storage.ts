@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LogPosition } from '../../protocols/raft/types.ts'
@@ -17,7 +18,13 @@ export interface OpenedGroup {
   readonly storage: RaftStorage
   /** What a raft machine starts from; entries may begin before the snapshot's end. */
   readonly restored: RestoredCopy
-  readonly files: GroupFiles
+  /** Both storages give it. One that a program has made by itself can hold stores only. */
+  readonly files?: GroupFiles | undefined
+}
+
+export function filesOf({ files }: Pick<OpenedGroup, 'files'>): GroupFiles {
+  assert(files !== undefined, 'the storage has a folder for each group')
+  return files
 }
 
 /** How much room the disk has. */

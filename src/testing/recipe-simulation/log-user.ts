@@ -102,9 +102,9 @@ export class LogUser {
         throw error
       })
     const reply = await tried(this.user, call)
-    if (typeof reply === 'number') return history.started(reply)
-    if (reply !== undefined) history.read(offset, reply)
-    return reply
+    if (typeof reply === 'number') history.started(reply)
+    else if (reply !== undefined) history.read(offset, reply)
+    return typeof reply === 'number' ? undefined : reply
   }
 
   async trim({ topic, partition, history }: WatchedPartition, offset: number): Promise<void> {

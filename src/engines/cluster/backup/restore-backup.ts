@@ -4,7 +4,7 @@ import { PartitionModel } from '../../../models/log/partition-model.ts'
 import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
 import type { Configuration, NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
-import type { NodeStorage, OpenedGroup } from '../../../replication/storage/node-storage.ts'
+import { filesOf, type NodeStorage, type OpenedGroup } from '../../../replication/storage/node-storage.ts'
 import type { Member } from '../../../replication/transport/peer-transport.ts'
 import { PartitionRestorer } from '../../log/frozen-partition.ts'
 import { logModel } from '../../log/topic-catalog.ts'
@@ -120,7 +120,7 @@ async function restorePartitions(
     const opened = await storage.createGroup(id, configuration)
     const model = new PartitionModel()
     if (snapshot !== undefined) model.restore(snapshot)
-    const restorer = await PartitionRestorer.open(opened.files, model)
+    const restorer = await PartitionRestorer.open(filesOf(opened), model)
     return { restorer, finish: async () => await beginWith(opened, configuration, await restorer.finish()) }
   }
   for (const each of partitions) if (each.snapshot === undefined) await (await open(each)).finish()
