@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../contracts/log.ts'
@@ -39,7 +40,7 @@ export class LocalTopics {
   readonly #pacer: ReadPacer
   readonly #hosts = new Map<GroupId, PartitionHost>()
   /** Topics are made and removed one after the other. */
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #changes = new InOrder()
   #isClosed = false
 
   /** Rejects with `corrupt` or `disk-failed`. */
@@ -100,7 +101,7 @@ export class LocalTopics {
   async close(): Promise<void> {
     this.#isClosed = true
     for (const host of [this.#list, ...this.#hosts.values()]) host.close()
-    await this.#lastChange
+    await this.#changes.idle
   }
 
   #ask(partition: Partition, request: Uint8Array, settle: Settle<Uint8Array>): void {
@@ -115,7 +116,7 @@ export class LocalTopics {
         settle.reject(error)
       }
     }
-    if (this.#catalog.has(partition.topic) && this.#isStarting(partition)) this.#lastChange.then(ask, ask)
+    if (this.#catalog.has(partition.topic) && this.#isStarting(partition)) this.#changes.idle.then(ask, ask)
     else if (node.space.isLow) node.lookAtSpace().then(ask, ask)
     else ask()
   }
@@ -161,13 +162,11 @@ export class LocalTopics {
 
   /** The list first, and the groups after it: a process that dies in between does the rest at its next start. */
   #change(work: () => Promise<void>): Promise<void> {
-    const result = this.#lastChange.then(async () => {
+    return this.#changes.run(async () => {
       if (this.#isClosed) throw closed()
       await work()
       await this.#reconcile()
     })
-    this.#lastChange = result.catch(() => undefined)
-    return result
   }
 
   async #reconcile(): Promise<void> {

@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { byteStringFromBytes } from '../../base/bytes.ts'
 import type { LogRecord } from '../../contracts/log.ts'
 import type { DiskFile } from '../../contracts/world.ts'
@@ -31,7 +32,7 @@ export class Compaction {
   readonly #options: CompactionOptions
   /** Before this offset no key is there twice. */
   #cleanEnd = 0
-  #lastTurn: Promise<unknown> = Promise.resolve()
+  readonly #turns = new InOrder()
 
   constructor(options: CompactionOptions) {
     this.#options = options
@@ -49,9 +50,7 @@ export class Compaction {
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#lastTurn.then(work)
-    this.#lastTurn = result.catch(() => undefined)
-    return result
+    return this.#turns.run(work)
   }
 
   async #pass(wallMs: number): Promise<void> {

@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { assert } from '../../base/assert.ts'
 import { firstWhere } from '../../base/first-where.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
@@ -36,7 +37,7 @@ export class Segments {
   /** The one that is written, and the sealed one that was read last. */
   readonly #open = new Map<Segment, DiskFile>()
   readonly #unsealed = new Set<Segment>()
-  #lastStep: Promise<unknown> = Promise.resolve()
+  readonly #steps = new InOrder()
   #isClosed = false
 
   /** See {@link recoverSegments}. */
@@ -205,7 +206,7 @@ export class Segments {
   /** Works on the files when it is its turn. A failure is the node's, unless it is `no-space`. */
   step<T>(work: () => Promise<T>): Promise<T> {
     const { files, failed } = this.#options
-    const result = this.#lastStep.then(async () => {
+    return this.#steps.run(async () => {
       if (this.#isClosed) throw closedError()
       try {
         files.latch.check()
@@ -217,8 +218,6 @@ export class Segments {
         throw error
       }
     })
-    this.#lastStep = result.catch(() => undefined)
-    return result
   }
 
   #inBackground(work: () => Promise<void>): void {
@@ -291,7 +290,7 @@ export class Segments {
 
   async #close(): Promise<void> {
     this.#isClosed = true
-    await this.#lastStep
+    await this.#steps.idle
     await Promise.allSettled([...this.#open.values()].map((file) => file.close()))
   }
 }

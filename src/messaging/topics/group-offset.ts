@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { type AlthingError, refusal } from '../../contracts/errors.ts'
 import type { Log, NativeTransactions, NativeWriter, Partition } from '../../contracts/log.ts'
 import type { CallOptions, Compare, KeyValue, Store } from '../../contracts/store.ts'
@@ -34,7 +35,7 @@ export class GroupOffset {
   #stored: OffsetRecord = { offset: 0 }
   #revision = 0
   #native: { readonly writer: NativeWriter; offset: number } | undefined
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #writes = new InOrder()
 
   constructor(parts: GroupOffsetParts, stored: KeyValue | undefined) {
     this.#parts = parts
@@ -164,9 +165,7 @@ export class GroupOffset {
   }
 
   #inTurn<T>(write: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(write)
-    this.#last = result.catch(() => {})
-    return result
+    return this.#writes.run(write)
   }
 }
 

@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { Disk, DiskFile } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
@@ -32,7 +33,7 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
   #file: DiskFile | undefined
   #received = 0
   #over = false
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #steps = new InOrder()
 
   constructor(options: ReceiverOptions) {
     this.#options = options
@@ -122,8 +123,6 @@ export class SnapshotFileReceiver implements SnapshotReceiver {
   }
 
   #inOrder<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work)
-    this.#last = result.catch(() => undefined)
-    return result
+    return this.#steps.run(work)
   }
 }

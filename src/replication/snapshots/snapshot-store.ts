@@ -1,3 +1,4 @@
+import { InOrder } from '../../base/in-order.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { Disk } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
@@ -23,7 +24,7 @@ export class SnapshotStore {
   readonly #saving = new Set<Promise<void>>()
   #receivers: SnapshotFileReceiver[] = []
   #isClosed = false
-  #last: Promise<unknown> = Promise.resolve()
+  readonly #steps = new InOrder()
 
   /** `saved` is called for each snapshot that has become durable here, written or received. */
   constructor(
@@ -124,7 +125,7 @@ export class SnapshotStore {
     this.#isClosed = true
     await Promise.allSettled(this.#saving)
     if (!this.#latch.failed) for (const receiver of this.#receivers) await receiver.abort()
-    await this.#last
+    await this.#steps.idle
   }
 
   #install(temporaryPath: string, meta: SnapshotMeta): Promise<void> {
@@ -178,9 +179,7 @@ export class SnapshotStore {
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {
-    const result = this.#last.then(() => this.#guard(work))
-    this.#last = result.catch(() => undefined)
-    return result
+    return this.#steps.run(() => this.#guard(work))
   }
 }
 

@@ -1,3 +1,4 @@
+import { InOrder } from '../../../base/in-order.ts'
 import { refusal } from '../../../contracts/errors.ts'
 import type { TopicSettings } from '../../../contracts/log.ts'
 import { checkTopic, checkTopicName } from '../../../contracts/log-arguments.ts'
@@ -29,7 +30,7 @@ const writeAttempts = 8
 /** What nodes ask each other about topics. A topic's entry and the descriptors of its partitions change in one transaction. */
 export class TopicRegistry {
   readonly #options: TopicRegistryOptions
-  #lastChange: Promise<unknown> = Promise.resolve()
+  readonly #changes = new InOrder()
 
   constructor(options: TopicRegistryOptions) {
     this.#options = options
@@ -51,7 +52,7 @@ export class TopicRegistry {
   /** One after the other, since all of them take their ids from one counter. `attempt` gives `undefined` when something else came between. */
   #change(attempt: () => Promise<boolean | undefined>): Promise<Plain> {
     const { group } = this.#options
-    const result = this.#lastChange.then(async () => {
+    return this.#changes.run(async () => {
       for (let i = 0; i < writeAttempts; i++) {
         // "It is there already" must not be the word of a leader that was replaced.
         await new Promise<void>((resolve, reject) =>
@@ -62,8 +63,6 @@ export class TopicRegistry {
       }
       throw contended('topics')
     })
-    this.#lastChange = result.catch(() => undefined)
-    return result
   }
 
   async #create(argument: Plain): Promise<boolean | undefined> {
