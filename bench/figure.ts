@@ -1,5 +1,5 @@
 import type { Goal } from './goals.ts'
-import { formatNumber, formatTable } from './report.ts'
+import { type AreaResult, formatNumber, formatTable } from './report.ts'
 import { rounded, type Spread, roundedSpread, spreadOf } from './statistics.ts'
 
 /** One thing that was measured on both sides, in the same rounds. */
@@ -26,6 +26,17 @@ export function ratioOf({ ours, peer, better }: Figure): number | null {
   const ratios = Array.from({ length: rounds }, (_, i) => (over[i] as number) / (under[i] as number))
   const usable = ratios.filter((ratio) => Number.isFinite(ratio))
   return usable.length === 0 ? null : rounded(spreadOf(usable).median)
+}
+
+/** What an area's result says of its first figure. */
+export function headlineOf(figure: Figure): Pick<AreaResult, 'ours' | 'peer' | 'ratio' | 'unit'> {
+  const medianOf = (values: readonly number[]): number | null => spreadOrNull(values)?.median ?? null
+  return {
+    ours: medianOf(figure.ours),
+    peer: medianOf(figure.peer),
+    ratio: ratioOf(figure),
+    unit: figure.unit,
+  }
 }
 
 /** Which of its goals the figure meets; empty when it has none, or was not measured against the peer. */

@@ -1,11 +1,10 @@
 import { RedisServer, redisUnavailable } from '../../test/engines/servers/redis-server.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import type { StreamsReport, StreamsRequest } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
 import type { BenchOptions } from '../options.ts'
 import { startOurs } from '../our-cluster.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
 
 type Subject = StreamsRequest['subject']
 
@@ -32,14 +31,9 @@ export async function benchStreams(
     const figures = [...(await figuresOf('window', urls, rounds)), ...(await figuresOf('join', urls, rounds))]
     print(`\n${tableOfFigures(figures)}`)
     const headline = figures[0] as Figure
-    const median = (values: readonly number[]) =>
-      values.length === 0 ? null : rounded(spreadOf(values).median)
     return {
       area: 'streams',
-      ours: median(headline.ours),
-      peer: median(headline.peer),
-      ratio: ratioOf(headline),
-      unit: headline.unit,
+      ...headlineOf(headline),
       setup: {
         headline: headline.name,
         rounds,

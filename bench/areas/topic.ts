@@ -1,14 +1,14 @@
 import { loadavg } from 'node:os'
 import { NatsServers, natsUnavailable } from '../../test/engines/servers/nats-servers.ts'
 import { RedisServer, redisUnavailable } from '../../test/engines/servers/redis-server.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import type { Goal } from '../goals.ts'
 import type { TopicsReport } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
 import type { BenchOptions } from '../options.ts'
 import { startOurs } from '../our-cluster.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
+import { rounded } from '../statistics.ts'
 import type { TopicTarget } from '../topics/topic-driver.ts'
 
 type Subject = 'embedded' | 'one node' | 'three nodes' | 'Redis' | 'one NATS' | 'three NATS'
@@ -42,14 +42,9 @@ export async function benchTopic(options: BenchOptions, print: (text: string) =>
   )
   print(`\n${tableOfFigures(figures)}`)
   const headline = figures[0] as Figure
-  const median = (values: readonly number[]) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
   return {
     area: 'topic',
-    ours: median(headline.ours),
-    peer: median(headline.peer),
-    ratio: ratioOf(headline),
-    unit: headline.unit,
+    ...headlineOf(headline),
     setup: {
       headline: headline.name,
       rounds: options.rounds,
