@@ -120,6 +120,18 @@ test('gives maps, sets, dates, big numbers and bytes back as they were', async (
   await expect(owner.commit()).rejects.toThrow('a function cannot be kept')
 })
 
+test.each(['__proto__', 'toJSON', 'constructor', 'hasOwnProperty', 'toString'])(
+  'keeps a field named %s',
+  async (name) => {
+    const owner = await new Owner().start()
+    const text = `{"counts":{"${name}":1,"other":2}}`
+    owner.state.set(await owner.cell('k'), JSON.parse(text))
+    await owner.commit()
+    await owner.start()
+    expect(JSON.stringify((await owner.cell('k')).value)).toBe(text)
+  },
+)
+
 test('notices every changed byte of a run', async () => {
   const owner = await new Owner().start()
   owner.state.set(await owner.cell('k'), 'value')

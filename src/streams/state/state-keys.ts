@@ -3,14 +3,14 @@ const timeDigits = 10
 const plainPrefix = 'k'
 
 /** Events come in runs of the same few windows, and a number in base 36 is slow to make. */
-const prefixes = Array.from({ length: 16 }, () => ({ timeMs: -1, text: '' }))
+const prefixes = Array.from({ length: 13 }, () => ({ timeMs: -1, text: '' }))
 
 export function plainKey(key: string): string {
   return plainPrefix + key
 }
 
 export function timedKey(timeMs: number, key: string): string {
-  const known = prefixes[timeMs % 13] as (typeof prefixes)[number]
+  const known = prefixes[timeMs % prefixes.length] as (typeof prefixes)[number]
   if (known.timeMs !== timeMs) {
     known.timeMs = timeMs
     known.text = `@${timeMs.toString(36).padStart(timeDigits, '0')}`
