@@ -18,14 +18,25 @@ export type Emit = (event: StreamEvent) => void
 export const endOfTime = 2 ** 50
 export const timeMsMax = 2 ** 48
 
+const isoTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
 const keyCharsMax = 1_024
 const loneSurrogate = /\p{Surrogate}/u
 
 /** Throws `invalid-argument`. */
-export function checkedTimeMs(field: string, time: number | Date): number {
-  const timeMs: unknown = typeof time === 'object' ? time?.getTime?.() : time
+export function checkedTimeMs(field: string, time: number | Date | string): number {
+  const timeMs: unknown =
+    typeof time === 'string' ? isoTimeMs(time) : typeof time === 'object' ? time?.getTime?.() : time
   if (typeof timeMs === 'number' && timeMs >= 0 && timeMs < timeMsMax) return Math.floor(timeMs)
-  throw invalidArgument(field, time, 'a Date, or milliseconds since 1970')
+  throw invalidArgument(
+    field,
+    time,
+    "a Date, milliseconds since 1970, or a time with its zone, such as '2026-01-31T12:00:00Z'",
+  )
+}
+
+/** What JSON makes of a Date. Without a zone, each machine would read another time. */
+function isoTimeMs(text: string): number | undefined {
+  return isoTime.test(text) ? Date.parse(text) : undefined
 }
 
 /** Throws `invalid-argument`. */

@@ -3,8 +3,8 @@ import type { ByteSize } from '../contracts/byte-size.ts'
 import type { TimePosition, TopicMessage, Unreadable } from '../messaging/topics/topic-types.ts'
 
 export interface SourceOptions<Data> {
-  /** When the event happened: a Date, or milliseconds since 1970. Default: when its message was stored. */
-  readonly time?: (data: Data, message: TopicMessage<Data>) => number | Date
+  /** When the event happened: a Date, milliseconds since 1970, or ISO 8601 text with a zone. Default: when its message was stored. */
+  readonly time?: (data: Data, message: TopicMessage<Data>) => number | Date | string
   /** An event is late when its partition had one before it that is newer by more than this. Default 0. */
   readonly maxDelay?: Duration
   /**

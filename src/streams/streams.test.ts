@@ -392,6 +392,26 @@ describe('a job', () => {
     })
   })
 
+  test('reads times as JSON writes them, and none without a zone', async () => {
+    await simulated(async (althing) => {
+      const run = async (name: string, time: string) => {
+        const topic = althing.topics.topic<string>(name)
+        await topic.publish(time)
+        const pipeline = (flow: Flow) =>
+          flow
+            .from(topic, { time: (text) => text })
+            .map((_, { timeMs }) => timeMs)
+            .to(althing.topics.topic('results'))
+        await (await althing.streams.run(name, pipeline, { until: 'end' })).done
+      }
+      await run('zoned', '1970-01-01T01:00:02.5+01:00')
+      expect(await failureOf(run('local', '1970-01-01T01:00:02'))).toMatchObject({
+        message: expect.stringContaining('with its zone'),
+      })
+      expect(await all(althing, 'results')).toEqual([2_500])
+    })
+  })
+
   test('one event from the far future does not make all others late', async () => {
     await simulated(async (althing) => {
       const nowMs = Math.floor(althing.world.clock.wallMs())

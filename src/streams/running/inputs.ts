@@ -209,7 +209,7 @@ export class ShuffleInput implements Input {
 export class UserFailure extends Error {
   constructor(cause: unknown, message?: TopicMessage<unknown>) {
     const at =
-      message && ` at offset ${message.offset} of partition ${message.partition} of '${message.topic}'`
+      message && ` (at offset ${message.offset} of partition ${message.partition} of '${message.topic}')`
     super(at ?? '', { cause })
   }
 }
