@@ -34,7 +34,12 @@ const json: Codec<unknown> = {
     // Takes small buffers from a pool, which TextEncoder does not.
     return Buffer.from(text)
   },
-  decode: (bytes) => JSON.parse(textFromBytes(bytes)) as unknown,
+  // Producers on .NET may begin with a byte order mark.
+  decode: (bytes) => JSON.parse(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes)) as unknown,
+}
+
+function hasBom(bytes: Uint8Array): boolean {
+  return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
 }
 
 /** Turns the messages of one handle into records and back, and chooses their partitions. */

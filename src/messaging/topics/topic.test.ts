@@ -291,3 +291,9 @@ describe('a topic', () => {
       await expect(take(topics.topic('orders').consume('billing'), 1)).rejects.toMatchObject(missing)
     }))
 })
+
+test('JSON that begins with a byte order mark is read', () =>
+  withTopics(async (topics) => {
+    await topics.topic('orders', { codec: bytesCodec }).publish(Buffer.from('\uFEFF{"total":7}\r\n'))
+    expect(await dataOf(topics.topic('orders'))).toEqual([{ total: 7 }])
+  }))
