@@ -24,6 +24,7 @@ import { type CertificateVitals, certificateEnds } from './certificate-ends.ts'
 import { storeDirectory } from './data-folder.ts'
 import type { Finding } from './diagnosis/finding.ts'
 import { assertMayListen } from './exposure.ts'
+import type { DoorAddresses, FrontDoors } from './front-doors/front-doors.ts'
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
 import { metricsObserver } from './metrics-observer.ts'
@@ -77,6 +78,8 @@ export interface NodeServerOptions extends NodeLocation {
   readonly dns?: string
   /** Serves DNS to other machines: it has no encryption, and knows no callers. */
   readonly isDnsInsecure?: boolean
+  /** Where the node speaks the protocols of etcd and ZooKeeper (default: nowhere). */
+  readonly doors?: DoorAddresses
   /** Default `'network'`. */
   readonly checks?: NodeChecks
   /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
@@ -99,6 +102,8 @@ export interface NodeServer {
   readonly httpAddress: string | undefined
   /** `host:port`, as bound. */
   readonly dnsAddress: string | undefined
+  /** As bound. */
+  readonly doorAddresses: DoorAddresses
   /** Idempotent. */
   close(): Promise<void>
 }
@@ -141,15 +146,18 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   let services: NodeServices | undefined
   let telemetry: NodeTelemetry | undefined
   let tracer: Tracer | undefined
+  let doors: FrontDoors | undefined
   try {
     const onChosen = (traceId: string): void => tracer?.choose(traceId)
     telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
     tracer = tracerOf(options, world, telemetry)
     services = await serveServices(options, node, world)
+    doors = await openDoors(options, node, world)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
     tracer?.stop()
+    await doors?.close()
     await telemetry?.close()
     await services?.close()
     await node.close()
@@ -157,7 +165,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   }
   node.operators.register({ 'node.health': async () => found() as unknown as Plain })
   metrics.operations.start(world.clock)
-  return new RunningNodeServer({ node, world, vitals, http, services, telemetry, tracer, metrics })
+  return new RunningNodeServer({ node, world, vitals, http, doors, services, telemetry, tracer, metrics })
 }
 
 function assertReach(options: NodeServerOptions): void {
@@ -193,6 +201,16 @@ function tracerOf(options: NodeServerOptions, world: World, telemetry: NodeTelem
 function serveServices(options: NodeServerOptions, node: ClusterNode, world: World): Promise<NodeServices> {
   const { clusterId, dns, checks = 'network' } = options
   return NodeServices.start({ world, node, clusterId, checks, dns })
+}
+
+async function openDoors(
+  { doors = {}, clusterId }: NodeServerOptions,
+  node: ClusterNode,
+  world: World,
+): Promise<FrontDoors | undefined> {
+  if (doors.etcd === undefined && doors.zookeeper === undefined) return undefined
+  const { FrontDoors } = await import('./front-doors/front-doors.ts')
+  return await FrontDoors.start({ world, node, clusterId }, doors)
 }
 
 function certificatesOf({ tls, httpTls }: NodeServerOptions, { clock }: World): () => CertificateVitals {
@@ -268,6 +286,7 @@ interface RunningParts {
   readonly world: World
   readonly vitals: Vitals
   readonly http: HttpServer | undefined
+  readonly doors: FrontDoors | undefined
   readonly services: NodeServices
   readonly telemetry: NodeTelemetry
   readonly tracer: Tracer
@@ -294,14 +313,19 @@ class RunningNodeServer implements NodeServer {
     return this.#parts.services.dnsAddress
   }
 
+  get doorAddresses(): DoorAddresses {
+    return this.#parts.doors?.addresses ?? {}
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
   }
 
   async #close(): Promise<void> {
-    const { http, services, vitals, telemetry, tracer, metrics } = this.#parts
+    const { http, doors, services, vitals, telemetry, tracer, metrics } = this.#parts
     metrics.operations.stop()
+    await doors?.close()
     await http?.close()
     tracer.stop()
     await telemetry.close()

@@ -23,6 +23,8 @@ export const nodeForm = {
   '--http <address>': 'serve the HTTP API and the console here, such as 127.0.0.1:7501',
   '--dns <address>': 'answer DNS queries for services here (UDP and TCP), such as 127.0.0.1:8600',
   '--dns-insecure': 'serve DNS to other machines: everyone who asks learns where services are',
+  '--etcd <address>': "speak etcd's v3 API here, such as 127.0.0.1:2379",
+  '--zookeeper <address>': "speak ZooKeeper's protocol here, such as 127.0.0.1:2181",
   '--checks <which>': [
     'health checks that this node may run; `all` includes programs, so everyone who may register a service can run programs on this machine',
     'network',
@@ -49,6 +51,8 @@ export async function runNodeServer(
     '--listen': listen ?? founding,
     '--http': options.http,
     '--dns': options.dns,
+    '--etcd': options.etcd,
+    '--zookeeper': options.zookeeper,
   }
   const serverOptions: NodeServerOptions = {
     ...place,
@@ -60,6 +64,7 @@ export async function runNodeServer(
     http: options.http,
     dns: options.dns,
     isDnsInsecure: options.dnsInsecure,
+    doors: { etcd: options.etcd, zookeeper: options.zookeeper },
     checks: options.checks,
     ...(control === '' ? {} : { control }),
     raft: {
@@ -72,7 +77,7 @@ export async function runNodeServer(
   const server = await starting
   const { node } = server
   process.stdout.write(
-    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, dns: server.dnsAddress })}\n`,
+    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, dns: server.dnsAddress, ...server.doorAddresses })}\n`,
   )
   process.once('SIGINT', () => void server.close())
   const failure = await node.closed
