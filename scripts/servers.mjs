@@ -24,6 +24,12 @@ export const programs = [
   { command: 'nats-server', debianPackage: 'nats-server', for: 'NATS JetStream, as an engine and as a peer' },
   { command: 'kcat', debianPackage: 'kcat', for: "Kafka's protocol, on the mock cluster of librdkafka" },
   { command: 'rabbitmq-server', debianPackage: 'rabbitmq-server', for: 'RabbitMQ, behind a bridge' },
+  {
+    command: 'zkServer.sh',
+    debianPackage: 'zookeeper',
+    file: '/usr/share/zookeeper/bin/zkServer.sh',
+    for: 'ZooKeeper, as a source of migrations and as a peer',
+  },
   { command: 'weed', condaPackage: 'seaweedfs', for: 'S3, as an engine of blobs' },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
@@ -46,8 +52,9 @@ export function isOnPath(command) {
   })
 }
 
-/** Some packages keep their programs off PATH, in a folder for each version: `/usr/lib/postgresql/15/bin`. */
-function isInstalled({ command, within, condaPackage }) {
+/** Some packages keep their programs off PATH, in a folder for each version: `/usr/lib/postgresql/15/bin`. Others are known by a `file`. */
+function isInstalled({ command, within, condaPackage, file }) {
+  if (file !== undefined) return existsSync(file)
   if (isOnPath(command)) return true
   if (condaPackage !== undefined) return existsSync(inTree('.cache', condaPackage, 'bin', command))
   if (within === undefined || !existsSync(within)) return false
