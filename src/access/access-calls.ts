@@ -71,11 +71,14 @@ export class AccessCalls {
     return {
       'access.status': this.#call(() => this.#status()),
       'access.enable': this.#call(() => this.#enable()),
+      'access.enableForUsers': this.#call(() => this.#enableForUsers()),
       'access.disable': this.#call(() => this.#disable()),
       'access.user.add': this.#call((fields) => this.#addUser(fields)),
       'access.user.remove': this.#call((fields) => this.#removeUser(fields)),
       'access.user.password': this.#call((fields) => this.#setPassword(fields)),
       'access.user.roles': this.#call((fields) => this.#setRoles(fields)),
+      'access.user.grant': this.#call((fields) => this.#grantRole(fields)),
+      'access.user.revoke': this.#call((fields) => this.#revokeRole(fields)),
       'access.user.list': this.#call(() => this.#listUsers()),
       'access.role.add': this.#call((fields) => this.#addRole(fields)),
       'access.role.grant': this.#call((fields) => this.#grant(fields)),
@@ -123,6 +126,15 @@ export class AccessCalls {
       ]
     })
     return { user: rootUser, token: token.text }
+  }
+
+  /** Switches access control on with the users that there are, and makes no token. One of them must be able to switch it off again. */
+  async #enableForUsers(): Promise<{ isEnabled: boolean }> {
+    await this.#change((settings) => {
+      this.#assertSomebodyIsRoot([], true)
+      return [{ key: settingsKey, value: { ...this.#settingsOr(settings), isEnabled: true } }]
+    })
+    return { isEnabled: true }
   }
 
   async #disable(): Promise<{ isEnabled: boolean }> {
@@ -188,6 +200,32 @@ export class AccessCalls {
       return [{ key: usersPrefix + name, value: { ...this.#needUser(name), roles } }]
     })
     return { name, roles }
+  }
+
+  /** Leaves the user's other roles as they are, whoever changes them meanwhile. */
+  async #grantRole({ name, role }: Fields): Promise<{ name: string }> {
+    validateName('name', name)
+    validateName('role', role)
+    await this.#change(() => {
+      const user = this.#needUser(name)
+      this.#needRoles([role])
+      const roles = rolesFrom([...user.roles.filter((each) => each !== role), role])
+      return [{ key: usersPrefix + name, value: { ...user, roles } }]
+    })
+    return { name }
+  }
+
+  async #revokeRole({ name, role }: Fields): Promise<{ name: string }> {
+    validateName('name', name)
+    validateName('role', role)
+    await this.#change(() => {
+      const user = this.#needUser(name)
+      if (!user.roles.includes(role))
+        throw new AlthingError('not-found', `the user ${name} does not have the role ${role}`, none)
+      const roles = user.roles.filter((each) => each !== role)
+      return [{ key: usersPrefix + name, value: { ...user, roles } }]
+    })
+    return { name }
   }
 
   async #listUsers() {

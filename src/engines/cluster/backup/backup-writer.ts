@@ -9,6 +9,7 @@ import {
   type BackupSection,
   blockChecksum,
   blockHead,
+  blockHeadBytes,
   type BlockKind,
   blockKinds,
 } from './backup-format.ts'
@@ -53,13 +54,16 @@ export class BackupWriter {
     return this.#block(blockKinds.groupEnd, jsonBytes(end))
   }
 
-  end(): Uint8Array[] {
+  /** `padding`: see `TakeBackupOptions`. It is made of spaces after the JSON of the last block, so every release reads it. */
+  end(padding?: (bytes: number) => number): Uint8Array[] {
     const end: BackupEnd = {
       groups: this.#groups,
       bytes: this.#bytes,
       sha256: this.#digest.copy().digest('hex'),
     }
-    return this.#block(blockKinds.end, jsonBytes(end))
+    const json = jsonBytes(end)
+    const spaces = padding?.(this.#bytes + blockHeadBytes + json.byteLength) ?? 0
+    return this.#block(blockKinds.end, Buffer.concat([json, Buffer.alloc(spaces, ' ')]))
   }
 
   #openGroup(): { readonly digest: Hash; bytes: number } {

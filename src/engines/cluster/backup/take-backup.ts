@@ -27,6 +27,8 @@ export interface TakeBackupOptions {
   nodeOf?(group: number): Promise<CalledNode | undefined>
   /** A client of a sharded store, which the backup closes. Needed where the cluster has such stores. */
   openSharded?(name: string): Promise<Store>
+  /** How many bytes to add to a backup of this size, for a reader that expects certain sizes. */
+  readonly padding?: (bytes: number) => number
   /** Told after each piece. */
   onProgress?(bytes: number): void
 }
@@ -115,7 +117,7 @@ async function* takeParts(
   for (const each of sharded) shards.push(yield* takeShards(writer, each, options))
   const topics = listed.length === 0 ? {} : yield* takePartitions(writer, listed, options)
   const blocks = open[0] && { blocks: yield* takeBlocks(writer, open[0], options) }
-  yield writer.end()
+  yield writer.end(options.padding)
   return { manifest, groups, ...topics, ...blocks, ...(shards.length > 0 && { shards }), bytes: writer.bytes }
 }
 
