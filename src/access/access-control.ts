@@ -115,6 +115,11 @@ export class AccessControl {
     )
   }
 
+  /** For the audit log and the rate limits, also where the caller is valid no more. Empty: it has no name. */
+  nameOf(ref: PrincipalRef): string {
+    return this.#state.resolve(ref, this.#options.world.clock.wallMs())?.name ?? ref[1] ?? ''
+  }
+
   /** Whether the caller on this connection is another node of the cluster. Who names a user or a token is not, even with a node's certificate: it gets their rights. */
   isNode(credentials: Credentials, { identity }: CallerOrigin): boolean {
     if (credentials.token !== undefined || credentials.user !== undefined) return false

@@ -54,3 +54,26 @@ export function assertMayListen(exposure: Exposure): void {
     )
   }
 }
+
+export interface DoorExposure {
+  /** `host:port`, by the name of the door. */
+  readonly addresses: Readonly<Record<string, string | undefined>>
+  /** Connections between nodes and of clients are secured. */
+  readonly isSecured: boolean
+  readonly hasTls: boolean
+  readonly isInsecure: boolean
+}
+
+/** The same for the front doors. Their clients cannot use a cluster secret, so a cluster that has one needs a certificate even on this machine. */
+export function assertDoorsMayListen({ addresses, isSecured, hasTls, isInsecure }: DoorExposure): void {
+  for (const [door, address] of Object.entries(addresses)) {
+    if (address === undefined) continue
+    parseAddress(address, `--${door}`)
+    if (hasTls || isInsecure || (isLoopback(address) && !isSecured)) continue
+    const problem = isSecured
+      ? 'left out while the front doors have no certificate, because their clients cannot use the cluster secret'
+      : 'an address of this machine while the front doors have no certificate'
+    const advice = 'give --door-cert and --door-key, or, on a network that you trust, --door-insecure'
+    throw invalidArgument(`--${door}`, address, `${problem}: ${advice}`)
+  }
+}

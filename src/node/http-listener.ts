@@ -1,14 +1,11 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http'
-import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https'
+import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import { createSecureContext } from 'node:tls'
 import { getRequestListener } from '@hono/node-server'
-import { errorText } from '../base/error-text.ts'
 import { formatAddress, parseAddress } from '../contracts/address.ts'
-import { AlthingError } from '../contracts/errors.ts'
 import type { Logger } from '../contracts/world.ts'
-import { FreshFiles } from '../world/fresh-files.ts'
 import { listenFailure } from '../world/system-errors.ts'
+import { ServerCertificate } from './server-certificate.ts'
 
 export interface HttpListenerOptions {
   readonly server?: ServerOptions
@@ -52,24 +49,17 @@ export class HttpListener {
   ): Promise<HttpListener> {
     const { host, port } = parseAddress(address, 'listen')
     const { tls, logger = silent } = options
-    const files =
-      tls === undefined
-        ? undefined
-        : new FreshFiles(
-            [tls.certFile, tls.keyFile],
-            ([cert = '', key = '']) => checked({ cert, key }),
-            logger,
-          )
     const server: Server =
-      files === undefined
+      tls === undefined
         ? createServer(options.server ?? {}, handler)
-        : createHttpsServer({ ...options.server, ...files.value }, handler)
+        : new ServerCertificate('the HTTP address', tls, logger).serve((pems) =>
+            createHttpsServer({ ...options.server, ...pems }, handler),
+          )
     if (options.asksForBodies === true) server.on('checkContinue', handler)
     return new Promise((resolve, reject) => {
       server.listen(port, host, () =>
         resolve(new HttpListener(server, formatAddress(host, (server.address() as AddressInfo).port))),
       )
-      if (files !== undefined) refreshCertificate(server as HttpsServer, files)
       if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax
       // For good: an error of one connection later on must not end the process.
       server.on('error', (cause) => {
@@ -92,36 +82,4 @@ export class HttpListener {
   }
 }
 
-interface Certificate {
-  readonly cert: string
-  readonly key: string
-}
-
 const silent: Logger = { log: () => {} }
-
-/** Throws `invalid-argument` when the two do not belong together. */
-function checked(certificate: Certificate): Certificate {
-  try {
-    createSecureContext(certificate)
-    return certificate
-  } catch (cause) {
-    const reason = errorText(cause)
-    throw new AlthingError(
-      'invalid-argument',
-      `the certificate of the HTTP address cannot be used: ${reason}`,
-      {
-        cause,
-        outcome: 'none',
-      },
-    )
-  }
-}
-
-function refreshCertificate(server: HttpsServer, files: FreshFiles<Certificate>): void {
-  let served = files.value
-  server.on('connection', () => {
-    if (served === files.value) return
-    served = files.value
-    server.setSecureContext(served)
-  })
-}

@@ -4,6 +4,7 @@ import type { World } from '../contracts/world.ts'
 import type { StoreNodeOptions } from '../engines/cluster/cluster-node-options.ts'
 import { type ClusterNode, openClusterNode } from '../engines/cluster/cluster-node.ts'
 import type { MemberKeys } from '../engines/cluster/cluster-protocol.ts'
+import type { DoorStatus } from '../engines/cluster/node-status.ts'
 import type { Plain } from '../engines/cluster/operating/operator-calls.ts'
 import type { LinkDelays } from '../engines/cluster/serving/link-delays.ts'
 import type { ConsensusProtocol } from '../protocols/consensus.ts'
@@ -23,7 +24,8 @@ import { isSecretTls, type TlsOptions } from '../world/tls-options.ts'
 import { type CertificateVitals, certificateEnds } from './certificate-ends.ts'
 import { storeDirectory } from './data-folder.ts'
 import type { Finding } from './diagnosis/finding.ts'
-import { assertMayListen } from './exposure.ts'
+import { assertDoorsMayListen, assertMayListen } from './exposure.ts'
+import type { DoorTls } from './front-doors/door-listener.ts'
 import type { DoorAddresses, FrontDoors } from './front-doors/front-doors.ts'
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
@@ -80,6 +82,10 @@ export interface NodeServerOptions extends NodeLocation {
   readonly isDnsInsecure?: boolean
   /** Where the node speaks the protocols of etcd and ZooKeeper (default: nowhere). */
   readonly doors?: DoorAddresses
+  /** Certificate of the doors (default: that of `tls`, where it has one). The rules of `tls` for clients' certificates hold at the doors too. */
+  readonly doorTls?: HttpTls
+  /** The doors serve other machines while access control is off, and need no certificate. */
+  readonly isDoorInsecure?: boolean
   /** Default `'network'`. */
   readonly checks?: NodeChecks
   /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
@@ -137,8 +143,9 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   // It loads while the disks work.
   if (options.http !== undefined) void import('./http/http-server.ts')
   let node: ClusterNode
+  let doors: FrontDoors | undefined
   try {
-    node = await openNode(options, world, metrics, vitals)
+    node = await openNode(options, world, metrics, vitals, () => (hasDoors(options) ? doors?.status : []))
   } catch (error) {
     vitals.close()
     throw error
@@ -146,13 +153,12 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   let services: NodeServices | undefined
   let telemetry: NodeTelemetry | undefined
   let tracer: Tracer | undefined
-  let doors: FrontDoors | undefined
   try {
     const onChosen = (traceId: string): void => tracer?.choose(traceId)
     telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
     tracer = tracerOf(options, world, telemetry)
     services = await serveServices(options, node, world)
-    doors = await openDoors(options, node, world)
+    doors = await openDoors(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
@@ -177,6 +183,12 @@ function assertReach(options: NodeServerOptions): void {
     isHttpInsecure: options.isHttpInsecure ?? false,
     dns: options.dns,
     isDnsInsecure: options.isDnsInsecure ?? false,
+  })
+  assertDoorsMayListen({
+    addresses: { ...options.doors },
+    isSecured: options.tls !== undefined,
+    hasTls: doorTlsOf(options) !== undefined,
+    isInsecure: options.isDoorInsecure ?? false,
   })
 }
 
@@ -203,19 +215,29 @@ function serveServices(options: NodeServerOptions, node: ClusterNode, world: Wor
   return NodeServices.start({ world, node, clusterId, checks, dns })
 }
 
-async function openDoors(
-  { doors = {}, clusterId }: NodeServerOptions,
-  node: ClusterNode,
-  world: World,
-): Promise<FrontDoors | undefined> {
-  if (doors.etcd === undefined && doors.zookeeper === undefined) return undefined
-  const { FrontDoors } = await import('./front-doors/front-doors.ts')
-  return await FrontDoors.start({ world, node, clusterId }, doors)
+function hasDoors({ doors = {} }: NodeServerOptions): boolean {
+  return Object.values(doors).some((address) => address !== undefined)
 }
 
-function certificatesOf({ tls, httpTls }: NodeServerOptions, { clock }: World): () => CertificateVitals {
+async function openDoors(
+  options: NodeServerOptions,
+  node: ClusterNode,
+  world: World,
+  metrics: NodeMetrics,
+): Promise<FrontDoors | undefined> {
+  if (!hasDoors(options)) return undefined
+  const { doors = {}, clusterId, isDoorInsecure: isInsecure } = options
+  const { FrontDoors } = await import('./front-doors/front-doors.ts')
+  const tls = doorTlsOf(options)
+  return await FrontDoors.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
+}
+
+function certificatesOf(
+  { tls, httpTls, doorTls }: NodeServerOptions,
+  { clock }: World,
+): () => CertificateVitals {
   const own = tls === undefined || isSecretTls(tls) ? [] : [tls.caFile, tls.certFile]
-  return certificateEnds(clock, [...own, httpTls?.certFile])
+  return certificateEnds(clock, [...own, httpTls?.certFile, doorTls?.certFile])
 }
 
 function openNode(
@@ -223,6 +245,7 @@ function openNode(
   world: World,
   metrics: NodeMetrics,
   vitals: Vitals,
+  doors: () => readonly DoorStatus[] | undefined,
 ): Promise<ClusterNode> {
   const { id, members, clusterId, listen, http, raft, leaseDriftMax, store, join } = options
   const { keepRevisions, snapshotEntries, region, zone, delays, protocol, keys } = options
@@ -241,6 +264,7 @@ function openNode(
     access: { derivation: new NodeKeyDerivation(), auditLog: 'audit.log', rateLimits: options.rateLimits },
     listen,
     httpAddress: http,
+    doors,
     raft: { ...raft, leaseDriftMax },
     store,
     keepRevisions,
@@ -339,4 +363,11 @@ function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefined {
   if (httpTls !== undefined || tls === undefined || isSecretTls(tls)) return httpTls
   const { certFile, keyFile } = tls
   return certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
+}
+
+function doorTlsOf(options: NodeServerOptions): DoorTls | undefined {
+  const { tls, doorTls } = options
+  const own = httpTlsOf({ ...options, httpTls: doorTls })
+  if (own === undefined || tls === undefined || isSecretTls(tls)) return own
+  return { ...own, caFile: tls.caFile, clientCertificates: tls.clientCertificates }
 }

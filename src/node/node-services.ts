@@ -1,12 +1,11 @@
-import type { Credentials } from '../access/access-control.ts'
-import { node as nodeRef } from '../access/principal.ts'
 import type { World } from '../contracts/world.ts'
 import type { ServiceInstance } from '../coordination/discovery/discovery-types.ts'
 import { CheckDuty } from '../coordination/discovery/check-duty.ts'
 import { type Freshness, ServiceCatalogue } from '../coordination/discovery/service-catalogue.ts'
 import type { ClusterNode } from '../engines/cluster/cluster-node.ts'
-import { type ClusterStore, openClusterStore } from '../engines/cluster/cluster-store.ts'
+import type { ClusterStore } from '../engines/cluster/cluster-store.ts'
 import { DnsServer } from './dns/dns-server.ts'
+import { NodeStores } from './node-stores.ts'
 
 /** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
 export type NodeChecks = 'off' | 'network' | 'all'
@@ -46,18 +45,8 @@ export class NodeServices {
 
   private constructor(options: NodeServicesOptions) {
     this.#options = options
-    const { world, node, clusterId } = options
-    const others = node.members.map(({ address }) => address).filter((address) => address !== node.address)
-    const credentials = (): Credentials => {
-      const { nodeKey } = node.access
-      return { nodeKey }
-    }
-    this.#store = openClusterStore(world, {
-      endpoints: [node.address, ...others],
-      clusterId,
-      node: { principal: nodeRef, credentials },
-      region: node.location.region,
-    })
+    const { world, node } = options
+    this.#store = new NodeStores(options).openOwn()
     this.#catalogue = new ServiceCatalogue({
       store: this.#store,
       world,

@@ -18,6 +18,7 @@ export interface NodeGauges {
   readonly leases: number
   readonly watchers: number
   readonly clients: number
+  readonly doors?: readonly { readonly name: string; readonly clients: number }[]
   readonly isReady: boolean
   readonly members: readonly {
     readonly id: number
@@ -87,6 +88,10 @@ export const memberMetrics: MetricTable<NodeGauges> = {
   store_leases: ['Leases', (node) => node.leases],
   store_watchers: ['Watches that this node serves', (node) => node.watchers],
   clients: ['Client connections', (node) => node.clients],
+  'door_connections{door}': [
+    'Client connections at a front door',
+    ({ doors = [] }) => doors.map(({ name, clients }) => [name, clients]),
+  ],
   'peer_connected{peer}': [
     '1: this node has a connection to the member',
     ({ members }) => members.map(({ id, isConnected }) => [String(id), isConnected]),

@@ -8,6 +8,7 @@ import {
   processMetrics,
   upkeepMetrics,
 } from './cluster-metrics.ts'
+import { DoorMeter } from './door-meter.ts'
 import { FigureMetrics } from './figures/figure-metrics.ts'
 import type { FigureTotals } from './figures/figure-totals.ts'
 import { type MetricValue, registerTable } from './metric-table.ts'
@@ -33,6 +34,7 @@ export class NodeMetrics {
   readonly #registry = new Registry()
   /** Of this process, once it is started. */
   readonly operations = new OperationMeter()
+  readonly doors = new DoorMeter()
   readonly #proposals: Counter
   readonly #reads: Counter
   readonly #leaderChanges: Counter
@@ -89,6 +91,7 @@ export class NodeMetrics {
     registerTable(this.#registry, blockMetrics, () => this.#blocks)
     registerTable(this.#registry, processMetrics, () => options)
     this.operations.register(this.#registry)
+    this.doors.register(this.#registry)
   }
 
   proposed(commands: number): void {

@@ -33,7 +33,7 @@ export interface TransportSecurity {
   reload(): void
 }
 
-const handshakeMsMax = 5_000
+export const handshakeMsMax = 5_000
 
 /** Throws `invalid-argument`: a file cannot be read, or its content makes no sense. */
 export function createTransportSecurity(options: TlsOptions, logger: Logger): TransportSecurity {
@@ -168,14 +168,7 @@ class CertificateSecurity implements TransportSecurity {
   }
 
   identify(socket: tls.TLSSocket): ConnectionIdentity | string {
-    const certificate = socket.getPeerX509Certificate()
-    if (certificate === undefined) {
-      if (this.#options.clientCertificates === 'optional')
-        return { kind: 'anonymous', name: '', isNode: false }
-      return 'it has shown no certificate'
-    }
-    if (!socket.authorized) return certificateReason(String(socket.authorizationError))
-    return this.#identityOf(socket)
+    return shownIdentity(socket, this.#options.clientCertificates, this.#files.value.nodeNames)
   }
 
   clientOptions(host: string, as: KeyRole): tls.ConnectionOptions {
@@ -203,7 +196,7 @@ class CertificateSecurity implements TransportSecurity {
   }
 
   dialled(socket: tls.TLSSocket): ConnectionIdentity {
-    return this.#identityOf(socket)
+    return certifiedIdentity(socket, this.#files.value.nodeNames)
   }
 
   refusalHint(): string {
@@ -217,12 +210,25 @@ class CertificateSecurity implements TransportSecurity {
   reload(): void {
     this.#files.reload()
   }
+}
 
-  #identityOf(socket: tls.TLSSocket): ConnectionIdentity {
-    const names = namesOf(socket.getPeerCertificate())
-    const { nodeNames } = this.#files.value
-    return { kind: 'certificate', name: names[0] ?? '', isNode: names.some((name) => nodeNames.has(name)) }
-  }
+/** Who is at the other end of an accepted connection, by its certificate; a text: why it is refused. */
+export function shownIdentity(
+  socket: tls.TLSSocket,
+  rule: CertificateTls['clientCertificates'],
+  nodeNames: ReadonlySet<string>,
+): ConnectionIdentity | string {
+  if (socket.getPeerX509Certificate() === undefined)
+    return rule === 'optional'
+      ? { kind: 'anonymous', name: '', isNode: false }
+      : 'it has shown no certificate'
+  if (!socket.authorized) return certificateReason(String(socket.authorizationError))
+  return certifiedIdentity(socket, nodeNames)
+}
+
+function certifiedIdentity(socket: tls.TLSSocket, nodeNames: ReadonlySet<string>): ConnectionIdentity {
+  const names = namesOf(socket.getPeerCertificate())
+  return { kind: 'certificate', name: names[0] ?? '', isNode: names.some((name) => nodeNames.has(name)) }
 }
 
 function certificatesOf(options: CertificateTls, [ca = '', cert, key]: readonly string[]): Certificates {

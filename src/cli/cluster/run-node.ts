@@ -25,6 +25,10 @@ export const nodeForm = {
   '--dns-insecure': 'serve DNS to other machines: everyone who asks learns where services are',
   '--etcd <address>': "speak etcd's v3 API here, such as 127.0.0.1:2379",
   '--zookeeper <address>': "speak ZooKeeper's protocol here, such as 127.0.0.1:2181",
+  '--door-cert <file>': 'certificate for --etcd and --zookeeper (PEM; default: --tls-cert)',
+  '--door-key <file>': 'key of that certificate (PEM)',
+  '--door-insecure':
+    'let --etcd and --zookeeper serve other machines without a certificate, and while access control is off',
   '--checks <which>': [
     'health checks that this node may run; `all` includes programs, so everyone who may register a service can run programs on this machine',
     'network',
@@ -64,7 +68,7 @@ export async function runNodeServer(
     http: options.http,
     dns: options.dns,
     isDnsInsecure: options.dnsInsecure,
-    doors: { etcd: options.etcd, zookeeper: options.zookeeper },
+    ...doorsFrom(options),
     checks: options.checks,
     ...(control === '' ? {} : { control }),
     raft: {
@@ -84,6 +88,20 @@ export async function runNodeServer(
   // A node that has failed still has its HTTP face, which would keep the process alive.
   await server.close()
   if (failure !== undefined) throw failure
+}
+
+function doorsFrom(
+  given: Typed<typeof nodeForm>,
+): Pick<NodeServerOptions, 'doors' | 'doorTls' | 'isDoorInsecure'> {
+  const { etcd, zookeeper, doorCert: certFile, doorKey: keyFile, doorInsecure: isDoorInsecure } = given
+  if ((certFile === undefined) !== (keyFile === undefined))
+    throw invalidArgument('--door-key', keyFile, 'given together with --door-cert')
+  const doorTls = certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
+  if (etcd === undefined && zookeeper === undefined && (doorTls !== undefined || isDoorInsecure === true)) {
+    const flag = doorTls === undefined ? '--door-insecure' : '--door-cert'
+    throw invalidArgument(flag, certFile ?? true, 'given together with --etcd or --zookeeper')
+  }
+  return { doors: { etcd, zookeeper }, doorTls, isDoorInsecure }
 }
 
 function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | undefined {

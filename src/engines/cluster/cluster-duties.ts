@@ -24,6 +24,7 @@ import type { AddressBook } from './membership/address-book.ts'
 import { Admission } from './membership/admission.ts'
 import type { KnownMembers } from './membership/known-members.ts'
 import { MemberCalls } from './membership/member-calls.ts'
+import { MemberDoors, type MemberDoorsOptions } from './membership/member-doors.ts'
 import { Membership } from './membership/membership.ts'
 import type { MemberSight } from './node-status.ts'
 import { NodeAccess, type NodeAccessOptions } from './node-access.ts'
@@ -64,6 +65,7 @@ export interface ClusterDutiesOptions
   readonly operators: OperatorCalls
   readonly links: OperatorLinks
   readonly access?: NodeAccessOptions
+  readonly ownDoors: MemberDoorsOptions['own']
   /** Descriptors of groups may have changed. */
   groupsChanged(): void
   /** How this node sees the member. */
@@ -83,6 +85,7 @@ export class ClusterDuties {
   readonly groups: KnownGroups
   readonly admission: Admission
   readonly membership: Membership
+  readonly doors: MemberDoors
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
   readonly catalog: TopicCatalog
@@ -139,7 +142,8 @@ export class ClusterDuties {
     operators.register({ ...this.access.ownCalls, ...ownCalls })
     this.shards = this.#makeShardDuties()
     this.blocks = this.#makeBlockDuties()
-    operators.register(this.#atLeader({ ...this.shards.calls, ...this.blocks.calls }))
+    this.doors = this.#makeDoors()
+    operators.register(this.#atLeader({ ...this.shards.calls, ...this.blocks.calls, ...this.doors.calls }))
   }
 
   start(): void {
@@ -173,6 +177,12 @@ export class ClusterDuties {
   changeView(id: GroupId, revision: number, { epoch, inSync }: SyncSet): void {
     // The machine asks again for as long as the view stays as it is.
     this.#options.operators.call(['group.sync', { id, revision, epoch, inSync }], itself).catch(() => {})
+  }
+
+  #makeDoors(): MemberDoors {
+    const { world, self, operators, host, ownDoors: own } = this.#options
+    const hasLeader = (): boolean => host.group.isLeaderReady || ![0, self].includes(host.group.leader)
+    return new MemberDoors({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
   }
 
   #makeShardDuties(): ShardDuties {
@@ -225,6 +235,7 @@ export class ClusterDuties {
   #tick(): void {
     this.admission.tick()
     this.membership.tick()
+    this.doors.tick()
     this.#registry.tick()
     this.troubled.tick()
     this.shards.keeper.tick()

@@ -21,7 +21,7 @@ import type { WatchHubBounds } from '../core/watch-hub.ts'
 import type { PartitionOptions } from '../log/partition-host.ts'
 import { type MemberKeys, namedProtocol } from './cluster-protocol.ts'
 import type { NodeAccessOptions } from './node-access.ts'
-import type { NodeVitals } from './node-status.ts'
+import type { DoorStatus, NodeVitals } from './node-status.ts'
 import type { LinkDelays } from './serving/link-delays.ts'
 
 export interface ClusterNodeOptions extends NodeLocation {
@@ -52,6 +52,8 @@ export interface ClusterNodeOptions extends NodeLocation {
   readonly httpAddress?: string
   /** How the process does, for the status. */
   readonly vitals?: () => NodeVitals
+  /** The front doors of this node; `undefined` while they are being opened. Default: none. */
+  readonly doors?: () => readonly DoorStatus[] | undefined
   /** Of every group of the node. */
   readonly raft?: Partial<Omit<RaftOptions, 'id'>>
   /** Sizes of the files on disk; see `DiskStorageOptions`. */

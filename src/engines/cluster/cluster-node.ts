@@ -2,7 +2,7 @@ import type { AccessControl } from '../../access/access-control.ts'
 import { anonymous } from '../../access/principal.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { checkLocation, locationOf, type NodeLocation } from '../../contracts/location.ts'
-import type { Timer, World } from '../../contracts/world.ts'
+import type { Connection, Timer, World } from '../../contracts/world.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type { SyncSet } from '../../protocols/machine.ts'
 import type { ShardMap } from '../../models/shard/shard-map.ts'
@@ -51,7 +51,7 @@ import { MemberWatch } from './membership/member-watch.ts'
 import type { KnownMembers } from './membership/known-members.ts'
 import { markRemoved, type NodeFolder, openNodeFolder } from './node-folder.ts'
 import { registerNodeCalls } from './operating/node-calls.ts'
-import type { GroupStatus, NodeStatus } from './node-status.ts'
+import type { DoorAddress, GroupStatus, NodeStatus } from './node-status.ts'
 import { Operations } from './operating/operations.ts'
 import { OperatorCalls } from './operating/operator-calls.ts'
 import { OperatorLinks } from './operating/operator-links.ts'
@@ -225,6 +225,24 @@ export class ClusterNode {
     return this.#book.members
   }
 
+  get isDraining(): boolean {
+    return this.#server?.isDraining === true
+  }
+
+  get isClosing(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** As the member told the cluster last, also while it is down. */
+  doorsOf(member: NodeId): readonly DoorAddress[] {
+    return this.#duties?.doors.of(member) ?? []
+  }
+
+  /** Serves a caller within this process like one that came over the network. */
+  accept(connection: Connection): void {
+    this.#server?.accept(connection)
+  }
+
   async start(own: OpenedGroup): Promise<void> {
     try {
       await this.#start(own)
@@ -258,6 +276,7 @@ export class ClusterNode {
       book: this.#book,
       known: this.#known,
       access: this.#options.access ?? {},
+      ownDoors: this.#options.doors ?? (() => []),
       groupsChanged: () => this.#reconcileGroups(),
       sightOf: (member) => this.#watch.sightOf(member),
       knowsModel: (name) => this.#models[name] !== undefined,
@@ -300,12 +319,14 @@ export class ClusterNode {
     const raft = host.group.status()
     const problem = this.#problem()
     const { httpAddress, vitals, clusterId, version = '' } = this.#options
+    const doors = this.#options.doors?.() ?? []
     return {
       id: this.id,
       clusterId,
       address: this.#address,
       ...this.location,
       httpAddress,
+      ...(doors.length > 0 && { doors }),
       version,
       ...describeStore(host, raft),
       consensus: describeConsensus(this.protocol, raft),
@@ -324,6 +345,7 @@ export class ClusterNode {
         learnerForMs: (member) => this.#duties?.membership.learnerForMs(member),
         sightOf: (member) => this.#watch.sightOf(member),
         placeOf: (member) => this.#duties?.placeOf(member) ?? {},
+        doorsOf: (member) => this.doorsOf(member),
       }),
       groups: { copies: this.copies.size, leading: this.#leading },
       blocked: [...this.transport.blocked],

@@ -11,6 +11,7 @@ import type { GroupCopy } from '../core/group-copy.ts'
 import { StoreHost } from '../core/store-host.ts'
 import type {
   ConsensusStatus,
+  DoorAddress,
   GroupStatus,
   MemberSight,
   MemberStatus,
@@ -50,6 +51,7 @@ export interface MembersView {
   learnerForMs(member: NodeId): number | undefined
   sightOf(member: NodeId): MemberSight | undefined
   placeOf(member: NodeId): NodeLocation
+  doorsOf(member: NodeId): readonly DoorAddress[]
 }
 
 /** The members as this node sees them. */
@@ -62,12 +64,14 @@ export function describeMembers({
   learnerForMs,
   sightOf,
   placeOf,
+  doorsOf,
 }: MembersView): MemberStatus[] {
   return members.map(({ id, address }) => {
     const follower = raft.progress.get(id)
     const protocol = id === self ? peerVersion : transport.protocolOf(id)
     const learnedMs = learnerForMs(id)
     const seen = sightOf(id)
+    const doors = doorsOf(id)
     return {
       id,
       address,
@@ -78,6 +82,7 @@ export function describeMembers({
       learnerForMs: learnedMs,
       ...(follower === undefined ? {} : describeProgress(follower, nowMs)),
       seen,
+      ...(doors.length > 0 && { doors }),
     }
   })
 }

@@ -46,10 +46,29 @@ export interface NodeStatus extends OwnGroupStatus, NodeLocation {
   readonly groups: { readonly copies: number; readonly leading: number }
   /** Members that a fault drill has cut this node off from. */
   readonly blocked: readonly NodeId[]
+  /** Absent where it has none. */
+  readonly doors?: readonly DoorStatus[]
   /** Absent from a node of the version before. */
   readonly operations?: OperationsStatus
   /** Absent from a node of the version before, which runs raft. */
   readonly consensus?: ConsensusStatus
+}
+
+/** The protocols of other systems that a node can speak. */
+export const doorNames = ['etcd', 'zookeeper'] as const
+
+export type DoorName = (typeof doorNames)[number]
+
+export interface DoorAddress {
+  readonly name: DoorName
+  /** `host:port` for clients. */
+  readonly address: string
+  readonly hasTls: boolean
+}
+
+export interface DoorStatus extends DoorAddress {
+  /** Open connections. */
+  readonly clients: number
 }
 
 /** How the members agree on group 1. */
@@ -92,6 +111,8 @@ export interface MemberStatus extends NodeLocation {
   readonly hasLostData?: boolean
   /** How the nodes' watch over one another has it here; absent: nothing was seen of it yet, or it is of the version before. */
   readonly seen?: MemberSight
+  /** As the member told the cluster last; absent where it has none. */
+  readonly doors?: readonly DoorAddress[]
 }
 
 /** How one node sees another (or shows itself). It tells who answers, and decides nothing: see `docs/blocks/membership.md`. */

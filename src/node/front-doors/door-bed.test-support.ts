@@ -88,7 +88,12 @@ export class DoorBed implements AsyncDisposable {
     const world = createNodeWorld({ dataFolder, tls, logger: new NodeLogger('error') })
     const server = await startNodeServer({ world, ...options })
     this.#running.set(index, server)
-    while (this.#running.get(index) === server && !server.node.status().isReady) await sleep(5)
+    // Telling the cluster of its doors takes a revision, which must not fall into a test.
+    const isSettled = (): boolean => {
+      const { isReady, doors = [] } = server.node.status()
+      return isReady && doors.length === server.node.doorsOf(options.id).length
+    }
+    while (this.#running.get(index) === server && !isSettled()) await sleep(5)
   }
 
   async stop(index: number): Promise<void> {

@@ -1,3 +1,4 @@
+import { type DoorStatus, doorNames } from '../../engines/cluster/node-status.ts'
 import { Doorway, type DoorwayOptions, type FrontDoor } from './doorway.ts'
 
 /** `host:port` of each protocol that a node speaks beside its own. */
@@ -16,17 +17,19 @@ const starters: Partial<Record<DoorName, (doorway: Doorway, listen: string) => P
 
 /** The front doors of one node. */
 export class FrontDoors {
-  readonly #doorway: Doorway
+  readonly #doorways: Doorway[] = []
   readonly #doors = new Map<DoorName, FrontDoor>()
 
   /** Rejects with `unavailable` when an address is taken. */
   static async start(options: DoorwayOptions, addresses: DoorAddresses): Promise<FrontDoors> {
-    const doors = new FrontDoors(new Doorway(options))
+    const doors = new FrontDoors()
     try {
-      for (const name of ['etcd', 'zookeeper'] as const) {
+      for (const name of doorNames) {
         const [listen, start] = [addresses[name], starters[name]]
-        if (listen !== undefined && start !== undefined)
-          doors.#doors.set(name, await start(doors.#doorway, listen))
+        if (listen === undefined || start === undefined) continue
+        const doorway = new Doorway(name, options)
+        doors.#doorways.push(doorway)
+        doors.#doors.set(name, await start(doorway, listen))
       }
       return doors
     } catch (error) {
@@ -35,17 +38,17 @@ export class FrontDoors {
     }
   }
 
-  private constructor(doorway: Doorway) {
-    this.#doorway = doorway
-  }
-
   /** As bound. */
   get addresses(): DoorAddresses {
     return Object.fromEntries([...this.#doors].map(([name, door]) => [name, door.address]))
   }
 
+  get status(): readonly DoorStatus[] {
+    return this.#doorways.flatMap(({ status }) => status ?? [])
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#doors.values()].map((door) => door.close()))
-    await this.#doorway.close()
+    await Promise.all(this.#doorways.map((doorway) => doorway.close()))
   }
 }

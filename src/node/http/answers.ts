@@ -2,7 +2,12 @@ import { z } from 'zod'
 import { errorCodes, type ErrorCode } from '../../contracts/errors.ts'
 import type { Describes, Sent } from '../../coordination/operation.ts'
 import { whole } from '../../coordination/operation-fields.ts'
-import type { ConsensusStatus, MemberSight, NodeStatus } from '../../engines/cluster/node-status.ts'
+import {
+  type ConsensusStatus,
+  doorNames,
+  type MemberSight,
+  type NodeStatus,
+} from '../../engines/cluster/node-status.ts'
 import { consensusProtocols } from '../../protocols/consensus.ts'
 import { checks, type Finding } from '../diagnosis/finding.ts'
 import type { ProcessStatus } from '../supervisor.ts'
@@ -128,6 +133,12 @@ const consensusStatus = z
   })
   .describe("how the members agree on the cluster's own store") satisfies Describes<ConsensusStatus>
 
+const doorAddress = z.object({
+  name: z.enum(doorNames),
+  address: z.string().describe('host:port for clients'),
+  hasTls: z.boolean(),
+})
+
 export const nodeStatus = z
   .object({
     id: whole,
@@ -136,6 +147,10 @@ export const nodeStatus = z
     region: z.string().optional(),
     zone: z.string().optional(),
     httpAddress: z.string().optional(),
+    doors: z
+      .array(doorAddress.extend({ clients: whole }))
+      .optional()
+      .describe('its front doors, with their open connections'),
     version: z.string(),
     consensus: consensusStatus.optional(),
     role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader']),
@@ -195,6 +210,7 @@ export const nodeStatus = z
         sinceReplyMs: z.number().optional().describe('on the leader: since it last heard from the member'),
         hasLostData: z.boolean().optional().describe('it no longer has what it had acknowledged'),
         seen: memberSight.optional(),
+        doors: z.array(doorAddress).optional().describe('its front doors, as it told the cluster last'),
       }),
     ),
     groups: z.object({ copies: whole, leading: whole }).describe('copies here, and how many of them lead'),

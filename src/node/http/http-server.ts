@@ -4,19 +4,17 @@ import { nodeSecrets } from '../config-keys.ts'
 import { AlertWatch } from '../observe/alerts/alert-watch.ts'
 import { sampleCalls, samplesOfAll } from '../observe/alerts/cluster-samples.ts'
 import { lastRefusedToken } from '../../coordination/refused-tokens.ts'
-import type { Credentials } from '../../access/access-control.ts'
 import { node as nodeRef } from '../../access/principal.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import type { RangeReply, RangeRequest, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
-import { type ClusterStore, openClusterStore } from '../../engines/cluster/cluster-store.ts'
-import type { NodeSpeaker } from '../../engines/cluster/client/endpoint-pool.ts'
 import type { Finding } from '../diagnosis/finding.ts'
 import { HealthWatch } from '../diagnosis/health-watch.ts'
 import { gatewayService } from '../gateway/gateway-service.ts'
 import { isLoopback } from '../exposure.ts'
 import type { NodeServices } from '../node-services.ts'
+import { NodeStores } from '../node-stores.ts'
 import { HttpListener, type HttpTls } from '../http-listener.ts'
 import { CurrentCallersStore, currentCaller } from './access/caller-context.ts'
 import { CacheOverview } from '../../cache/cache-overview.ts'
@@ -25,7 +23,6 @@ import { readUnfinished } from '../../transactions/sagas/unfinished.ts'
 import { PolicyOverview } from '../../resilience/cluster/policy-overview.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { shardsPrefix } from '../../engines/cluster/shards/shard-catalog.ts'
-import { openShardedStore } from '../../shards/open-sharded-store.ts'
 import { describeStores } from '../../shards/operating/describe-stores.ts'
 import { topicsPrefix } from '../../engines/log/topic-catalog.ts'
 import { reportTopics } from '../../messaging/topics/operating/topic-report.ts'
@@ -34,7 +31,6 @@ import { serveStreams } from '../../streams/operating/serve-streams.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
 import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
 import type { BlockGauges } from '../../observe/block-metrics.ts'
-import { CallerStores } from './access/caller-stores.ts'
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
 import { ConsoleFiles } from './console-files.ts'
 import { ControlClient } from './cluster/control-client.ts'
@@ -136,17 +132,10 @@ export class HttpServer {
 /** What the routes work with, for this node. The caller closes it ({@link closeContext}). */
 export function httpContext(options: HttpServerOptions): HttpContext {
   const { world, node, clusterId, control } = options
-  const others = node.members.map(({ address }) => address).filter((address) => address !== node.address)
-  const credentials = (): Credentials => {
-    const { nodeKey } = node.access
-    return { nodeKey }
-  }
-  const place = { endpoints: [node.address, ...others], clusterId, region: node.location.region }
-  const open = (speaker: NodeSpeaker): ClusterStore => openClusterStore(world, { ...place, node: speaker })
-  const openSharded = (speaker: NodeSpeaker, name: string): Promise<Store> =>
-    openShardedStore(world, { ...place, node: speaker, shards: { name }, mustExist: true })
-  const own = open({ principal: nodeRef, credentials })
-  const stores = new CallerStores({ world, open, openSharded, credentials })
+  const nodeStores = new NodeStores(options)
+  const { credentials } = nodeStores
+  const own = nodeStores.openOwn()
+  const stores = nodeStores.forCallers()
   const access = new HttpAccess({
     control: node.access,
     stores,

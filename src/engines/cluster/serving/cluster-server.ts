@@ -85,6 +85,15 @@ export class ClusterServer {
     return this.#sessions.size
   }
 
+  get isDraining(): boolean {
+    return this.#isDraining
+  }
+
+  /** A caller that did not come by the socket. */
+  accept(connection: Connection): void {
+    this.#greet(connection)
+  }
+
   /** New clients are told to go elsewhere, for as long as that holds. */
   drain(isDraining: boolean): void {
     this.#isDraining = isDraining

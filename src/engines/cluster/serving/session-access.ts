@@ -111,7 +111,7 @@ export class SessionAccess {
   /** Throws `overloaded` when the caller asks for more than it may. Nodes are not counted: the node that a client speaks to counts it. */
   take(bytes: number): void {
     if (this.#limits.isUnlimited || !this.#isCounted) return
-    const name = this.#nameOf(this.#ref)
+    const name = this.control.nameOf(this.#ref)
     this.#limits.take(name === '' ? hostOf(this.remoteAddress) : name, bytes)
   }
 
@@ -184,7 +184,7 @@ export class SessionAccess {
 
   /** For the audit log. */
   nameOf(ref: PrincipalRef): string {
-    return this.#nameOf(ref) || hostOf(this.remoteAddress)
+    return this.control.nameOf(ref) || hostOf(this.remoteAddress)
   }
 
   authorizeLease(ref: PrincipalRef): void {
@@ -240,16 +240,8 @@ export class SessionAccess {
     } catch (error) {
       const isRefusal = isAlthingError(error, 'permission-denied') || isAlthingError(error, 'unauthenticated')
       if (isRefusal && !this.#isRehearsal)
-        this.control.audit?.denied({ who: this.#nameOf(ref), from: this.remoteAddress, what })
+        this.control.audit?.denied({ who: this.control.nameOf(ref), from: this.remoteAddress, what })
       throw error
-    }
-  }
-
-  #nameOf(ref: PrincipalRef): string {
-    try {
-      return this.control.principal(ref).name
-    } catch {
-      return ref[1] ?? ''
     }
   }
 }

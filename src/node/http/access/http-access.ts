@@ -131,16 +131,12 @@ export class HttpAccess {
     try {
       return this.#nameOfAllowed(ref, access)
     } catch (error) {
-      this.control.audit?.denied({ who: this.#nameOf(ref), from: remoteAddress, what: `http.${route.id}` })
+      this.control.audit?.denied({
+        who: this.control.nameOf(ref),
+        from: remoteAddress,
+        what: `http.${route.id}`,
+      })
       throw error
-    }
-  }
-
-  #nameOf(ref: PrincipalRef): string {
-    try {
-      return this.control.principal(ref).name
-    } catch {
-      return ref[1] ?? ''
     }
   }
 

@@ -1,0 +1,87 @@
+import type { Credentials } from '../access/access-control.ts'
+import { node as nodeRef } from '../access/principal.ts'
+import { refusal } from '../contracts/errors.ts'
+import type { Network, World } from '../contracts/world.ts'
+import type { NodeSpeaker } from '../engines/cluster/client/endpoint-pool.ts'
+import type { ClusterNode } from '../engines/cluster/cluster-node.ts'
+import {
+  type ClusterStore,
+  type ClusterStoreOptions,
+  openClusterStore,
+} from '../engines/cluster/cluster-store.ts'
+import { InProcessLine } from '../world/in-process-connection.ts'
+import { NodeNetwork } from '../world/network.ts'
+import { CallerStores } from './http/access/caller-stores.ts'
+
+export interface NodeStoresOptions {
+  readonly world: World
+  readonly node: ClusterNode
+  readonly clusterId: string
+}
+
+/**
+ * Opens clients of the cluster for the parts of a node. They reach their own node within the process, and the others over the network. Either way a
+ * call passes the same session as any client's, with its checks and its retries.
+ */
+export class NodeStores {
+  readonly #options: NodeStoresOptions
+  readonly #world: World
+
+  constructor(options: NodeStoresOptions) {
+    this.#options = options
+    this.#world = { ...options.world, network: shortCut(options.world.network, options.node) }
+  }
+
+  /** What the node shows to another. */
+  readonly credentials = (): Credentials => ({ nodeKey: this.#options.node.access.nodeKey })
+
+  /** With the rights of the node. The caller closes it. */
+  openOwn(): ClusterStore {
+    return openClusterStore(this.#world, this.#as({ principal: nodeRef, credentials: this.credentials }))
+  }
+
+  /** The caller closes them. */
+  forCallers(): CallerStores {
+    return new CallerStores({
+      world: this.#options.world,
+      credentials: this.credentials,
+      open: (speaker) => openClusterStore(this.#world, this.#as(speaker)),
+      openSharded: async (speaker, name) => {
+        const { openShardedStore } = await import('../shards/open-sharded-store.ts')
+        return await openShardedStore(this.#world, {
+          ...this.#as(speaker),
+          shards: { name },
+          mustExist: true,
+        })
+      },
+    })
+  }
+
+  #as(speaker: NodeSpeaker): ClusterStoreOptions {
+    const { node, clusterId } = this.#options
+    const endpoints = [ownAddress(node), ...node.members.map(({ address }) => address)]
+    return { endpoints, clusterId, region: node.location.region, node: speaker }
+  }
+}
+
+function ownAddress(node: ClusterNode): string {
+  return node.members.find(({ id }) => id === node.id)?.address ?? node.address
+}
+
+function shortCut(network: Network, node: ClusterNode): Network {
+  // It proves as much as the network would, so this node treats the caller as the others do.
+  const isSecured = network instanceof NodeNetwork && network.isSecured
+  const line = new InProcessLine(
+    node.address,
+    isSecured ? { kind: 'secret', name: 'node', isNode: true } : undefined,
+  )
+  return {
+    listen: (address, accept) => network.listen(address, accept),
+    connect: async (address, options) => {
+      const isOwn = options?.as === 'node' && (address === node.address || address === ownAddress(node))
+      if (!isOwn) return await network.connect(address, options)
+      if (node.isClosing) throw refusal('unavailable', `${address}: this node is closing`)
+      return line.connect((connection) => node.accept(connection))
+    },
+  }
+}

@@ -1,0 +1,91 @@
+import { AsyncResource } from 'node:async_hooks'
+import type { Connection, ConnectionHandler, ConnectionIdentity } from '../contracts/world.ts'
+
+/** See {@link ConnectionHandler.drained}. */
+const drainedAfterBytes = 64 * 1024
+
+/** Makes connections whose ends are both in this process. Frames are handed over as they are: no socket, checksum or copy. */
+export class InProcessLine {
+  /** A server must not run in the trace, or as the caller, of the request that happened to wake it. */
+  readonly #context = new AsyncResource('althing.InProcessLine')
+  readonly #address: string
+  readonly #identity: ConnectionIdentity | undefined
+
+  /** Each end sees this address and identity of the other. */
+  constructor(address: string, identity?: ConnectionIdentity) {
+    this.#address = address
+    this.#identity = identity
+  }
+
+  /** Gives `accept` the server's end, and returns the client's. */
+  connect(accept: (connection: Connection) => void): Connection {
+    // Requests wait for the next turn of the loop, so a caller that asks without a pause cannot starve timers and sockets.
+    const later = (work: () => void): void => void this.#context.runInAsyncScope(setImmediate, null, work)
+    const client = new End(this.#address, this.#identity, later)
+    const server = new End(this.#address, this.#identity, queueMicrotask)
+    client.peer = server
+    server.peer = client
+    this.#context.runInAsyncScope(accept, null, server)
+    return client
+  }
+}
+
+class End implements Connection {
+  readonly remoteAddress: string
+  readonly identity: ConnectionIdentity | undefined
+  readonly isLocal = true
+  peer: End = this
+  queuedBytes = 0
+  readonly #schedule: (work: () => void) => void
+  #handler: ConnectionHandler | undefined
+  #outgoing: Uint8Array[] = []
+  #isClosing = false
+  #hasEnded = false
+
+  constructor(
+    address: string,
+    identity: ConnectionIdentity | undefined,
+    schedule: (work: () => void) => void,
+  ) {
+    this.remoteAddress = address
+    this.identity = identity
+    this.#schedule = schedule
+  }
+
+  handle(handler: ConnectionHandler): void {
+    this.#handler = handler
+    if (this.#hasEnded) queueMicrotask(() => handler.closed())
+  }
+
+  send(frame: Uint8Array): void {
+    if (this.#isClosing) return
+    if (this.#outgoing.push(frame) === 1) this.#schedule(this.#deliver)
+    this.queuedBytes += frame.byteLength
+  }
+
+  /** What was sent before still arrives. */
+  close(): void {
+    if (this.#isClosing) return
+    this.#isClosing = true
+    this.#schedule(() => {
+      this.#end()
+      this.peer.#end()
+    })
+  }
+
+  readonly #deliver = (): void => {
+    const { peer, queuedBytes } = this
+    const frames = this.#outgoing
+    this.#outgoing = []
+    this.queuedBytes = 0
+    for (const frame of frames) if (!peer.#isClosing) peer.#handler?.frame(frame)
+    if (queuedBytes > drainedAfterBytes && !this.#isClosing) this.#handler?.drained?.()
+  }
+
+  #end(): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.#isClosing = true
+    this.#handler?.closed()
+  }
+}
