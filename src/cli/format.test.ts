@@ -74,6 +74,22 @@ describe('the status', () => {
     ])
   })
 
+  test('lists the front doors, also those of a member that does not answer', () => {
+    const door = (id: number) => ({ name: 'etcd', address: `127.0.0.1:237${id}`, hasTls: true }) as const
+    const members = [{ id: 3, address: silent.address, isVoter: true, isConnected: false, doors: [door(3)] }]
+    const text = formatStatus([
+      answer(1, { doors: [{ ...door(1), clients: 12 }], members }),
+      answer(2),
+      silent,
+    ])
+    expect(text.split('\n').slice(5, 9)).toEqual([
+      'ID  DOOR  ADDRESS         TLS  CLIENTS',
+      ' 1  etcd  127.0.0.1:2371  yes       12',
+      ' 3  etcd  127.0.0.1:2373  yes  -',
+      '',
+    ])
+  })
+
   test('tells the loss of the quorum, the lack of a leader, and a drill', () => {
     expect(statusProblems([answer(1), answer(2), answer(3)])).toEqual([])
     expect(statusProblems([answer(1), { ...silent, id: 2 }, silent]).at(-1)?.message).toContain(

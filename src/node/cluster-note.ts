@@ -4,9 +4,10 @@ import { AlthingError, isAlthingError } from '../contracts/errors.ts'
 import { type ConsensusProtocol, isConsensusProtocol } from '../protocols/consensus.ts'
 import { lockHolder } from '../world/folder-lock.ts'
 import { storeDirectory } from './data-folder.ts'
+import type { DoorAddresses } from './front-doors/front-doors.ts'
 
 /** A node that runs, or ran, on this machine. */
-export interface NodePlace {
+export interface NodePlace extends DoorAddresses {
   readonly id: number
   /** `host:port` for clients. */
   readonly address: string
@@ -87,12 +88,14 @@ export function alreadyRuns(dataFolder: string, error: unknown): unknown {
 
 function isPlace(value: unknown): value is NodePlace {
   if (typeof value !== 'object' || value === null) return false
-  const { id, address, http, cluster, folder, protocol } = value as Partial<Record<keyof NodePlace, unknown>>
+  const { id, address, http, cluster, folder, protocol, etcd, zookeeper } = value as Partial<
+    Record<keyof NodePlace, unknown>
+  >
   const isTextOrAbsent = (text: unknown): boolean => text === undefined || typeof text === 'string'
   return (
     Number.isSafeInteger(id) &&
     typeof address === 'string' &&
-    [http, cluster, folder].every(isTextOrAbsent) &&
+    [http, cluster, folder, etcd, zookeeper].every(isTextOrAbsent) &&
     isConsensusProtocol(protocol ?? 'raft')
   )
 }

@@ -25,6 +25,7 @@ import { alreadyRuns, type NodePlace, readNote, runningPlaces, urlOf, writeNote 
 import { startControlServer } from './control-server.ts'
 import { storeDirectory } from './data-folder.ts'
 import { freePorts } from './free-ports.ts'
+import { type DoorPorts, localDoors } from './front-doors/door-ports.ts'
 import type { HttpListener } from './http-listener.ts'
 import { ensureMemberSecret, readMemberSecret } from './member-secret.ts'
 import { Supervisor } from './supervisor.ts'
@@ -46,6 +47,8 @@ export interface LocalClusterOptions {
   readonly zones?: readonly string[]
   /** Between the regions; see {@link LinkDelays}. */
   readonly delays?: string
+  /** Default: none. A folder keeps their ports between runs. */
+  readonly doors?: DoorPorts
 }
 
 /** With the defaults filled in. */
@@ -101,7 +104,7 @@ export class LocalCluster {
 
   static async #startLocked(options: SettledOptions, lock: FolderLock): Promise<LocalCluster> {
     const { world, dataFolder } = options
-    const places = await placesOf(options)
+    const places = await withDoors(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
     await survivorsGone(world, dataFolder)
     const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
@@ -152,6 +155,8 @@ export class LocalCluster {
     const flags = Object.entries({
       ...localLocation(options, place.id),
       delays: options.delays,
+      etcd: place.etcd,
+      zookeeper: place.zookeeper,
       protocol: place.protocol,
       'member-secret': memberKeys && secretFileOf(options.dataFolder, place.id),
       'member-keys': memberKeys,
@@ -283,6 +288,17 @@ export async function statusOf(
   } finally {
     client?.close()
   }
+}
+
+/** The note also remembers the ports of doors that are off in this run. */
+async function withDoors(
+  { dataFolder, doors }: SettledOptions,
+  places: readonly LocalPlace[],
+): Promise<LocalPlace[]> {
+  const opened = await localDoors(doors ?? {}, places)
+  const noted = places.map((place, i) => ({ ...place, ...opened[i] }))
+  if (JSON.stringify(noted) !== JSON.stringify(places)) writeNote(dataFolder, noted)
+  return places.map(({ etcd: _etcd, zookeeper: _zookeeper, ...place }, i) => ({ ...place, ...opened[i] }))
 }
 
 /** The addresses of a folder's cluster are kept in it: its members find each other again after a restart. */

@@ -105,6 +105,13 @@ export const en = {
   'member.inStep': 'up to date',
   'member.lagMeaning': '{lag} entries behind',
 
+  'doors.title': 'Front doors',
+  'doors.note': 'Clients of etcd and ZooKeeper connect here.',
+  'doors.protocol': 'Protocol',
+  'doors.clients': 'Connections',
+  'doors.tlsOn': 'on',
+  'doors.tlsOff': 'off',
+
   'members.title': 'Members',
   'members.note':
     '{protocol}. The lag is the number of committed log entries that a node has not applied yet.',

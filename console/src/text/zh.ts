@@ -101,6 +101,13 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'member.inStep': '同步',
   'member.lagMeaning': '落后 {lag} 条日志',
 
+  'doors.title': '协议入口',
+  'doors.note': 'etcd 和 ZooKeeper 的客户端从这里连接。',
+  'doors.protocol': '协议',
+  'doors.clients': '连接数',
+  'doors.tlsOn': '已启用',
+  'doors.tlsOff': '未启用',
+
   'members.title': '成员',
   'members.note': '{protocol}。延迟是节点尚未应用的已提交日志条数。',
   'members.node': '节点',

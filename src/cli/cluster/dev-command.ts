@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { freePorts } from '../../node/free-ports.ts'
+import { localDoors } from '../../node/front-doors/door-ports.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
 import { newClusterId } from '../../engines/cluster/backup/restore-backup.ts'
 import { readIdentity } from '../../replication/wal/identity.ts'
@@ -8,6 +9,7 @@ import { createNodeWorld } from '../../world/node-world.ts'
 import { namingOptions } from '../address-options.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
+import { doorLines, doorPortsFrom, localDoorsForm } from './local-doors.ts'
 import { startNotedNode } from './noted-node.ts'
 import { untilStopped } from '../until-stopped.ts'
 
@@ -17,6 +19,7 @@ const defaultData = './data/dev'
 const takes = {
   '--port <number>': 'port for clients (default: 7400, or a free one)',
   '--http-port <number>': 'port of the HTTP API and the console (default: 7500, or a free one)',
+  ...localDoorsForm,
   '--data <folder>': ['folder for the data, which stays between runs', defaultData],
   '--json': 'print one JSON object when ready',
 } as const
@@ -30,20 +33,29 @@ export function registerDevCommand(program: Command): void {
 async function dev(options: Typed<typeof takes>): Promise<void> {
   const address = `127.0.0.1:${await portFor('--port', options.port, 7400)}`
   const http = `127.0.0.1:${await portFor('--http-port', options.httpPort, 7500)}`
+  const [doors = {}] = await localDoors(doorPortsFrom(options), [{}])
   const world = createNodeWorld({ dataFolder: options.data, logger: new NodeLogger('warn') })
   const identity = await readIdentity(world.disk, storeDirectory)
-  const server = await namingOptions({ '--port': address, '--http-port': http }, () =>
+  const flags = {
+    '--port': address,
+    '--http-port': http,
+    '--etcd': doors.etcd,
+    '--zookeeper': doors.zookeeper,
+  }
+  const server = await namingOptions(flags, () =>
     startNotedNode({
       id: 1,
       members: [{ id: 1, address }],
       clusterId: identity?.clusterId ?? newClusterId('dev', world.random),
       dataFolder: options.data,
       http,
+      doors,
       world,
     }),
   )
   const url = `althing://${address}`
-  if (options.json === true) process.stdout.write(`${JSON.stringify({ url, console: `http://${http}/` })}\n`)
+  if (options.json === true)
+    process.stdout.write(`${JSON.stringify({ url, console: `http://${http}/`, ...doors })}\n`)
   else {
     const target = options.data === defaultData ? '' : ` --url ${url}`
     process.stdout.write(
@@ -51,6 +63,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
         `Store     ${url}`,
         `Console   http://${http}/`,
         `Try       npx althing put hello world${target}`,
+        ...doorLines([doors]),
         `Press Ctrl-C to stop. The data stays in ${options.data}.`,
         '',
       ].join('\n'),

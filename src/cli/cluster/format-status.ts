@@ -7,6 +7,7 @@ import {
   statusProblems,
   votersAmong,
 } from '../../node/diagnosis/member-answer.ts'
+import { doorsAmong } from '../../node/diagnosis/member-doors.ts'
 import { sightAmong, shownSight } from '../../node/diagnosis/member-sight.ts'
 import { formatTable } from '../../base/format-table.ts'
 import { textLines } from '../../base/text-lines.ts'
@@ -25,7 +26,7 @@ const head = [
   'STATE',
 ] as const
 
-/** The members as a table, and below it the protocol and what is wrong. */
+/** The members as a table, and below it their front doors, the protocol and what is wrong. */
 export function formatStatus(answers: readonly MemberAnswer[]): string {
   const newest = Math.max(0, ...answers.map(({ status }) => status?.commitIndex ?? 0))
   const voters = votersAmong(answers)
@@ -44,7 +45,18 @@ export function formatStatus(answers: readonly MemberAnswer[]): string {
   const isKnown = answers.some(({ status }) => status !== undefined)
   const protocol = isKnown ? [`protocol ${describeProtocol(protocolAmong(answers), voters.length)}`] : []
   const problems = statusProblems(answers).map(({ message }) => `! ${message}`)
-  return formatTable(table) + textLines([...protocol, ...problems])
+  return formatTable(table) + formatDoors(answers) + textLines([...protocol, ...problems])
+}
+
+function formatDoors(answers: readonly MemberAnswer[]): string {
+  const rows = doorsAmong(answers).map(({ member, name, address, hasTls, clients = '-' }) => [
+    member,
+    name,
+    address,
+    hasTls ? 'yes' : 'no',
+    clients,
+  ])
+  return rows.length === 0 ? '' : `\n${formatTable([['ID', 'DOOR', 'ADDRESS', 'TLS', 'CLIENTS'], ...rows])}\n`
 }
 
 function seenAs(answers: readonly MemberAnswer[], id: number): string {

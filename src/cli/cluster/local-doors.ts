@@ -1,0 +1,34 @@
+import { invalidArgument } from '../../contracts/errors.ts'
+import { type DoorName, doorNames } from '../../engines/cluster/node-status.ts'
+import type { DoorAddresses } from '../../node/front-doors/front-doors.ts'
+import type { DoorPorts } from '../../node/front-doors/door-ports.ts'
+import { wholeNumber } from '../arguments.ts'
+import type { Typed } from '../command-form.ts'
+
+/** The front doors of `dev` and `up`. */
+export const localDoorsForm = {
+  '--etcd [port]': "speak etcd's v3 API too, from this port on (default: 2379, or a free one)",
+  '--zookeeper [port]': "speak ZooKeeper's protocol too, from this port on (default: 2181, or a free one)",
+} as const
+
+export function doorPortsFrom(given: Typed<typeof localDoorsForm>): DoorPorts {
+  const ports: Partial<Record<DoorName, number | 'any'>> = {}
+  for (const name of doorNames) {
+    const text = given[name]
+    if (text === undefined) continue
+    const port = text === '' ? 'any' : wholeNumber(`--${name}`, text)
+    if (port !== 'any' && (port < 1 || port > 65_535))
+      throw invalidArgument(`--${name}`, text, 'a port from 1 to 65535')
+    ports[name] = port
+  }
+  return ports
+}
+
+/** For each door, a command of its usual client. */
+export function doorLines(nodes: readonly DoorAddresses[]): string[] {
+  const [etcd, zookeeper] = doorNames.map((name) => nodes.flatMap((doors) => doors[name] ?? []).join(','))
+  return [
+    ...(etcd === '' ? [] : [`etcd      etcdctl --endpoints ${etcd} get hello`]),
+    ...(zookeeper === '' ? [] : [`ZooKeeper zkCli.sh -server ${zookeeper} ls /`]),
+  ]
+}
