@@ -63,10 +63,16 @@ export interface Cluster {
   stop(): Promise<void>
 }
 
+/** Three members that speak etcd's or ZooKeeper's protocol. */
+export interface DoorCluster extends Pick<Cluster, 'description' | 'pids' | 'leader' | 'stop'> {
+  /** `host:port` where each member speaks it. */
+  readonly doorAddresses: readonly string[]
+}
+
 /** Who can be measured, and how it is started. */
-export interface Contender {
+export interface Contender<Started = Cluster> {
   readonly name: string
   /** Why it cannot run here; `undefined` when it can. */
   unavailable(): string | undefined
-  start(): Promise<Cluster>
+  start(): Promise<Started>
 }

@@ -11,6 +11,7 @@ import { benchErasure } from './areas/erasure.ts'
 import { benchFailover } from './areas/failover.ts'
 import { benchFiles } from './areas/files.ts'
 import { benchFilesSize } from './areas/files-size.ts'
+import { benchFrontDoors } from './areas/front-doors.ts'
 import { benchGateway } from './areas/gateway.ts'
 import { benchIds } from './areas/ids.ts'
 import { benchResilience } from './areas/resilience.ts'
@@ -57,6 +58,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   const { area, peer } = options
   if (area === 'engines') return benchEngines(options, print)
   if (area === 'protocols') return benchProtocols(options, print)
+  if (area === 'front-doors') return benchFrontDoors(options, print)
   if (area === 'discovery') return benchDiscovery(ourCluster, etcd, options, print)
   if (area === 'lock') return benchLock(ourCluster, etcd, options, print)
   if (area === 'queue') return benchQueue(ourCluster, options, print)

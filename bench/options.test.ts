@@ -31,6 +31,15 @@ describe('options of a benchmark', () => {
     expect(() => parseOptions(['engines', '--engine', 'oracle'])).toThrow(/--engine is oracle.*memory, file/)
   })
 
+  test('front doors are measured beside both peers, unless a peer or an operation chooses one', () => {
+    const doorsOf = (...args: string[]) => parseOptions(['front-doors', ...args]).doors
+    expect(doorsOf()?.map(({ door }) => door)).toEqual(['etcd', 'zookeeper'])
+    expect(doorsOf('--operation', 'create')).toEqual([{ door: 'zookeeper', operations: ['create'] }])
+    expect(doorsOf('--peer', 'etcd', '--operation', 'get')).toEqual([{ door: 'etcd', operations: ['get'] }])
+    expect(() => doorsOf('--peer', 'nats')).toThrow(/--peer is nats.*etcd, zookeeper/)
+    expect(() => doorsOf('--peer', 'etcd', '--operation', 'set')).toThrow(/--operation is set.*put, get, txn/)
+  })
+
   test('a failover is measured over five kills by default', () => {
     expect(parseOptions(['failover']).rounds).toBe(5)
   })

@@ -4,6 +4,7 @@ import { type EngineName, engineNames } from './engines/engine.ts'
 export const areas = [
   'store',
   'protocols',
+  'front-doors',
   'failover',
   'election-stability',
   'watchers',
@@ -51,6 +52,17 @@ export type Measurement = (typeof measurements)[number]
 export const engineMeasurements = ['put', 'get', 'lock', 'watch', 'discovery'] as const
 export type EngineMeasurement = (typeof engineMeasurements)[number]
 
+/** What the area `front-doors` can measure, by the protocol that is spoken. */
+export const doorOperations = { etcd: ['put', 'get', 'txn'], zookeeper: ['set', 'get', 'create'] } as const
+export type Door = keyof typeof doorOperations
+export type DoorOperation = (typeof doorOperations)[Door][number]
+
+/** The operations to measure on one front door. */
+export interface DoorWork {
+  readonly door: Door
+  readonly operations: readonly DoorOperation[]
+}
+
 export interface BenchOptions {
   readonly area: Area
   readonly peer: Peer
@@ -68,6 +80,8 @@ export interface BenchOptions {
   readonly engineMeasurements: readonly EngineMeasurement[]
   /** Of area `engines`; undefined: all. */
   readonly engines: readonly EngineName[] | undefined
+  /** Of area `front-doors`. */
+  readonly doors?: readonly DoorWork[]
   readonly json: boolean
   /** Measure only one side. Without it, both in turn. */
   readonly only: 'ours' | 'peer' | undefined
@@ -78,6 +92,7 @@ export const usage = `npm run bench -- <area> [options]
 Areas
   store               speed of a three-member cluster on this machine, 256-byte values, every write on the disks of a quorum
   protocols           puts on paxos, zab and pbft, each beside raft on as many members
+  front-doors         the same client against our three nodes and three real etcd or ZooKeeper servers
   failover            time from kill -9 of the leader to the first write that succeeds
   map-reduce          word count over $ALTHING_BENCH_TEXT and a join, beside a script, awk and sort
   transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
@@ -114,13 +129,15 @@ Areas
 
 Options
   --peer NAME        what to measure beside: ${peers.join(', ')} (default ${peers[0]}; NATS takes puts only)
+                     of area front-doors: etcd or zookeeper (default both)
   --operation NAME[,NAME]  of area store: ${measurements.join(', ')} (default all)
                      of area engines: ${engineMeasurements.join(', ')} (default all)
+                     of area front-doors: ${doorOperations.etcd.join(', ')} (etcd); ${doorOperations.zookeeper.join(', ')} (ZooKeeper)
   --engine NAME[,NAME]  of areas engines and transactions: ${engineNames.join(', ')} (default all)
-  --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; area protocols 1,64),
+  --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
                      and of get in area engines and of lock (default 1,16,64), and of shards (one number, default 256);
                      all else is measured with 64
-  --seconds N        length of one measurement (default 3; area engines 1)
+  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2)
   --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area failover: kills, default 5)
   --minutes N        length of election-stability (default 2)
   --busy-loops N     of election-stability (default one for each core; 0 where other work keeps the cores busy)
@@ -150,6 +167,7 @@ interface Defaults {
 function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'engines') return { clients: '1,16,64', seconds: '1', rounds: '7' }
   if (area === 'protocols') return { clients: '1,64', seconds: '3', rounds: '3' }
+  if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'
@@ -164,7 +182,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     options: { ...texts, json: { type: 'boolean', default: false } },
   })
   const area = oneOf('area', positionals[0], areas)
-  const peer = oneOf('--peer', values.peer ?? peers[0], peers)
+  const isOfDoors = area === 'front-doors'
+  const peer = isOfDoors ? peers[0] : oneOf('--peer', values.peer ?? peers[0], peers)
   const defaults = defaultsOf(area, peer)
   return {
     area,
@@ -179,7 +198,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       values['busy-loops'] === undefined
         ? undefined
         : wholeNumber('--busy-loops', values['busy-loops'], 256, 0),
-    ...operationsOf(area, peer, values.operation),
+    ...operationsOf(area, peer, isOfDoors ? undefined : values.operation),
+    ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
     engines:
       values.engine === undefined
         ? undefined
@@ -198,6 +218,16 @@ function operationsOf(
     given === undefined ? allowed : given.split(',').map((each) => oneOf('--operation', each, allowed))
   if (area === 'engines') return { measurements, engineMeasurements: listed(engineMeasurements) }
   return { measurements: listed(peer === 'nats' ? (['put'] as const) : measurements), engineMeasurements }
+}
+
+function doorsOf(peer: string | undefined, given: string | undefined): readonly DoorWork[] {
+  const all = ['etcd', 'zookeeper'] as const
+  const doors = peer === undefined ? all : [oneOf('--peer', peer, all)]
+  const allowed = [...new Set(doors.flatMap((door) => doorOperations[door]))]
+  const wanted = given?.split(',').map((each) => oneOf('--operation', each, allowed)) ?? allowed
+  return doors
+    .map((door) => ({ door, operations: doorOperations[door].filter((each) => wanted.includes(each)) }))
+    .filter(({ operations }) => operations.length > 0)
 }
 
 function oneOf<T extends string>(name: string, given: string | undefined, allowed: readonly T[]): T {

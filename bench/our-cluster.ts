@@ -3,12 +3,13 @@ import path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { NodeClient } from 'althing/engines'
 import { createNodeWorld } from 'althing/world'
-import type { Cluster, Contender, LoadTarget, StoreDriver } from './cluster.ts'
+import type { Cluster, Contender, DoorCluster, LoadTarget, StoreDriver } from './cluster.ts'
 import { freePorts } from '../src/node/free-ports.ts'
 import { ensureMemberSecret } from '../src/node/member-secret.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../src/protocols/consensus.ts'
 import { publicKeyOf } from '../src/protocols/member-keys.ts'
 import { NodeRandom } from '../src/world/random.ts'
+import type { Door } from './options.ts'
 import { openOurs } from './our-driver.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../test/engines/servers/server-process.ts'
 
@@ -27,6 +28,11 @@ export function startOurs(size: number, protocol: ConsensusProtocol = 'raft'): P
   return OurCluster.start(size, protocol)
 }
 
+/** The same three nodes, each with a front door open. */
+export function ourDoors(door: Door): Contender<DoorCluster> {
+  return { ...ourCluster, start: () => OurCluster.start(3, 'raft', door) }
+}
+
 /** The flags of each member that choose the protocol. Makes the secrets in `folder`, where they are needed. */
 function protocolFlags(protocol: ConsensusProtocol, size: number, folder: string): (readonly string[])[] {
   const files = Array.from({ length: size }, (_, index) => path.join(folder, `n${index + 1}.secret`))
@@ -36,9 +42,10 @@ function protocolFlags(protocol: ConsensusProtocol, size: number, folder: string
   return files.map((file) => ['--protocol', protocol, '--member-secret', file, '--member-keys', keys])
 }
 
-class OurCluster implements Cluster {
+class OurCluster implements Cluster, DoorCluster {
   readonly size: number
   readonly description: string
+  readonly doorAddresses: readonly string[]
   readonly #members: readonly ServerProcess[]
   readonly #addresses: readonly string[]
   readonly #httpAddresses: readonly string[]
@@ -47,32 +54,40 @@ class OurCluster implements Cluster {
   private constructor(
     members: readonly ServerProcess[],
     addresses: readonly string[],
-    httpAddresses: readonly string[],
+    others: { readonly http: readonly string[]; readonly door: readonly string[] },
     removeData: () => void,
   ) {
     this.size = members.length
     this.description = `althing, ${members.length} members, defaults`
     this.#members = members
     this.#addresses = addresses
-    this.#httpAddresses = httpAddresses
+    this.#httpAddresses = others.http
+    this.doorAddresses = others.door
     this.#removeData = removeData
   }
 
-  static async start(size: number, protocol: ConsensusProtocol): Promise<OurCluster> {
+  static async start(size: number, protocol: ConsensusProtocol, door?: Door): Promise<OurCluster> {
     const folder = temporaryFolder('althing')
-    const all = (await freePorts(size * 2)).map((port) => `127.0.0.1:${port}`)
+    const all = (await freePorts(size * (door === undefined ? 2 : 3))).map((port) => `127.0.0.1:${port}`)
     const addresses = all.slice(0, size)
-    const httpAddresses = all.slice(size)
+    const httpAddresses = all.slice(size, size * 2)
+    const doorAddresses = all.slice(size * 2)
     const members = addresses.map((address, index) => `${index + 1}=${address}`).join(',')
     const flags = protocolFlags(protocol, size, folder.path)
     const nodes = addresses.map((_, index) => {
       const data = path.join(folder.path, `n${index + 1}`)
       const http = httpAddresses[index] as string
       const args = ['--id', String(index + 1), '--members', members, '--data', data, '--http', http]
+      if (door !== undefined) args.push(`--${door}`, doorAddresses[index] as string)
       return new ServerProcess(process.execPath, [command, 'node', ...args, ...(flags[index] ?? [])])
     })
     for (const node of nodes) node.start()
-    const cluster = new OurCluster(nodes, addresses, httpAddresses, folder.remove)
+    const cluster = new OurCluster(
+      nodes,
+      addresses,
+      { http: httpAddresses, door: doorAddresses },
+      folder.remove,
+    )
     try {
       await Promise.all(addresses.map((_, index) => cluster.#serves(index)))
       return cluster

@@ -7,6 +7,7 @@ import { proxies, programs, provide } from './servers.mjs'
 const forBenchmarks = ['etcd', 'postgres', 'redis-server', 'h2load', 'nats-server']
 const isOfFiles = process.argv.includes('files')
 if (isOfFiles) forBenchmarks.push('weed')
+if (process.argv.includes('front-doors')) forBenchmarks.push('zkServer.sh')
 
 await prepareOrExit()
 const missing = await provide([

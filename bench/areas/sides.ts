@@ -2,15 +2,21 @@ import type { Cluster, Contender } from '../cluster.ts'
 
 export type Side = 'ours' | 'peer'
 
+type Stoppable = Pick<Cluster, 'description' | 'stop'>
+
 /** The clusters that could be started, and what is to be said about each side. */
-export interface Sides {
-  readonly clusters: ReadonlyMap<Side, Cluster>
+export interface Sides<Started = Cluster> {
+  readonly clusters: ReadonlyMap<Side, Started>
   readonly descriptions: Readonly<Record<Side, string>>
 }
 
 /** Starts both sides, or the one that is asked for. A side that cannot run here is left out and says why. */
-export async function startSides(ours: Contender, peer: Contender, only: Side | undefined): Promise<Sides> {
-  const clusters = new Map<Side, Cluster>()
+export async function startSides<Started extends Stoppable>(
+  ours: Contender<Started>,
+  peer: Contender<Started>,
+  only: Side | undefined,
+): Promise<Sides<Started>> {
+  const clusters = new Map<Side, Started>()
   const descriptions: Record<Side, string> = { ours: 'not asked for', peer: 'not asked for' }
   for (const [side, contender] of [
     ['ours', ours],
@@ -34,12 +40,15 @@ export async function startSides(ours: Contender, peer: Contender, only: Side | 
   return { clusters, descriptions }
 }
 
-export async function stopSides({ clusters }: Sides): Promise<void> {
+export async function stopSides({ clusters }: Sides<Stoppable>): Promise<void> {
   await Promise.all([...clusters.values()].map((cluster) => cluster.stop()))
 }
 
 /** Both sides, the other one first in every second round, so that a drift of the machine hits both alike. */
-export function inTurn(clusters: ReadonlyMap<Side, Cluster>, round: number): [Side, Cluster][] {
+export function inTurn<Started = Cluster>(
+  clusters: ReadonlyMap<Side, Started>,
+  round: number,
+): [Side, Started][] {
   const sides = [...clusters]
   return round % 2 === 0 ? sides : sides.toReversed()
 }

@@ -87,7 +87,7 @@ function measure(
   return measureRates(measurement, measuring, notes)
 }
 
-function progressLine(figure: Figure): string {
+export function progressLine(figure: Figure): string {
   const side = (values: readonly number[]) =>
     values.length === 0 ? '-' : formatNumber(spreadOf(values).median)
   const ratio = ratioOf(figure)

@@ -6,7 +6,7 @@ const deadlineMs = 10_000
 const absentKey = 'bench-absent'
 
 /** Does the `turn`-th operation of a client. */
-type Operate = (client: number, turn: number) => Promise<unknown>
+export type Operate = (client: number, turn: number) => Promise<unknown>
 
 /** Runs the clients of `request` against `driver`, all in this process, and sums up what they saw after the warm-up. */
 export async function runClosedLoop(
@@ -14,6 +14,16 @@ export async function runClosedLoop(
   request: ClosedLoopRequest,
 ): Promise<ClosedLoopReport> {
   const value = Buffer.alloc(request.valueBytes, 0x61)
+  const filled = request.operation === 'get' ? await fill(driver, request, value) : 0
+  const report = await runClients(operationOf(driver, request, value), request)
+  return { ...report, completed: report.completed + filled }
+}
+
+/** The same for any operation. */
+export async function runClients(
+  operate: Operate,
+  request: Pick<ClosedLoopRequest, 'clients' | 'warmupMs' | 'measuredMs'>,
+): Promise<ClosedLoopReport> {
   const seen: Seen = {
     latencies: new LatencyHistogram(),
     completed: 0,
@@ -21,8 +31,6 @@ export async function runClosedLoop(
     failures: 0,
     failure: undefined,
   }
-  if (request.operation === 'get') seen.completed += await fill(driver, request, value)
-  const operate = operationOf(driver, request, value)
   const startMs = performance.now()
   const measureFromMs = startMs + request.warmupMs
   const endMs = measureFromMs + request.measuredMs

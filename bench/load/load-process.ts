@@ -9,10 +9,12 @@ import { runLocks } from './locks.ts'
 import { runQueues } from './queues.ts'
 import { runStreams } from './streams.ts'
 import { runTopics } from './topics.ts'
+import { runZnodes } from './znodes.ts'
 
 async function run(request: LoadRequest): Promise<unknown> {
   if (request.kind === 'engine-rates') return await runEngineRates(request)
   if (request.kind === 'engine-recipe') return await runEngineRecipe(request)
+  if (request.kind === 'znodes') return await runZnodes(request)
   if (request.kind === 'locks') return await runLocks(request)
   if (request.kind === 'queues') return await runQueues(request)
   if (request.kind === 'topics') return await runTopics(request)

@@ -8,6 +8,7 @@ import type { QueueTarget } from '../queues/queue-driver.ts'
 /** What a load process is asked to do. Travels as JSON. */
 export type LoadRequest =
   | ClosedLoopRequest
+  | ZnodesRequest
   | FanOutRequest
   | EngineRatesRequest
   | EngineRecipeRequest
@@ -27,6 +28,14 @@ export interface ClosedLoopRequest {
   readonly measuredMs: number
   readonly keysPerClient: number
   readonly valueBytes: number
+}
+
+/** Closed loops in ZooKeeper's protocol. Each client has a session of its own. */
+export interface ZnodesRequest extends Omit<ClosedLoopRequest, 'kind' | 'target' | 'operation'> {
+  readonly kind: 'znodes'
+  /** The first client connects to the first of them, and so on in turn. */
+  readonly addresses: readonly string[]
+  readonly operation: 'set' | 'get' | 'create'
 }
 
 /** What it found. Travels as JSON. */
@@ -218,7 +227,8 @@ export interface CacheRushReport {
 
 /** Longest time that the load itself takes, without connecting and setting up. */
 export function durationMs(request: LoadRequest): number {
-  if (request.kind === 'closed-loop') return request.warmupMs + request.measuredMs
+  if (request.kind === 'closed-loop' || request.kind === 'znodes')
+    return request.warmupMs + request.measuredMs
   if (request.kind === 'fan-out' || request.kind === 'cache-rush') return 60_000
   // The last of those who wait for one lock has it a while after the end.
   if (request.kind === 'queues' || request.kind === 'topics' || request.kind === 'streams') return 600_000

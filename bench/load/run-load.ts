@@ -22,13 +22,14 @@ import {
   type StreamsRequest,
   type TopicsReport,
   type TopicsRequest,
+  type ZnodesRequest,
 } from './load.ts'
 
 const program = fileURLToPath(new URL('./load-process.js', import.meta.url))
 const setUpMs = 60_000
 
 /** Has the load made by a process of its own, so that clients and measurement share no event loop with anything else. */
-export function runLoad(request: ClosedLoopRequest): Promise<ClosedLoopReport>
+export function runLoad(request: ClosedLoopRequest | ZnodesRequest): Promise<ClosedLoopReport>
 export function runLoad(request: FanOutRequest): Promise<FanOutReport>
 export function runLoad(request: EngineRatesRequest): Promise<EngineRatesReport>
 export function runLoad(request: EngineRecipeRequest): Promise<EngineRecipeReport>

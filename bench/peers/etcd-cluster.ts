@@ -1,18 +1,18 @@
 import { EtcdServers, etcdUnavailable } from '../../test/engines/servers/etcd-servers.ts'
-import type { Cluster, Contender, LoadTarget, StoreDriver } from '../cluster.ts'
+import type { Cluster, Contender, DoorCluster, LoadTarget, StoreDriver } from '../cluster.ts'
 import { EtcdDriver } from './etcd-driver.ts'
 
 const size = 3
 const probeKey = 'bench/probe'
 
 /** A real three-member etcd, with its own defaults: heartbeat 100 ms, election 1000 ms, every write synced before it is acknowledged. */
-export const etcd: Contender = {
+export const etcd: Contender<Cluster & DoorCluster> = {
   name: 'etcd',
   unavailable: etcdUnavailable,
   start: () => EtcdCluster.start(),
 }
 
-class EtcdCluster implements Cluster {
+class EtcdCluster implements Cluster, DoorCluster {
   readonly size = size
   readonly description: string
   readonly #servers: EtcdServers
@@ -28,6 +28,10 @@ class EtcdCluster implements Cluster {
 
   get pids(): readonly number[] {
     return this.#servers.pids
+  }
+
+  get doorAddresses(): readonly string[] {
+    return this.#servers.addresses
   }
 
   async term(): Promise<number> {

@@ -16,10 +16,14 @@ export interface NativeLoad {
   readonly body?: Uint8Array
   /** Requests under way at once. */
   readonly clients: number
+  /** Default: one for each client, up to 16. */
+  readonly connections?: number
   readonly seconds: number
   readonly warmupSeconds: number
   /** HTTP/1.1 with one request at a time on a connection, instead of HTTP/2 streams. */
   readonly http1?: boolean
+  /** Bytes in the body of a good reply, at least. gRPC fails with status 200 too, but without a body. */
+  readonly replyBytes?: number
 }
 
 export interface NativeReport {
@@ -40,7 +44,7 @@ export async function runH2load(load: NativeLoad): Promise<NativeReport> {
     const args = argumentsOf(load, load.body === undefined ? undefined : body)
     const timeout = (load.seconds + load.warmupSeconds + 30) * 1_000
     const { stdout } = await promisify(execFile)('h2load', args, { timeout, killSignal: 'SIGKILL' })
-    return reportFrom(stdout)
+    return reportFrom(stdout, load.replyBytes)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -48,11 +52,11 @@ export async function runH2load(load: NativeLoad): Promise<NativeReport> {
 
 function argumentsOf(load: NativeLoad, bodyFile: string | undefined): string[] {
   const { url, headers, method, clients, seconds, warmupSeconds, http1 = false } = load
-  const connections = http1 ? clients : Math.min(clients, connectionsMax)
+  const connections = load.connections ?? (http1 ? clients : Math.min(clients, connectionsMax))
   const fields = Object.entries({ ...headers, ...(method === undefined ? {} : { ':method': method }) })
   return [
     `--duration=${seconds}`,
-    `--warm-up-time=${warmupSeconds}`,
+    `--warm-up-time=${warmupSeconds * 1_000}ms`,
     `--clients=${connections}`,
     `--max-concurrent-streams=${Math.ceil(clients / connections)}`,
     '--threads=1',
@@ -64,12 +68,15 @@ function argumentsOf(load: NativeLoad, bodyFile: string | undefined): string[] {
 }
 
 /** Reads h2load's closing lines; throws with its output when any request failed, or none was made. */
-export function reportFrom(output: string): NativeReport {
+export function reportFrom(output: string, replyBytes = 0): NativeReport {
   const rate = /finished in .*?, ([\d.]+) req\/s/.exec(output)?.[1]
   const [, succeeded, failed] = /(\d+) succeeded, (\d+) failed/.exec(output) ?? []
   const [, mean, unit] = /time for request:\s+\S+\s+\S+\s+([\d.]+)(us|ms|s)\b/.exec(output) ?? []
   const statuses = /status codes: (\d+) 2xx/.exec(output)?.[1]
-  const isClean = Number(succeeded) > 0 && Number(failed) === 0 && statuses === succeeded
+  const bodyBytes = Number(/\((\d+)\) data/.exec(output)?.[1] ?? 0)
+  // The replies that are under way when the warm-up ends are counted in part.
+  const hasBodies = bodyBytes >= 0.98 * Number(succeeded) * replyBytes
+  const isClean = hasBodies && Number(succeeded) > 0 && Number(failed) === 0 && statuses === succeeded
   if (rate === undefined || mean === undefined || !isClean)
     throw new Error(`h2load did not give a clean result:\n${output}`)
   const factor = unit === 'us' ? 0.001 : unit === 'ms' ? 1 : 1_000

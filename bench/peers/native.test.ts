@@ -23,6 +23,12 @@ describe('a native client', () => {
     expect(reportFrom(output())).toEqual({ requestsPerSecond: 10_364.33, meanMs: 5.94 })
   })
 
+  test('has no result when replies lack their bodies, as those of failed gRPC calls do', () => {
+    const traffic = 'traffic: 9KB (9000) total, 1KB (1000) headers (space savings 9%), 6KB (6000) data'
+    expect(reportFrom(output() + traffic, 20).meanMs).toBe(5.94)
+    expect(() => reportFrom(output() + traffic, 30)).toThrow('clean result')
+  })
+
   test.each([output(1), output(0, 299), 'no connection'])('with a failure has no result', (text) => {
     expect(() => reportFrom(text)).toThrow('clean result')
   })

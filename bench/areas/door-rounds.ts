@@ -1,0 +1,91 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { DoorCluster } from '../cluster.ts'
+import type { ZnodesRequest } from '../load/load.ts'
+import { runLoad } from '../load/run-load.ts'
+import type { Door, DoorOperation } from '../options.ts'
+import { callOnce, grpcHeaders, putFrame, rangeFrame, txnFrame } from '../peers/etcd-native.ts'
+import { runH2load } from '../peers/h2load.ts'
+import { processorSeconds } from '../processor-time.ts'
+import { valueBytes } from './rates.ts'
+
+export interface DoorLoad {
+  readonly operation: DoorOperation
+  readonly clients: number
+  readonly seconds: number
+}
+
+export interface DoorRound {
+  readonly operationsPerSecond: number
+  /** Processor time of all members for one operation. */
+  readonly memberUs: number
+}
+
+export const warmupMs = 500
+export const nodesPerClient = 20
+
+/** One measurement, after a short warm-up. Rejects when an operation fails. */
+export const doorRounds: Readonly<
+  Record<Door, (cluster: DoorCluster, load: DoorLoad) => Promise<DoorRound>>
+> = {
+  etcd: etcdRound,
+  zookeeper: zooKeeperRound,
+}
+
+/** Clients take the members in this order, so a single one talks to the leader. */
+async function leaderFirst(cluster: DoorCluster): Promise<readonly string[]> {
+  const leader = await cluster.leader()
+  return [...cluster.doorAddresses.slice(leader), ...cluster.doorAddresses.slice(0, leader)]
+}
+
+/** One h2load for each member, with one connection, as etcd's clients have. Each repeats one request on a key of its own. */
+async function etcdRound(
+  cluster: DoorCluster,
+  { operation, clients, seconds }: DoorLoad,
+): Promise<DoorRound> {
+  const addresses = (await leaderFirst(cluster)).slice(0, clients)
+  const value = Buffer.alloc(valueBytes, 0x61)
+  const loads = await Promise.all(
+    addresses.map(async (address, member) => {
+      const key = Buffer.from(`bench/${operation}/${member}`)
+      await callOnce(address, 'Put', putFrame(key, value))
+      const [method, body] = etcdCall(operation, key, value)
+      return {
+        url: `http://${address}/etcdserverpb.KV/${method}`,
+        body,
+        replyBytes: await callOnce(address, method, body),
+        clients: Math.ceil((clients - member) / addresses.length),
+      }
+    }),
+  )
+  const manner = { headers: grpcHeaders, connections: 1, seconds, warmupSeconds: warmupMs / 1_000 }
+  const [before, reports] = await Promise.all([
+    sleep(warmupMs).then(() => processorSeconds(cluster.pids)),
+    Promise.all(loads.map((load) => runH2load({ ...load, ...manner }))),
+  ])
+  const used = processorSeconds(cluster.pids) - before
+  const operationsPerSecond = reports.reduce((sum, report) => sum + report.requestsPerSecond, 0)
+  return { operationsPerSecond, memberUs: (used / (operationsPerSecond * seconds)) * 1e6 }
+}
+
+function etcdCall(operation: DoorOperation, key: Buffer, value: Buffer): [method: string, body: Buffer] {
+  if (operation === 'get') return ['Range', rangeFrame(key)]
+  if (operation === 'txn') return ['Txn', txnFrame(Buffer.from('bench-absent'), key, value)]
+  return ['Put', putFrame(key, value)]
+}
+
+async function zooKeeperRound(
+  cluster: DoorCluster,
+  { operation, clients, seconds }: DoorLoad,
+): Promise<DoorRound> {
+  const addresses = await leaderFirst(cluster)
+  const before = processorSeconds(cluster.pids)
+  const { operationsPerSecond, completed, failures, failure } = await runLoad({
+    kind: 'znodes',
+    operation: operation as ZnodesRequest['operation'],
+    ...{ addresses, clients, valueBytes, warmupMs },
+    measuredMs: seconds * 1_000,
+    keysPerClient: nodesPerClient,
+  })
+  if (failures > 0) throw new Error(`${cluster.description}: ${failures} of ${operation} failed: ${failure}`)
+  return { operationsPerSecond, memberUs: ((processorSeconds(cluster.pids) - before) / completed) * 1e6 }
+}

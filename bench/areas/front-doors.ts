@@ -1,0 +1,112 @@
+import { loadavg } from 'node:os'
+import type { DoorCluster } from '../cluster.ts'
+import { type Figure, headlineOf, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { doorGoal } from '../goals.ts'
+import type { BenchOptions, Door, DoorWork } from '../options.ts'
+import { ourDoors } from '../our-cluster.ts'
+import { etcd } from '../peers/etcd-cluster.ts'
+import { h2loadUnavailable } from '../peers/h2load.ts'
+import { zooKeeper } from '../peers/zookeeper-cluster.ts'
+import type { AreaResult } from '../report.ts'
+import { rounded } from '../statistics.ts'
+import { type DoorLoad, type DoorRound, doorRounds, nodesPerClient } from './door-rounds.ts'
+import { valueBytes } from './rates.ts'
+import { inTurn, type Side, type Sides, startSides, stopSides } from './sides.ts'
+import { progressLine } from './store.ts'
+
+type Print = (text: string) => void
+
+const realServers = { etcd, zookeeper: zooKeeper }
+/** For each operation and side, in lengths of one measurement. Three JVMs take long to compile their code. */
+const warmUps: Readonly<Record<Door, number>> = { etcd: 1, zookeeper: 5 }
+const warmUpClients = 64
+
+/** The same client against our front doors and against the real servers. One pair of clusters runs at a time. The headline is the worst ratio. */
+export async function benchFrontDoors(options: BenchOptions, print: Print): Promise<AreaResult> {
+  const loadAtStart = rounded(loadavg()[0] ?? 0)
+  const figures: Figure[] = []
+  const descriptions: Sides['descriptions'][] = []
+  const notes: string[] = []
+  for (const work of options.doors ?? []) {
+    const problem = work.door === 'etcd' ? h2loadUnavailable() : undefined
+    if (problem !== undefined) {
+      notes.push(`etcd: not tested, ${problem}`)
+      continue
+    }
+    const sides = await startSides<DoorCluster>(ourDoors(work.door), realServers[work.door], options.only)
+    descriptions.push(sides.descriptions)
+    try {
+      figures.push(...(await measureDoor(work, sides, options, print)))
+    } finally {
+      await stopSides(sides)
+    }
+  }
+  print(`\n${tableOfFigures(figures)}`)
+  for (const note of notes) print(note)
+  const rates = figures.filter(({ goal }) => goal !== undefined)
+  const [headline] = rates.toSorted((a, b) => (ratioOf(a) ?? Infinity) - (ratioOf(b) ?? Infinity))
+  const said = (side: Side) => [...new Set(descriptions.map((each) => each[side]))].join('; ')
+  const { seconds, rounds } = options
+  return {
+    area: 'front-doors',
+    ...(headline === undefined
+      ? { ours: null, peer: null, ratio: null, unit: 'op/s' }
+      : headlineOf(headline)),
+    setup: {
+      headline: headline?.name ?? null,
+      ...{
+        ours: said('ours'),
+        peer: said('peer'),
+        valueBytes,
+        nodesPerClient,
+        seconds,
+        rounds,
+        loadAtStart,
+        notes,
+      },
+      figures: figures.map(reportOf),
+      notMet: rates.filter((figure) => verdictOf(figure) === 'no').map(({ name }) => name),
+    },
+  }
+}
+
+/** Each operation is warmed up just before it is measured: creates come last, so the tree is small for the others. */
+async function measureDoor(
+  { door, operations }: DoorWork,
+  { clusters }: Sides<DoorCluster>,
+  { clients: counts, seconds, rounds }: BenchOptions,
+  print: Print,
+): Promise<Figure[]> {
+  const figures: Figure[] = []
+  for (const operation of operations) {
+    for (const cluster of clusters.values())
+      await doorRounds[door](cluster, { operation, clients: warmUpClients, seconds: warmUps[door] * seconds })
+    for (const clients of counts) {
+      const load = { operation, clients, seconds }
+      const measured: Record<Side, DoorRound[]> = { ours: [], peer: [] }
+      for (let round = 0; round < rounds; round++)
+        for (const [side, cluster] of inTurn(clusters, round))
+          measured[side].push(await doorRounds[door](cluster, load))
+      const both = figuresOf(door, load, measured)
+      for (const figure of both) print(progressLine(figure))
+      figures.push(...both)
+    }
+  }
+  return figures
+}
+
+function figuresOf(
+  door: Door,
+  { operation, clients }: DoorLoad,
+  rounds: Record<Side, DoorRound[]>,
+): Figure[] {
+  const name = `${door} ${operation}, ${clients} ${clients === 1 ? 'client' : 'clients'}`
+  const both = (field: keyof DoorRound) => ({
+    ours: rounds.ours.map((round) => round[field]),
+    peer: rounds.peer.map((round) => round[field]),
+  })
+  return [
+    { name, unit: 'op/s', better: 'more', goal: doorGoal, ...both('operationsPerSecond') },
+    { name: `${name}, CPU of all members`, unit: 'us/op', better: 'less', ...both('memberUs') },
+  ]
+}
