@@ -137,7 +137,7 @@ export class DoorBed implements AsyncDisposable {
 
   #openStore(): void {
     const { members, tls } = this.#options[0] as NodeServerOptions
-    const world = createNodeWorld({ tls, logger: new NodeLogger('error') })
+    const world = createNodeWorld({ dataFolder: this.folder, tls, logger: new NodeLogger('error') })
     const credentials = this.rootToken === undefined ? {} : { token: this.rootToken }
     const endpoints = members.map(({ address }) => address)
     this.store = openClusterStore(world, { endpoints, clusterId, credentials })
