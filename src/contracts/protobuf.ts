@@ -24,10 +24,12 @@ export interface FieldType<In, Out> {
 export interface Field<In, Out> {
   readonly number: number
   readonly wireType: WireType
+  /** A list of numbers may come one by one too. */
+  readonly isPacked?: boolean
   initial(): Out
   write(writer: BinaryWriter, value: In): void
   /** `before` is what the field holds from earlier occurrences. */
-  read(reader: BinaryReader, before: Out): Out
+  read(reader: BinaryReader, before: Out, wireType: WireType): Out
   fromJson(value: unknown): Out
 }
 
@@ -73,7 +75,7 @@ export function optional<In, Out>(number: number, type: FieldType<In, Out>): Fie
   return { ...choice(number, type), initial: () => undefined }
 }
 
-/** For messages and byte strings; numbers would be packed, and none of etcd's are repeated. */
+/** For messages and byte strings; numbers are {@link packed}. */
 export function many<In, Out>(
   number: number,
   type: FieldType<In, Out>,
@@ -99,14 +101,43 @@ export function many<In, Out>(
   }
 }
 
-/** A 64-bit integer as a number. Beyond 2^53 it is the nearest that there is, and no safe integer any more. */
-export const int: FieldType<number, number> = {
+/** A list of integers. */
+export function packed(number: number): Field<readonly number[], number[]> {
+  return {
+    ...many(number, int),
+    isPacked: true,
+    write(writer, values) {
+      if (values.length === 0) return
+      writer.tag(number, WireType.LengthDelimited).fork()
+      for (const value of values) int.write(writer, value)
+      writer.join()
+    },
+    read(reader, before, wireType) {
+      const end = (wireType === WireType.Varint ? 1 : reader.uint32()) + reader.pos
+      while (reader.pos < end) before.push(int.read(reader))
+      return before
+    },
+  }
+}
+
+/** A 64-bit integer that is read as a number. Beyond 2^53 it is the nearest that there is, and no safe integer any more. */
+export const int: FieldType<number | bigint, number> = {
   wireType: WireType.Varint,
   zero: () => 0,
-  isZero: (value) => value === 0,
-  write: (writer, value) => writer.int64(value),
+  isZero: (value) => value === 0 || value === 0n,
+  // The same bytes either way, and the narrow form needs no bigint.
+  write: (writer, value) =>
+    typeof value === 'number' && value >>> 0 === value ? writer.uint32(value) : writer.int64(value),
   read: (reader) => Number(reader.int64()),
   fromJson: (value) => Number(given(isWholeNumber, value)),
+}
+
+/** A signed 64-bit integer that is read with all its bits. */
+export const exactInt: FieldType<number | bigint, bigint> = {
+  ...int,
+  zero: () => 0n,
+  read: (reader) => BigInt(reader.int64()),
+  fromJson: (value) => BigInt(given(isWholeNumber, value)),
 }
 
 /** A 64-bit integer that may be beyond what a number holds. Not negative. */
@@ -202,8 +233,9 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
       const [number, wireType] = reader.tag()
       const known = byNumber.get(number)
       if (known === undefined) reader.skip(wireType, number)
-      else if (known.field.wireType !== wireType) throw malformed(`field ${number} has wire type ${wireType}`)
-      else value[known.name] = known.field.read(reader, value[known.name])
+      else if (known.field.wireType !== wireType && !(known.field.isPacked && wireType === WireType.Varint))
+        throw malformed(`field ${number} has wire type ${wireType}`)
+      else value[known.name] = known.field.read(reader, value[known.name], wireType)
     }
     if (reader.pos !== end) throw malformed('a field ends after its message')
     return value as MessageOut<F>
@@ -237,6 +269,18 @@ export function message<F extends Fields>(fields: F): Message<MessageIn<F>, Mess
       }
       return value as MessageOut<F>
     },
+  }
+}
+
+/** A message that is defined further down: for one that holds its own kind. */
+export function later<In, Out>(type: () => Message<In, Out>): FieldType<In, Out | undefined> {
+  return {
+    wireType: WireType.LengthDelimited,
+    zero: () => undefined,
+    isZero: () => false,
+    write: (writer, value) => type().write(writer, value),
+    read: (reader) => type().read(reader),
+    fromJson: (value) => type().fromJson(value),
   }
 }
 

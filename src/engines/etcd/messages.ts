@@ -2,12 +2,15 @@ import {
   bool,
   bytes,
   choice,
+  exactInt,
   int,
+  later,
   latin1,
   many,
   message,
   type Message,
   one,
+  packed,
   type Received,
   type Sent,
   utf8,
@@ -15,11 +18,17 @@ import {
 } from '../../contracts/protobuf.ts'
 
 /*
- * etcd's client interface, version 3 (`etcdserverpb/rpc.proto`): the methods that the engine calls, with the fields that it writes or reads. Leases that other
- * clients were given have ids beyond 2^53, so those that the engine passes on are wide.
+ * etcd's client interface, version 3 (`etcdserverpb/rpc.proto`), for the engine that calls it and the front door that serves it. The ids of leases go beyond 2^53,
+ * so the door reads them with all their bits, and so does the engine where it passes them on.
  */
 
-const responseHeader = message({ revision: one(3, int) })
+export const responseHeader = message({
+  clusterId: one(1, wideInt),
+  memberId: one(2, wideInt),
+  revision: one(3, int),
+  raftTerm: one(4, int),
+})
+const header = one(1, responseHeader)
 
 export const keyValue = message({
   key: one(1, latin1),
@@ -31,6 +40,7 @@ export const keyValue = message({
 })
 
 export const sortOrder = { none: 0, ascending: 1, descending: 2 } as const
+export const sortTarget = { key: 0, version: 1, createRevision: 2, modRevision: 3, value: 4 } as const
 
 export const rangeRequest = message({
   key: one(1, latin1),
@@ -38,12 +48,17 @@ export const rangeRequest = message({
   limit: one(3, int),
   revision: one(4, int),
   sortOrder: one(5, int),
+  sortTarget: one(6, int),
   serializable: one(7, bool),
   keysOnly: one(8, bool),
   countOnly: one(9, bool),
+  minModRevision: one(10, int),
+  maxModRevision: one(11, int),
+  minCreateRevision: one(12, int),
+  maxCreateRevision: one(13, int),
 })
 export const rangeResponse = message({
-  header: one(1, responseHeader),
+  header,
   kvs: many(2, keyValue),
   more: one(3, bool),
   count: one(4, int),
@@ -52,11 +67,12 @@ export const rangeResponse = message({
 export const putRequest = message({
   key: one(1, latin1),
   value: one(2, bytes),
-  lease: one(3, int),
+  lease: one(3, exactInt),
   prevKv: one(4, bool),
+  ignoreValue: one(5, bool),
   ignoreLease: one(6, bool),
 })
-export const putResponse = message({ header: one(1, responseHeader), prevKv: one(2, keyValue) })
+export const putResponse = message({ header, prevKv: one(2, keyValue) })
 
 export const deleteRequest = message({
   key: one(1, latin1),
@@ -64,7 +80,7 @@ export const deleteRequest = message({
   prevKv: one(3, bool),
 })
 export const deleteResponse = message({
-  header: one(1, responseHeader),
+  header,
   deleted: one(2, int),
   prevKvs: many(3, keyValue),
 })
@@ -80,59 +96,102 @@ export const compare = message({
   createRevision: choice(5, int),
   modRevision: choice(6, int),
   value: choice(7, bytes),
-  lease: choice(8, int),
+  lease: choice(8, exactInt),
   rangeEnd: one(64, latin1),
 })
 
-const plainOperation = {
+/** Transactions hold transactions, so their types cannot be inferred. */
+export interface EtcdOperation {
+  readonly range?: Sent<typeof rangeRequest> | undefined
+  readonly put?: Sent<typeof putRequest> | undefined
+  readonly delete?: Sent<typeof deleteRequest> | undefined
+  readonly txn?: EtcdTxnRequest | undefined
+}
+export interface EtcdTxnRequest {
+  readonly compare?: readonly EtcdCompare[] | undefined
+  readonly success?: readonly EtcdOperation[] | undefined
+  readonly failure?: readonly EtcdOperation[] | undefined
+}
+export interface ReceivedOperation {
+  readonly range: Received<typeof rangeRequest> | undefined
+  readonly put: Received<typeof putRequest> | undefined
+  readonly delete: Received<typeof deleteRequest> | undefined
+  readonly txn: ReceivedTxn | undefined
+}
+export interface ReceivedTxn {
+  readonly compare: readonly Received<typeof compare>[]
+  readonly success: readonly ReceivedOperation[]
+  readonly failure: readonly ReceivedOperation[]
+}
+export interface SentOperationResponse {
+  readonly range?: Sent<typeof rangeResponse> | undefined
+  readonly put?: Sent<typeof putResponse> | undefined
+  readonly delete?: Sent<typeof deleteResponse> | undefined
+  readonly txn?: SentTxnResponse | undefined
+}
+export interface SentTxnResponse {
+  readonly header?: Sent<typeof responseHeader> | undefined
+  readonly succeeded?: boolean | undefined
+  readonly responses?: readonly SentOperationResponse[] | undefined
+}
+export interface EtcdOperationResponse {
+  readonly range: Received<typeof rangeResponse> | undefined
+  readonly put: Received<typeof putResponse> | undefined
+  readonly delete: Received<typeof deleteResponse> | undefined
+  readonly txn: EtcdTxnResponse | undefined
+}
+export interface EtcdTxnResponse {
+  readonly header: Received<typeof responseHeader> | undefined
+  readonly succeeded: boolean
+  readonly responses: readonly EtcdOperationResponse[]
+}
+
+const innerTxn = later(() => txnRequest)
+const innerTxnResponse = later(() => txnResponse)
+const requestOperation = message({
   range: one(1, rangeRequest),
   put: one(2, putRequest),
   delete: one(3, deleteRequest),
-}
-const plainResponse = {
+  txn: one(4, innerTxn),
+})
+const responseOperation = message({
   range: one(1, rangeResponse),
   put: one(2, putResponse),
   delete: one(3, deleteResponse),
-}
-/** A transaction in a transaction; the engine needs them one deep. */
-const innerTxn = message({
-  compare: many(1, compare),
-  success: many(2, message(plainOperation)),
-  failure: many(3, message(plainOperation)),
+  txn: one(4, innerTxnResponse),
 })
-const innerTxnResponse = message({ responses: many(3, message(plainResponse)) })
-
-export const requestOperation = message({ ...plainOperation, txn: one(4, innerTxn) })
-export const responseOperation = message({ ...plainResponse, txn: one(4, innerTxnResponse) })
-export const txnRequest = message({
+export const txnRequest: Message<EtcdTxnRequest, ReceivedTxn> = message({
   compare: many(1, compare),
   success: many(2, requestOperation),
   failure: many(3, requestOperation),
 })
-export const txnResponse = message({
-  header: one(1, responseHeader),
+export const txnResponse: Message<SentTxnResponse, EtcdTxnResponse> = message({
+  header,
   succeeded: one(2, bool),
   responses: many(3, responseOperation),
 })
 
 const compactRequest = message({ revision: one(1, int) })
-const compactResponse = message({ header: one(1, responseHeader) })
+const compactResponse = message({ header })
 
-const leaseGrantRequest = message({ ttl: one(1, int), id: one(2, int) })
-const leaseGrantResponse = message({ id: one(2, int), ttl: one(3, int) })
-const leaseRevokeRequest = message({ id: one(1, int) })
-const leaseRevokeResponse = message({ header: one(1, responseHeader) })
-const leaseKeepAliveRequest = message({ id: one(1, int) })
-const leaseKeepAliveResponse = message({ id: one(2, int), ttl: one(3, int) })
-const leaseTimeToLiveRequest = message({ id: one(1, wideInt), keys: one(2, bool) })
+const leaseGrantRequest = message({ ttl: one(1, int), id: one(2, exactInt) })
+const leaseGrantResponse = message({ header, id: one(2, int), ttl: one(3, int) })
+const leaseRevokeRequest = message({ id: one(1, exactInt) })
+const leaseRevokeResponse = message({ header })
+const leaseKeepAliveRequest = message({ id: one(1, exactInt) })
+const leaseKeepAliveResponse = message({ header, id: one(2, int), ttl: one(3, int) })
+const leaseTimeToLiveRequest = message({ id: one(1, exactInt), keys: one(2, bool) })
 const leaseTimeToLiveResponse = message({
+  header,
+  id: one(2, exactInt),
   ttl: one(3, int),
   grantedTtl: one(4, int),
   keys: many(5, latin1),
 })
 const leaseLeasesRequest = message({})
-const leaseLeasesResponse = message({ leases: many(2, message({ id: one(1, wideInt) })) })
+const leaseLeasesResponse = message({ header, leases: many(2, message({ id: one(1, exactInt) })) })
 
+export const watchFilter = { noPut: 0, noDelete: 1 } as const
 export const watchRequest = message({
   create: one(
     1,
@@ -141,10 +200,13 @@ export const watchRequest = message({
       rangeEnd: one(2, latin1),
       startRevision: one(3, int),
       progressNotify: one(4, bool),
+      filters: packed(5),
       prevKv: one(6, bool),
+      watchId: one(7, exactInt),
       fragment: one(8, bool),
     }),
   ),
+  cancel: one(2, message({ watchId: one(1, exactInt) })),
   progress: one(3, message({})),
 })
 export const eventType = { put: 0, delete: 1 } as const
@@ -154,7 +216,7 @@ export const event = message({
   prevKv: one(3, keyValue),
 })
 export const watchResponse = message({
-  header: one(1, responseHeader),
+  header,
   watchId: one(2, int),
   created: one(3, bool),
   canceled: one(4, bool),
@@ -165,19 +227,15 @@ export const watchResponse = message({
 })
 
 const statusRequest = message({})
-export const statusResponse = message({ header: one(1, responseHeader), version: one(2, utf8) })
+export const statusResponse = message({ header, version: one(2, utf8) })
 const memberListRequest = message({})
 const memberListResponse = message({ members: many(2, message({ id: one(1, wideInt) })) })
 const authenticateRequest = message({ name: one(1, utf8), password: one(2, utf8) })
 const authenticateResponse = message({ token: one(2, utf8) })
 
 export type EtcdCompare = Sent<typeof compare>
-export type EtcdOperation = Sent<typeof requestOperation>
-export type EtcdOperationResponse = Received<typeof responseOperation>
 export type EtcdRangeRequest = Sent<typeof rangeRequest>
 export type EtcdRangeResponse = Received<typeof rangeResponse>
-export type EtcdTxnRequest = Sent<typeof txnRequest>
-export type EtcdTxnResponse = Received<typeof txnResponse>
 export type EtcdEvent = Received<typeof event>
 export type EtcdWatchRequest = Sent<typeof watchRequest>
 export type EtcdWatchResponse = Received<typeof watchResponse>
@@ -188,17 +246,33 @@ export interface Method<Request, Response> {
   decode(bytes: Uint8Array): Response
 }
 
-function method<RequestIn, RequestOut, ResponseIn, ResponseOut>(
+/** A method as its server sees it. */
+export interface ServedMethod<Request, Response> {
+  readonly path: string
+  decodeRequest(bytes: Uint8Array): Request
+  encodeResponse(response: Response): Buffer
+}
+
+/** `name` is `Service/Method`. */
+export function method<RequestIn, RequestOut, ResponseIn, ResponseOut>(
   name: string,
   request: Message<RequestIn, RequestOut>,
   response: Message<ResponseIn, ResponseOut>,
-): Method<RequestIn, ResponseOut> {
-  return { path: `/etcdserverpb.${name}`, encode: request.encode, decode: response.decode }
+  packageName = 'etcdserverpb',
+): Method<RequestIn, ResponseOut> & ServedMethod<RequestOut, ResponseIn> {
+  return {
+    path: `/${packageName}.${name}`,
+    encode: request.encode,
+    decode: response.decode,
+    decodeRequest: request.decode,
+    encodeResponse: response.encode,
+  }
 }
 
 export const methods = {
   range: method('KV/Range', rangeRequest, rangeResponse),
   put: method('KV/Put', putRequest, putResponse),
+  deleteRange: method('KV/DeleteRange', deleteRequest, deleteResponse),
   txn: method('KV/Txn', txnRequest, txnResponse),
   compact: method('KV/Compact', compactRequest, compactResponse),
   leaseGrant: method('Lease/LeaseGrant', leaseGrantRequest, leaseGrantResponse),

@@ -51,7 +51,7 @@ const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(arbitrary, { nil: undefined })
 
 const asBytes = (text: string): Buffer => Buffer.from(text, 'latin1')
-const header = { revision: 7 }
+const header = { clusterId: 0n, memberId: 0n, revision: 7, raftTerm: 0 }
 
 const range = fc.record({
   key,
@@ -126,14 +126,18 @@ describe('messages', () => {
       kv === undefined ? undefined : { ...kv, key: asBytes(kv.key) }
     fc.assert(
       fc.property(fc.array(keyValue, { maxLength: 4 }), flag, number, watch, (kvs, more, count, watched) => {
-        const data = rangeResponse.encode({ header, kvs: kvs.map(encoded), more, count })
+        const data = rangeResponse.encode({ header: { revision: 7 }, kvs: kvs.map(encoded), more, count })
         expect(messages.methods.range.decode(data)).toEqual({ header, kvs, more, count })
         const events = watched.events.map((each) => ({
           type: each.type,
           kv: encoded(each.kv),
           prevKv: encoded(each.prevKv),
         }))
-        expect(messages.methods.watch.decode(watchResponse.encode({ ...watched, header, events }))).toEqual({
+        expect(
+          messages.methods.watch.decode(
+            watchResponse.encode({ ...watched, header: { revision: 7 }, events }),
+          ),
+        ).toEqual({
           ...watched,
           header,
         })

@@ -11,7 +11,7 @@ export type DoorName = keyof DoorAddresses
 
 /** Each is loaded only where it is asked for. */
 const starters: Partial<Record<DoorName, (doorway: Doorway, listen: string) => Promise<FrontDoor>>> = {
-  // etcd
+  etcd: async (doorway, listen) => (await import('./etcd/etcd-door.ts')).startEtcdDoor(doorway, listen),
   // ZooKeeper
 }
 

@@ -1,0 +1,112 @@
+import { type ByteString, prefixRange } from '../../../base/bytes.ts'
+import type { CallOptions, KeyValue, LeaseId, WatchEvent } from '../../../contracts/store.ts'
+import type { Doorway } from '../doorway.ts'
+
+/** A lease of the store has the id `assignedFrom + lease`, far from the small numbers that clients choose. */
+const assignedFrom = 0x7000_0000_0000_0000n
+const assignedCount = 2n ** 44n
+/** Followed by an id that a client has chosen. The key hangs on the lease that has this id. */
+const chosenPrefix: ByteString = '\u0000etcd/leases/'
+/** Chosen ids of ended leases that are remembered, for events and reads of old revisions. */
+const endedMax = 10_000
+
+/** A lease that never exists. */
+export const unknownLease: LeaseId = Number.MAX_SAFE_INTEGER
+
+/** The ids by which etcd's clients know the leases of the store. */
+export class LeaseIds {
+  readonly #doorway: Doorway
+  /** As this node's copy has them. */
+  readonly #chosen = new Map<LeaseId, bigint>()
+  readonly #ended = new Map<LeaseId, bigint>()
+
+  constructor(doorway: Doorway) {
+    this.#doorway = doorway
+    doorway.node.host.onSystemChange((events) => (events === undefined ? this.#load() : this.#follow(events)))
+    this.#load()
+  }
+
+  /** 0 for 0. Right once this node's copy has the revision at which the lease was seen: see {@link reach}. */
+  idOf(lease: LeaseId): bigint {
+    if (lease === 0) return 0n
+    return this.#chosen.get(lease) ?? this.#ended.get(lease) ?? assignedFrom + BigInt(lease)
+  }
+
+  /** 0 for 0, and {@link unknownLease} for a chosen id that no lease has. */
+  leaseOf(id: bigint, options: CallOptions): LeaseId | Promise<LeaseId> {
+    if (id === 0n) return 0
+    if (isAssigned(id)) return Number(id - assignedFrom)
+    // Not from this node's copy: the id may have passed to another lease a moment ago.
+    return this.#doorway.own
+      .range({ key: chosenPrefix + id }, options)
+      .then(({ kvs }) => kvs[0]?.lease ?? unknownLease)
+  }
+
+  /** Gives a new lease the id that its client has chosen. False when the id is taken. */
+  async choose(id: bigint, lease: LeaseId, options: CallOptions): Promise<boolean> {
+    if (isAssigned(id)) return false
+    const key = chosenPrefix + id
+    const { succeeded } = await this.#doorway.own.txn(
+      {
+        compare: [{ target: 'version', key, op: '=', value: 0 }],
+        then: [{ op: 'put', key, value: new Uint8Array(0), lease }],
+      },
+      options,
+    )
+    return succeeded
+  }
+
+  /** Waits until {@link idOf} is right for these keys, which another node may have read. */
+  reach(kvs: readonly (KeyValue | undefined)[]): Promise<void> | undefined {
+    const { revision } = this.#doorway.node.host.model
+    const isBehind = kvs.some((kv) => kv !== undefined && kv.lease !== 0 && kv.modRevision > revision)
+    return isBehind ? this.catchUp() : undefined
+  }
+
+  /** Waits until this node's copy has all that was acknowledged before. */
+  catchUp(): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.#doorway.node.host.group.readBarrier((error) => (error === undefined ? resolve() : reject(error))),
+    )
+  }
+
+  /** A key as etcd's clients see it. */
+  show(kv: KeyValue): Omit<KeyValue, 'lease'> & { readonly lease: number | bigint } {
+    return kv.lease === 0 ? kv : { ...kv, lease: this.idOf(kv.lease) }
+  }
+
+  #load(): void {
+    const { model } = this.#doorway.node.host
+    for (const lease of this.#chosen.keys()) this.#end(lease)
+    const { end } = prefixRange(chosenPrefix)
+    for (let key = chosenPrefix, more = true; more; ) {
+      const page = model.range({ key, end })
+      for (const kv of page.kvs) this.#add(kv)
+      key = `${page.kvs.at(-1)?.key}\u0000`
+      more = page.more
+    }
+  }
+
+  #follow(events: readonly WatchEvent[]): void {
+    for (const event of events) {
+      if (event.type === 'put' && event.kv.key.startsWith(chosenPrefix)) this.#add(event.kv)
+      else if (event.previous?.key.startsWith(chosenPrefix)) this.#end(event.previous.lease)
+    }
+  }
+
+  #add({ key, lease }: KeyValue): void {
+    this.#chosen.set(lease, BigInt(key.slice(chosenPrefix.length)))
+  }
+
+  #end(lease: LeaseId): void {
+    const id = this.#chosen.get(lease)
+    if (id === undefined) return
+    this.#chosen.delete(lease)
+    this.#ended.set(lease, id)
+    if (this.#ended.size > endedMax) this.#ended.delete(this.#ended.keys().next().value as LeaseId)
+  }
+}
+
+function isAssigned(id: bigint): boolean {
+  return id > assignedFrom && id < assignedFrom + assignedCount
+}
