@@ -59,13 +59,10 @@ export class NodeStores {
 
   #as(speaker: NodeSpeaker): ClusterStoreOptions {
     const { node, clusterId } = this.#options
-    const endpoints = [ownAddress(node), ...node.members.map(({ address }) => address)]
-    return { endpoints, clusterId, region: node.location.region, node: speaker }
+    const address = node.advertised
+    const endpoints = [address, ...node.members.map((member) => member.address)]
+    return { endpoints, clusterId, region: node.location.region, node: { ...speaker, address } }
   }
-}
-
-function ownAddress(node: ClusterNode): string {
-  return node.members.find(({ id }) => id === node.id)?.address ?? node.address
 }
 
 function shortCut(network: Network, node: ClusterNode): Network {
@@ -78,7 +75,7 @@ function shortCut(network: Network, node: ClusterNode): Network {
   return {
     listen: (address, accept) => network.listen(address, accept),
     connect: async (address, options) => {
-      const isOwn = options?.as === 'node' && (address === node.address || address === ownAddress(node))
+      const isOwn = options?.as === 'node' && (address === node.address || address === node.advertised)
       if (!isOwn) return await network.connect(address, options)
       if (node.isClosing) throw refusal('unavailable', `${address}: this node is closing`)
       return line.connect((connection) => node.accept(connection))

@@ -220,6 +220,11 @@ export class ClusterNode {
     return this.#address
   }
 
+  /** Where the other members reach it. */
+  get advertised(): string {
+    return this.members.find(({ id }) => id === this.id)?.address ?? this.#advertised
+  }
+
   /** Who belongs to the cluster, as this node's copy of group 1 says. */
   get members(): readonly Member[] {
     return this.#book.members

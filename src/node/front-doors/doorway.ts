@@ -72,8 +72,7 @@ export class Doorway {
     if (this.#listener === undefined) return undefined
     const { address, clients } = this.#listener
     const hasTls = this.#options.tls !== undefined
-    const own = this.node.members.find(({ id }) => id === this.node.id)?.address ?? this.node.address
-    return { name: this.#name, address: advertisedDoor(address, own), hasTls, clients }
+    return { name: this.#name, address: advertisedDoor(address, this.node.advertised), hasTls, clients }
   }
 
   /**

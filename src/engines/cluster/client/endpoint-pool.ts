@@ -17,6 +17,8 @@ export type Greeting = Omit<Hello, 'kind' | 'clusterId' | 'from'>
 export interface NodeSpeaker {
   readonly principal: PrincipalRef
   credentials(): Credentials
+  /** Of the node itself, where it is reached without the network: no other copy is nearer. */
+  readonly address?: string
 }
 
 export interface EndpointPoolOptions {
@@ -167,8 +169,11 @@ export class EndpointPool {
    * first. All nodes are dialled in the background, so that there is a choice.
    */
   nearest(): RpcConnection | undefined {
-    this.#wantsAll = true
     const nowMs = this.#nowMs
+    const own = this.#options.node?.address
+    if (own !== undefined && !this.#known.isTroubled(own, nowMs) && this.#open.has(own))
+      return this.readyAt(own)
+    this.#wantsAll = true
     let best: RpcConnection | undefined
     let bestCost = Number.POSITIVE_INFINITY
     for (const { connection, load } of this.#open.values()) {
