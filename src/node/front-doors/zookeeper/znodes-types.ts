@@ -1,5 +1,5 @@
 import type { PrincipalRef } from '../../../access/principal.ts'
-import type { LeaseId, Store } from '../../../contracts/store.ts'
+import type { Compare, LeaseId, Store } from '../../../contracts/store.ts'
 import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
 
 /** Who a connection is for ACLs: `digest` with `user:hash`, `ip` with its address, `x509` with its subject. */
@@ -16,6 +16,11 @@ export interface ZnodeCaller {
   readonly identities: readonly Identity[]
   /** The lease of its session. This is the `ephemeralOwner` of its nodes, so it is the session's id too. */
   readonly session: LeaseId
+  /**
+   * Goes into the compares of each of its writes. It fails once the session has ended or moved to another connection: the write then answers
+   * `sessionMoved`, so that a delayed write never overtakes those of the new connection.
+   */
+  readonly fence?: Compare | undefined
 }
 
 export type ReadName =
