@@ -41,6 +41,11 @@ export class Child {
     return new Child([...(options.wrapper ?? []), process.execPath, script, ...args], options)
   }
 
+  /** A program on the PATH that is not of Node.js. */
+  static program(name: string, args: readonly string[], options: ChildOptions = {}): Child {
+    return new Child([name, ...args], options)
+  }
+
   static command(args: readonly string[], options: ChildOptions = {}): Child {
     return Child.script(command, args, options)
   }
