@@ -89,8 +89,8 @@ export function addCommand<const Takes extends Form = Record<never, never>>(
     const option = new Option(typed, text)
     if (byDefault === required) option.makeOptionMandatory()
     else option.default(byDefault)
-    // `--etcd [port]` without its value is the empty text.
-    if (option.optional) option.preset('')
+    // `--etcd [port]` without its value is 'auto'.
+    if (option.optional) option.preset('auto')
     if (typeof read === 'function') option.argParser(read)
     else if (read !== undefined) option.choices(read)
     command.addOption(option)

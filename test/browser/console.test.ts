@@ -1,4 +1,5 @@
 import { type Althing, open } from 'althing'
+import { Etcd3 } from 'etcd3'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { TestBrowser } from './browser.test-support.ts'
 import { UpCluster } from './local-cluster.test-support.ts'
@@ -14,7 +15,7 @@ let leader = 0
 let served = 0
 
 beforeAll(async () => {
-  cluster = await UpCluster.start(3)
+  cluster = await UpCluster.start(3, '--etcd')
   browser = await TestBrowser.start()
   althing = await open(cluster.url)
   leader = await cluster.leader()
@@ -35,6 +36,16 @@ test('the overview shows three ready members and the one leader', async () => {
   expect(await page.locator('[data-role=leader]').getAttribute('data-member')).toBe(String(leader))
   expect(await page.locator('[data-test=members] .badge.ok').count()).toBe(3)
   await page.locator(`[data-member="${served}"]`, { hasText: 'this page' }).waitFor()
+})
+
+test('the overview shows the front doors, and a client that connects', async () => {
+  const hosts = cluster.etcdOf(2) ?? ''
+  const cells = browser.page.locator('[data-door="2 etcd"] td')
+  await expect.poll(() => cells.allTextContents()).toEqual(['Node 2', 'etcd', '0', hosts, 'off'])
+  const client = new Etcd3({ hosts })
+  onTestFinished(() => client.close())
+  await client.get('any')
+  await cells.nth(2).getByText('1', { exact: true }).waitFor()
 })
 
 test('the header tells the same state as the overview, on every page, and leads to its explanation', async () => {

@@ -10,7 +10,7 @@ const command = fileURLToPath(new URL('../../dist/src/cli/main.js', import.meta.
 interface UpLine {
   readonly url: string
   readonly console: string
-  readonly nodes: readonly { readonly id: number; readonly http: string }[]
+  readonly nodes: readonly { readonly id: number; readonly http: string; readonly etcd?: string }[]
 }
 
 /** `althing up`, as a user would start it, in a folder of its own. */
@@ -21,9 +21,9 @@ export class UpCluster {
   readonly #exited: Promise<void>
   readonly #folder: string
 
-  static async start(nodes: number): Promise<UpCluster> {
+  static async start(nodes: number, ...flags: readonly string[]): Promise<UpCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'althing-console-'))
-    const args = [command, 'up', '--nodes', String(nodes), '--data', join(folder, 'data'), '--json']
+    const args = [command, 'up', '--nodes', String(nodes), '--data', join(folder, 'data'), '--json', ...flags]
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
     const exited = new Promise<void>((resolve) => child.once('exit', () => resolve()))
     const line = await new Promise<string>((resolve, reject) => {
@@ -45,6 +45,10 @@ export class UpCluster {
     const found = this.#nodes.find(({ id }) => id === node)
     if (found === undefined) throw new Error(`there is no node ${node}`)
     return `http://${found.http}/`
+  }
+
+  etcdOf(node: number): string | undefined {
+    return this.#nodes.find(({ id }) => id === node)?.etcd
   }
 
   /** The leader, as node 1 sees it. */

@@ -16,7 +16,7 @@ export function doorPortsFrom(given: Typed<typeof localDoorsForm>): DoorPorts {
   for (const name of doorNames) {
     const text = given[name]
     if (text === undefined) continue
-    const port = text === '' ? 'any' : wholeNumber(`--${name}`, text)
+    const port = text === 'auto' ? 'any' : wholeNumber(`--${name}`, text)
     if (port !== 'any' && (port < 1 || port > 65_535))
       throw invalidArgument(`--${name}`, text, 'a port from 1 to 65535')
     ports[name] = port

@@ -36,7 +36,7 @@ export function DoorsTable({ cluster }: { readonly cluster: ClusterReply }) {
               )}
             </td>
             <td class="mono">{address}</td>
-            <td>{t(hasTls ? 'doors.tlsOn' : 'doors.tlsOff')}</td>
+            <td class="nowrap">{t(hasTls ? 'doors.tlsOn' : 'doors.tlsOff')}</td>
           </tr>
         ))}
       </Table>
