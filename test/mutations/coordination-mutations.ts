@@ -340,8 +340,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'tree-number-of-a-deleted-child-comes-again',
     file: 'coordination/tree/tree-plan.ts',
-    find: 'next: by === 1 ? next + 1 : next }',
-    replace: 'next: next + by }',
+    find: 'const births = node.births + by.births',
+    replace: 'const births = node.births + by.numChildren',
     source:
       'a sequential node that takes the number of one that was deleted stands before older ones in a lock',
     test: 'coordination/tree/tree.test.ts',
@@ -394,8 +394,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'ephemeral-node-without-its-lease',
     file: 'coordination/tree/tree.ts',
-    find: 'leased.push({ ...operation, lease: operation.session.id })',
-    replace: 'leased.push({ ...operation })',
+    find: 'lease: session?.id, leaseMs }',
+    replace: 'leaseMs }',
     source: 'a node that outlives its session holds a lock for ever',
     expected: ['ephemeral-nodes'],
     recipe: 'tree',
@@ -411,9 +411,9 @@ export const coordinationMutations: readonly Mutation[] = [
   },
   {
     name: 'multi-on-what-others-have-changed',
-    file: 'coordination/tree/tree.ts',
-    find: 'compare: plan.compares,',
-    replace: 'compare: plan.compares.slice(0, 0),',
+    file: 'coordination/tree/tree-commit.ts',
+    find: 'store.txn({ compare, then }, options)',
+    replace: 'store.txn({ compare: compare.slice(0, 0), then }, options)',
     source: 'a version that was checked before the write, and not with it',
     expected: ['tree-numbers', 'tree-multi', 'counted-once'],
     recipe: 'tree',

@@ -1,251 +1,280 @@
-import { type ByteString, textFromBytes } from '../../base/bytes.ts'
-import { jsonBytes } from '../../base/json-bytes.ts'
-import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { Compare, KeyValue, LeaseId, Operation, TxnReply } from '../../contracts/store.ts'
-import { childrenRange, containerKey, counterKey, nodeKey, parentOf } from './tree-path.ts'
-import type { NodeKind, NodeStat, TreeConflict, TreeOperation } from './tree-types.ts'
+import { type AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import type { LeaseId } from '../../contracts/store.ts'
+import { type AclEntry, isSpent, noData, nodeFrom, type PathRead, type TreeNode } from './tree-node.ts'
+import { parentOf } from './tree-path.ts'
+import type { NodeKind, TreeConflict } from './tree-types.ts'
 
-const kinds: readonly NodeKind[] = ['persistent', 'ephemeral', 'container', 'ttl']
+interface NewNode {
+  readonly path: string
+  readonly data?: Uint8Array | null | undefined
+  readonly kind?: NodeKind | undefined
+  /** Default: open to all. */
+  readonly acl?: readonly AclEntry[] | undefined
+  /** An `ephemeral` node needs one. A `ttl` node needs this or `ttlMs`. */
+  readonly lease?: LeaseId | undefined
+  readonly ttlMs?: number | undefined
+}
 
-/** A node as the plan sees it: as it was read, and as what is planned so far makes it. */
-interface PlannedNode {
-  readonly kind: NodeKind
+/** A node of another tree, created or overwritten as it is there. Its parent must exist, and does not count it. */
+export interface RestoredNode extends NewNode {
+  readonly ctime: number
+  readonly mtime: number
   readonly version: number
+  readonly aversion: number
+  /** The number of its next sequential child: `(cversion + numChildren) / 2` of a ZooKeeper's stat. It never goes back. */
+  readonly births: number
 }
 
-/** How children came and went. */
-interface ChildCounter {
-  readonly cversion: number
-  /** Of the next sequential child. */
-  readonly next: number
+interface AtVersion {
+  readonly path: string
+  readonly version?: number | undefined
 }
 
-/** An operation with the lease on which its node is to hang. */
-export type LeasedOperation = TreeOperation & { readonly lease?: LeaseId }
+export type TreeStep =
+  | ({ readonly op: 'create'; readonly sequential?: boolean | undefined } & NewNode)
+  | ({ readonly op: 'restore' } & RestoredNode)
+  | ({ readonly op: 'set'; readonly data: Uint8Array | null; readonly lease?: LeaseId } & AtVersion)
+  /** `version` is the `aversion`. */
+  | ({ readonly op: 'setAcl'; readonly acl: readonly AclEntry[] | undefined } & AtVersion)
+  | ({ readonly op: 'delete' | 'check' } & AtVersion)
+  /** Deletes a node that {@link isSpent}; `not-empty` for another. */
+  | { readonly op: 'expire'; readonly path: string }
 
-/** What `readsOf` reads of a path. */
-interface PathRead {
-  readonly node: KeyValue | undefined
-  readonly counter: KeyValue | undefined
-  readonly children: number
+export type Permission = 'read' | 'write' | 'create' | 'delete' | 'admin'
+
+export interface TreePlanOptions {
+  /** Undefined: it was not read, and is taken to be missing. */
+  readonly read: (path: string) => PathRead | undefined
+  readonly nowMs: number
+  /** Throws if the caller may not do this at the node. */
+  readonly permit?: ((node: TreeNode, permission: Permission) => void) | undefined
 }
 
-/** The reads that a plan needs: three for each path. */
-export function readsOf(paths: readonly string[]): readonly Operation[] {
-  return paths.flatMap((path): Operation[] => [
-    { op: 'range', key: nodeKey(path) },
-    { op: 'range', key: counterKey(path) },
-    { op: 'range', ...childrenRange(path), countOnly: true },
-  ])
+/** A step's node as the step left it. Revisions of the planned transaction are `Infinity`. */
+export interface StepResult {
+  readonly path: string
+  readonly node: TreeNode | undefined
 }
 
-export function readPaths(paths: readonly string[], reply: TxnReply): ReadonlyMap<string, PathRead> {
-  const ranges = reply.replies.map((each) => (each.op === 'range' ? each : undefined))
-  return new Map(
-    paths.map((path, index) => {
-      const [node, counter, children] = ranges.slice(index * 3, index * 3 + 3)
-      return [path, { node: node?.kvs[0], counter: counter?.kvs[0], children: children?.count ?? 0 }]
-    }),
-  )
+export interface NodeChange {
+  readonly type: 'created' | 'deleted' | 'dataChanged'
+  readonly path: string
 }
 
-/**
- * Operations, one after the other, on what was read of their paths: pure. What comes out is one transaction that compares the revision of all that was read. Deletions
- * see no child that comes meanwhile, since its coming changes the counter of its parent.
- */
+/** One path: as it was read, as the steps so far have made it, and what they relied on. */
+export interface Draft {
+  readonly path: string
+  readonly read: PathRead
+  readonly stored: TreeNode | undefined
+  node: TreeNode | undefined
+  /** The stored node was deleted. */
+  isDeleted: boolean
+  /** `node` was created or restored. */
+  isNew: boolean
+  sets: number
+  haveChildrenChanged: boolean
+  /** A step relied on its version. */
+  isPinned: boolean
+  /** A step relied on `births`, or gave it a value. */
+  isNumbered: boolean
+}
+
+const unread: PathRead = { node: undefined, numChildren: 0 }
+const planned = Number.POSITIVE_INFINITY
+
+/** Steps, one after the other, on what was read of their paths, with ZooKeeper's refusals in its order. Pure; `transactionOf` makes one transaction of it. */
 export class TreePlan {
-  readonly #reads: ReadonlyMap<string, PathRead>
-  readonly #nodes = new Map<string, PlannedNode | undefined>()
-  readonly #counters = new Map<string, ChildCounter>()
-  readonly #children = new Map<string, number>()
-  readonly #writes = new Map<ByteString, Operation>()
-  readonly #touched = new Set<string>()
+  readonly drafts = new Map<string, Draft>()
+  readonly changes: NodeChange[] = []
+  readonly #options: TreePlanOptions
 
-  constructor(reads: ReadonlyMap<string, PathRead>) {
-    this.#reads = reads
-    for (const [path, { node, counter, children }] of reads) {
-      this.#nodes.set(path, path === '/' ? { kind: 'persistent', version: 0 } : plannedNode(node))
-      this.#counters.set(path, decodeCounter(counter))
-      this.#children.set(path, children)
-    }
+  constructor(options: TreePlanOptions) {
+    this.#options = options
   }
 
-  get writes(): readonly Operation[] {
-    return [...this.#writes.values()]
+  apply(step: TreeStep): StepResult {
+    const path = this.#apply(step) ?? step.path
+    return { path, node: this.#draft(path).node }
   }
 
-  /** Sequential nodes: their keys were not read, and must not be there. */
-  get fresh(): readonly string[] {
-    return [...this.#touched].filter((path) => !this.#reads.has(path))
-  }
-
-  /** What tells, of a plan that was refused, whether a number was taken by hand: see {@link takenByHand}. */
-  get freshReads(): readonly Extract<Operation, { op: 'range' }>[] {
-    return this.fresh.flatMap((path) => [
-      { op: 'range', key: nodeKey(path), keysOnly: true },
-      { op: 'range', key: counterKey(parentOf(path)), keysOnly: true },
-    ])
-  }
-
-  get compares(): readonly Compare[] {
-    const fresh = this.fresh.map(
-      (path): Compare => ({ target: 'createRevision', key: nodeKey(path), op: '=', value: 0 }),
-    )
-    return [...fresh, ...this.#readCompares()]
-  }
-
-  #readCompares(): readonly Compare[] {
-    return [...this.#reads].flatMap(([path, { node, counter }]): Compare[] => [
-      { target: 'modRevision', key: nodeKey(path), op: '=', value: node?.modRevision ?? 0 },
-      { target: 'modRevision', key: counterKey(path), op: '=', value: counter?.modRevision ?? 0 },
-    ])
-  }
-
-  /** A node that has the next number though the counter of its parent has not moved on: it was not created as a sequential one. */
-  takenByHand(reply: TxnReply): string | undefined {
-    const kvs = reply.replies.map((each) => (each.op === 'range' ? each.kvs[0] : undefined))
-    return this.fresh.find((path, index) => {
-      const counter = this.#reads.get(parentOf(path))?.counter
-      return kvs[index * 2] !== undefined && kvs[index * 2 + 1]?.modRevision === counter?.modRevision
-    })
-  }
-
-  /** Returns the path of the node, with its number where it has one. */
-  apply(operation: LeasedOperation): string {
-    switch (operation.op) {
+  /** Returns the path where it is not the step's own. */
+  #apply(step: TreeStep): string | void {
+    switch (step.op) {
       case 'create':
-        return this.#create(operation)
+        return this.#create(step)
+      case 'restore':
+        return this.#restore(step)
       case 'set':
-        this.#set(operation)
-        return operation.path
+        return this.#set(step)
+      case 'setAcl':
+        return this.#setAcl(step)
       case 'delete':
-        this.#delete(operation)
-        return operation.path
+        return this.#delete(step)
+      case 'expire':
+        return this.#expire(step.path)
       case 'check':
-        this.#existing(operation.path, operation.version)
-        return operation.path
+        this.#existing(step.path, 'read')
+        return this.#expectVersion(step)
     }
   }
 
-  #create(operation: Extract<LeasedOperation, { op: 'create' }>): string {
-    const { kind = 'persistent', sequential = false, data = new Uint8Array(0), lease = 0 } = operation
-    const parent = parentOf(operation.path)
-    const above = this.#nodes.get(parent)
-    if (above === undefined) throw noNode(parent)
-    if (above.kind === 'ephemeral' || above.kind === 'ttl')
-      throw conflict('no-children-allowed', parent, `${above.kind} nodes have no children`)
-    const { next } = this.#counterOf(parent)
-    const path = sequential ? operation.path + String(next).padStart(10, '0') : operation.path
-    if (this.#nodes.get(path) !== undefined) throw conflict('node-exists', path, 'it exists already')
-    this.#touch(path)
-    this.#nodes.set(path, { kind, version: 0 })
-    this.#write({ op: 'put', key: nodeKey(path), value: encodeNode(kind, data), lease })
-    if (kind === 'container') this.#write({ op: 'put', key: containerKey(path), value: new Uint8Array(0) })
-    this.#count(parent, 1)
+  #create(step: Extract<TreeStep, { op: 'create' }>): string {
+    const parent = parentOf(step.path)
+    const above = this.#existing(parent, 'create')
+    const path = step.sequential === true ? step.path + String(above.births).padStart(10, '0') : step.path
+    const draft = this.#draft(path)
+    if (draft.node !== undefined) throw conflict('node-exists', path, 'it exists already')
+    expectFertile(parent, above)
+    if (step.sequential === true) this.#draft(parent).isNumbered = true
+    draft.node = newNode(step, this.#options.nowMs)
+    draft.isNew = true
+    this.#countChild(parent, { births: 1, numChildren: 1 })
+    this.changes.push({ type: 'created', path })
     return path
   }
 
-  #set({ path, data, version, lease }: Extract<LeasedOperation, { op: 'set' }>): void {
-    const node = this.#existing(path, version)
-    if (path === '/') throw invalidArgument('path', path, 'one below the root, which has no data')
-    this.#touch(path)
-    this.#nodes.set(path, { ...node, version: node.version + 1 })
-    const value = encodeNode(node.kind, data)
-    this.#write({ op: 'put', key: nodeKey(path), value, lease: lease ?? 'keep' })
+  #restore(step: RestoredNode): void {
+    const { path, ctime, mtime, version, aversion } = step
+    const draft = this.#draft(path)
+    const before = draft.node
+    if (before === undefined) {
+      expectFertile(parentOf(path), this.#existing(parentOf(path)))
+      this.#countChild(parentOf(path), { births: 0, numChildren: 1 })
+      this.#draft(parentOf(path)).isNumbered = true
+    }
+    const fresh = newNode(step, ctime)
+    const { czxid, pzxid, numChildren, births: birthsBefore } = before ?? fresh
+    if (numChildren > 0) expectFertile(path, fresh)
+    const births = Math.max(step.births, birthsBefore)
+    draft.node = { ...fresh, mtime, version, aversion, czxid, pzxid, numChildren, births }
+    draft.isNew = draft.isPinned = true
+    draft.isNumbered ||= births > birthsBefore
+    this.changes.push({ type: before === undefined ? 'created' : 'dataChanged', path })
   }
 
-  #delete({ path, version }: Extract<LeasedOperation, { op: 'delete' }>): void {
-    const node = this.#existing(path, version)
+  #set(step: Extract<TreeStep, { op: 'set' }>): void {
+    const { path, data } = step
+    const node = this.#existing(path, 'write')
+    this.#expectVersion(step)
+    const draft = this.#draft(path)
+    const { lease = node.lease } = step
+    draft.node = {
+      ...node,
+      data,
+      lease,
+      version: node.version + 1,
+      mzxid: planned,
+      mtime: this.#options.nowMs,
+    }
+    draft.sets++
+    // The lease of a ttl node changes with its data.
+    draft.isPinned ||= node.kind === 'ttl' && node.lease !== 0
+    this.changes.push({ type: 'dataChanged', path })
+  }
+
+  #setAcl({ path, acl, version }: Extract<TreeStep, { op: 'setAcl' }>): void {
+    const node = this.#existing(path, 'admin')
+    if (version !== undefined && version !== node.aversion)
+      throw conflict('bad-version', path, `the version of its ACL is ${node.aversion}, not ${version}`)
+    this.#draft(path).node = { ...node, acl, aversion: node.aversion + 1 }
+  }
+
+  #delete(step: AtVersion): void {
+    const { path } = step
     if (path === '/') throw invalidArgument('path', path, 'one below the root, which stays')
-    const children = this.#children.get(path) ?? 0
-    if (children > 0) throw conflict('not-empty', path, `it has ${children} children`)
-    this.#touch(path)
-    this.#nodes.set(path, undefined)
-    this.#write({ op: 'delete', key: nodeKey(path) })
-    this.#writes.set(counterKey(path), { op: 'delete', key: counterKey(path) })
-    if (node.kind === 'container') this.#write({ op: 'delete', key: containerKey(path) })
-    this.#count(parentOf(path), -1)
+    this.#existing(parentOf(path), 'delete')
+    const { numChildren } = this.#existing(path)
+    this.#expectVersion(step)
+    if (numChildren > 0) throw conflict('not-empty', path, `it has ${numChildren} children`)
+    const draft = this.#draft(path)
+    draft.node = undefined
+    draft.isDeleted = draft.stored !== undefined
+    draft.isNew = draft.isNumbered = draft.haveChildrenChanged = false
+    this.#countChild(parentOf(path), { births: 0, numChildren: -1 })
+    this.changes.push({ type: 'deleted', path })
   }
 
-  #existing(path: string, version: number | undefined): PlannedNode {
-    const node = this.#nodes.get(path)
+  #expire(path: string): void {
+    const node = this.#existing(path)
+    if (!isSpent(node, this.#options.nowMs)) throw conflict('not-empty', path, 'it is still in use')
+    this.#delete({ path, version: node.version })
+  }
+
+  #existing(path: string, permission?: Permission): TreeNode {
+    const { node } = this.#draft(path)
     if (node === undefined) throw noNode(path)
-    if (version !== undefined && version !== node.version)
-      throw conflict('bad-version', path, `its version is ${node.version}, not ${version}`)
+    if (permission !== undefined) this.#options.permit?.(node, permission)
     return node
   }
 
-  #counterOf(path: string): ChildCounter {
-    return this.#counters.get(path) ?? { cversion: 0, next: 0 }
+  #expectVersion({ path, version }: AtVersion): void {
+    if (version === undefined) return
+    const found = this.#existing(path).version
+    if (version !== found) throw conflict('bad-version', path, `its version is ${found}, not ${version}`)
+    this.#draft(path).isPinned = true
   }
 
-  /** A child came (1) or went (-1). The number grows with each that comes, as in ZooKeeper. */
-  #count(parent: string, by: 1 | -1): void {
-    const { cversion, next } = this.#counterOf(parent)
-    const counter = { cversion: cversion + 1, next: by === 1 ? next + 1 : next }
-    this.#counters.set(parent, counter)
-    this.#children.set(parent, (this.#children.get(parent) ?? 0) + by)
-    const key = counterKey(parent)
-    this.#writes.set(key, { op: 'put', key, value: jsonBytes(counter) })
+  #countChild(parent: string, by: Pick<TreeNode, 'births' | 'numChildren'>): void {
+    const node = this.#existing(parent)
+    const draft = this.#draft(parent)
+    const births = node.births + by.births
+    draft.node = { ...node, births, numChildren: node.numChildren + by.numChildren, pzxid: planned }
+    draft.haveChildrenChanged = true
   }
 
-  /** A key is written once in a transaction. */
-  #touch(path: string): void {
-    if (this.#touched.has(path)) throw invalidArgument('path', path, 'changed at most once in a multi')
-    this.#touched.add(path)
-  }
-
-  #write(operation: Extract<Operation, { op: 'put' | 'delete' }>): void {
-    this.#writes.set(operation.key, operation)
+  #draft(path: string): Draft {
+    const known = this.drafts.get(path)
+    if (known !== undefined) return known
+    const read = this.#options.read(path) ?? unread
+    const stored = nodeFrom(path, read)
+    const draft: Draft = {
+      path,
+      read,
+      stored,
+      node: stored,
+      isDeleted: false,
+      isNew: false,
+      sets: 0,
+      haveChildrenChanged: false,
+      isPinned: false,
+      isNumbered: false,
+    }
+    this.drafts.set(path, draft)
+    return draft
   }
 }
 
-export function kindOf({ value }: KeyValue): NodeKind {
-  return kinds[value[0] ?? 0] ?? 'persistent'
-}
-
-export function dataOf({ value }: KeyValue): Uint8Array {
-  return value.subarray(1)
-}
-
-export function statOf(node: KeyValue, counter: KeyValue | undefined, numChildren: number): NodeStat {
-  const kind = kindOf(node)
+function newNode(
+  { kind = 'persistent', data = noData, acl, lease = 0, ttlMs }: NewNode,
+  nowMs: number,
+): TreeNode {
   return {
     kind,
-    czxid: node.createRevision,
-    mzxid: node.modRevision,
-    pzxid: counter?.modRevision ?? 0,
-    version: node.version - 1,
-    cversion: decodeCounter(counter).cversion,
-    ephemeralOwner: kind === 'ephemeral' ? node.lease : 0,
-    dataLength: node.value.byteLength - 1,
-    numChildren,
+    data,
+    acl,
+    czxid: planned,
+    mzxid: planned,
+    pzxid: 0,
+    ctime: nowMs,
+    mtime: nowMs,
+    version: 0,
+    aversion: 0,
+    births: 0,
+    numChildren: 0,
+    lease,
+    ttlMs,
   }
+}
+
+function expectFertile(path: string, node: TreeNode): void {
+  if (node.kind === 'ephemeral' || (node.kind === 'ttl' && node.ttlMs === undefined))
+    throw conflict('no-children-allowed', path, `${node.kind} nodes have no children`)
 }
 
 export function noNode(path: string): AlthingError {
   return refusal('not-found', `there is no node ${path}`, { path })
 }
 
-export function conflict(reason: TreeConflict, path: string, why: string): AlthingError {
+function conflict(reason: TreeConflict, path: string, why: string): AlthingError {
   return refusal('conflict', `node ${path}: ${why}`, { path, reason })
-}
-
-function plannedNode(kv: KeyValue | undefined): PlannedNode | undefined {
-  return kv === undefined ? undefined : { kind: kindOf(kv), version: kv.version - 1 }
-}
-
-function encodeNode(kind: NodeKind, data: Uint8Array): Uint8Array {
-  const value = new Uint8Array(data.byteLength + 1)
-  value[0] = kinds.indexOf(kind)
-  value.set(data, 1)
-  return value
-}
-
-function decodeCounter(kv: KeyValue | undefined): ChildCounter {
-  if (kv === undefined) return { cversion: 0, next: 0 }
-  const counter = JSON.parse(textFromBytes(kv.value)) as Partial<ChildCounter> | null
-  if (typeof counter?.cversion === 'number' && typeof counter.next === 'number')
-    return counter as ChildCounter
-  throw refusal('corrupt', `${kv.key} is no counter of children`, { key: kv.key })
 }

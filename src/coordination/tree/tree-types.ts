@@ -41,11 +41,11 @@ export interface NodeStat {
   readonly czxid: number
   /** Revision of its last data. */
   readonly mzxid: number
-  /** Revision of the last creation or deletion of a child; what ends with its lease is not counted. 0: none. */
+  /** Revision of the last creation or deletion of a child. What ends with its lease is counted a moment later, and only where a ZooKeeper door runs. 0: none. */
   readonly pzxid: number
   /** How often its data was set since its creation. */
   readonly version: number
-  /** How often a child was created or deleted; what ends with its lease is not counted. */
+  /** How often a child came or went. */
   readonly cversion: number
   /** The session of an ephemeral node; 0 for others. */
   readonly ephemeralOwner: LeaseId

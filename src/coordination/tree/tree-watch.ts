@@ -81,8 +81,8 @@ function treeEvent(event: WatchEvent): TreeEvent {
   if (event.type === 'delete')
     return { type: 'deleted', path: pathOf(event.key, nodesPrefix), revision: event.modRevision }
   const { key, version, modRevision } = event.kv
-  const type = version === 1 ? 'created' : 'data-changed'
-  return { type, path: pathOf(key, nodesPrefix), revision: modRevision }
+  const path = pathOf(key, nodesPrefix)
+  return { type: version === 1 && path !== '/' ? 'created' : 'data-changed', path, revision: modRevision }
 }
 
 function forgotten(revision: number): AlthingError {

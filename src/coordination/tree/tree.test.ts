@@ -83,7 +83,7 @@ describe('nodes', () => {
       await expect(tree.create('/app/e/below')).rejects.toMatchObject(
         reason('conflict', 'no-children-allowed'),
       )
-      const long = `/${Array.from({ length: 33 }, () => 'x').join('/')}`
+      const long = `/${Array.from({ length: 1_001 }, () => 'x').join('/')}`
       for (const wrong of ['', 'app', '/app/', '//', '/a/../b', '/.', long, '/a\u0000'])
         await expect(tree.create(wrong), wrong).rejects.toMatchObject({ code: 'invalid-argument' })
       await expect(tree.delete('/')).rejects.toMatchObject({ code: 'invalid-argument' })

@@ -1,8 +1,8 @@
 import { eachWithAnySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, LeaseId, ReadOptions } from '../../contracts/store.ts'
+import { type AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import type { CallOptions, ReadOptions } from '../../contracts/store.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
 import type { Timer } from '../../contracts/world.ts'
 import type { Requirements } from '../guarantees.ts'
@@ -11,28 +11,20 @@ import { leaseTtlMs, wholeNumber } from '../names.ts'
 import { type WaitOptions, waitLimit } from '../primitives/call-limit.ts'
 import { readWholeRange } from '../range-pages.ts'
 import { Service, type ServiceOptions } from '../service.ts'
+import { type CommittedStep, commitSteps, readPaths } from './tree-commit.ts'
+import { isSpent, noData, nodeFrom, nodeKinds, statOf, type TreeNode } from './tree-node.ts'
 import {
+  checkPath,
   childrenRange,
   containersPrefix,
   nameOf,
   nodesPrefix,
   parentOf,
   pathOf,
-  segmentsOf,
 } from './tree-path.ts'
-import {
-  conflict,
-  dataOf,
-  type LeasedOperation,
-  noNode,
-  readPaths,
-  readsOf,
-  statOf,
-  TreePlan,
-} from './tree-plan.ts'
+import { noNode } from './tree-plan.ts'
 import type {
   CreateOptions,
-  NodeKind,
   NodeStat,
   NodeState,
   TreeChange,
@@ -51,10 +43,8 @@ export const treeRequirements: Requirements = {
 
 export const treeDefaults = { sessionTtl: '10s', sweepMs: 60_000 } as const
 
-/** Each operation reads two paths, of three keys: within the bounds of a transaction. */
-const operationsMax = 20
-/** So often may others change what a call has read: then `conflict`, to be tried again. */
-const attemptsMax = 200
+/** How many of them fit into one transaction depends on what they do: 20 always fit. */
+const operationsMax = 128
 
 export type TreeOptions = ServiceOptions
 
@@ -97,9 +87,9 @@ export class Tree extends Service {
 
   /** Rejects with `not-found`. */
   async getData(path: string, options?: ReadOptions): Promise<NodeState> {
-    const state = await this.#read(path, options)
-    if (state.found === undefined) throw noNode(path)
-    return { ...state.found, revision: state.revision }
+    const { node, revision } = await this.#read(path, options)
+    if (node === undefined) throw noNode(path)
+    return { data: node.data ?? noData, stat: statOf(node), revision }
   }
 
   /** `version`: only if it is this; -1 and absent: whatever it is. Returns its new version's revision. */
@@ -115,7 +105,8 @@ export class Tree extends Service {
 
   /** Its stat; undefined when it is not there. */
   async exists(path: string, options?: ReadOptions): Promise<NodeStat | undefined> {
-    return (await this.#read(path, options)).found?.stat
+    const { node } = await this.#read(path, options)
+    return node === undefined ? undefined : statOf(node)
   }
 
   /** The names of its children, in order, and of which revision this is. Rejects with `not-found`. */
@@ -123,7 +114,7 @@ export class Tree extends Service {
     path: string,
     options?: ReadOptions,
   ): Promise<{ readonly names: readonly string[]; readonly revision: number }> {
-    segmentsOf(path)
+    checkPath(path)
     this.assertOpen()
     const { kvs, revision } = await readWholeRange(
       this.store,
@@ -143,25 +134,16 @@ export class Tree extends Service {
     await this.#dropEmptyContainers(parentOf(path)).catch(() => 0)
   }
 
-  /** All of up to 20 operations, one after the other, in one transaction, or none. Each path is changed at most once. */
+  /** All operations, one after the other, in one transaction, or none. Rejects with `too-large` if they do not fit into one; 20 always do. */
   async multi(
     operations: readonly TreeOperation[],
     options: CallOptions = {},
   ): Promise<readonly TreeResult[]> {
     if (operations.length === 0 || operations.length > operationsMax)
       throw invalidArgument('operations', operations.length, `1 to ${operationsMax}`)
-    for (const operation of operations) checkOperation(operation)
+    const steps = operations.map(stepOf)
     this.assertOpen()
-    const paths = [...new Set(operations.flatMap(({ path }) => [path, parentOf(path)]))]
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const done = await this.#attempt(paths, operations, options)
-      if (done !== undefined) return done
-    }
-    throw new AlthingError('conflict', `others changed these nodes each of ${attemptsMax} times`, {
-      outcome: 'none',
-      retryable: true,
-      details: { paths },
-    })
+    return await commitSteps({ store: this.store, world: this.world }, steps, options)
   }
 
   /**
@@ -174,7 +156,7 @@ export class Tree extends Service {
     kind: WatchKind,
     options: { readonly after: number } & WaitOptions,
   ): Promise<TreeEvent> {
-    segmentsOf(path)
+    checkPath(path)
     if (!['data', 'exist', 'child'].includes(kind))
       throw invalidArgument('kind', kind, "'data', 'exist' or 'child'")
     wholeNumber('after', options.after, 0, Number.MAX_SAFE_INTEGER)
@@ -193,7 +175,7 @@ export class Tree extends Service {
     path: string,
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
   ): AsyncIterable<TreeChange> {
-    segmentsOf(path)
+    checkPath(path)
     return eachWithAnySignal([options.signal, this.closing], (either) =>
       changesBelow(this.store, path, options.after, either),
     )
@@ -214,112 +196,25 @@ export class Tree extends Service {
     return dropped
   }
 
-  /** Undefined when others changed what was read before it was written. */
-  async #attempt(
-    paths: readonly string[],
-    operations: readonly TreeOperation[],
-    options: CallOptions,
-  ): Promise<readonly TreeResult[] | undefined> {
-    const reads = readPaths(paths, await this.store.txn({ then: readsOf(paths) }, options))
-    // Refused operations are refused before any lease is granted for them.
-    applyAll(new TreePlan(reads), operations)
-    const leased = await this.#withLeases(operations, reads, options)
-    const plan = new TreePlan(reads)
-    const made = applyAll(plan, leased.operations)
-    try {
-      const reply = await this.store.txn(
-        {
-          compare: plan.compares,
-          then: plan.writes,
-          else: plan.freshReads,
-        },
-        options,
-      )
-      if (reply.succeeded) {
-        await this.#revoke(leased.former)
-        return made.map((path) => ({ path, revision: reply.revision }))
-      }
-      const taken = plan.takenByHand(reply)
-      if (taken !== undefined) throw conflict('node-exists', taken, 'it exists already')
-    } catch (error) {
-      if (isAlthingError(error) && error.outcome === 'none') await this.#revoke(leased.granted)
-      throw error
-    }
-    await this.#revoke(leased.granted)
-    return undefined
-  }
-
-  /** Ephemeral nodes hang on their session; each ttl node on a lease of its own, which nobody renews. */
-  async #withLeases(
-    operations: readonly TreeOperation[],
-    reads: ReturnType<typeof readPaths>,
-    options: CallOptions,
-  ): Promise<{
-    readonly operations: readonly LeasedOperation[]
-    readonly granted: readonly LeaseId[]
-    readonly former: readonly LeaseId[]
-  }> {
-    const granted: LeaseId[] = []
-    const former: LeaseId[] = []
-    const grant = async (ttlMs: number): Promise<LeaseId> => {
-      const { lease } = await this.store.grantLease({ ttlMs }, options)
-      granted.push(lease)
-      return lease
-    }
-    const leased: LeasedOperation[] = []
-    for (const operation of operations) {
-      const lease = reads.get(operation.path)?.node?.lease ?? 0
-      const isTtl = this.#isTtl(operation, reads)
-      if (operation.op === 'create' && operation.session !== undefined)
-        leased.push({ ...operation, lease: operation.session.id })
-      else if (operation.op === 'create' && operation.ttl !== undefined)
-        leased.push({ ...operation, lease: await grant(leaseTtlMs('ttl', operation.ttl)) })
-      else if (operation.op === 'set' && isTtl) {
-        former.push(lease)
-        leased.push({ ...operation, lease: await grant(await this.#ttlOf(lease, operation.path, options)) })
-      } else leased.push(operation)
-    }
-    return { operations: leased, granted, former }
-  }
-
-  #isTtl({ path }: TreeOperation, reads: ReturnType<typeof readPaths>): boolean {
-    const node = reads.get(path)?.node
-    return node !== undefined && statOf(node, undefined, 0).kind === 'ttl'
-  }
-
-  async #ttlOf(lease: LeaseId, path: string, options: CallOptions): Promise<number> {
-    const found = (await this.store.leases(options)).find((each) => each.lease === lease)
-    if (found === undefined) throw noNode(path)
-    return found.ttlMs
-  }
-
-  async #revoke(leases: readonly LeaseId[]): Promise<void> {
-    for (const lease of leases) await this.store.revokeLease(lease).catch(() => {})
-  }
-
   async #read(
     path: string,
     options: ReadOptions = {},
-  ): Promise<{ readonly found: Omit<NodeState, 'revision'> | undefined; readonly revision: number }> {
-    segmentsOf(path)
+  ): Promise<{ readonly node: TreeNode | undefined; readonly revision: number }> {
+    checkPath(path)
     this.assertOpen()
-    const reply = await this.store.txn({ then: readsOf([path]) }, options)
-    const read = readPaths([path], reply).get(path)
-    const { revision } = reply
-    if (path === '/' && read !== undefined) return { found: rootState(read.counter, read.children), revision }
-    if (read?.node === undefined) return { found: undefined, revision }
-    const { node, counter, children } = read
-    return { found: { data: dataOf(node), stat: statOf(node, counter, children) }, revision }
+    const { reads, revision } = await readPaths(this.store, [path], options)
+    const read = reads.get(path)
+    return { node: read === undefined ? undefined : nodeFrom(path, read), revision }
   }
 
   /** Upwards, as long as there are such. Returns how many. */
   async #dropEmptyContainers(path: string): Promise<number> {
     let dropped = 0
     for (let at = path; at !== '/'; at = parentOf(at)) {
-      const stat = await this.exists(at)
-      if (stat?.kind !== 'container' || stat.numChildren > 0 || stat.cversion === 0) return dropped
+      const { node } = await this.#read(at)
+      if (node === undefined || !isSpent(node, this.world.clock.wallMs())) return dropped
       try {
-        await this.multi([{ op: 'delete', path: at }])
+        await commitSteps({ store: this.store, world: this.world }, [{ op: 'expire', path: at }])
         dropped += 1
       } catch (error) {
         // Another was faster, or it has a child again.
@@ -344,10 +239,6 @@ export class Tree extends Service {
   }
 }
 
-function applyAll(plan: TreePlan, operations: readonly LeasedOperation[]): readonly string[] {
-  return operations.map((operation) => plan.apply(operation))
-}
-
 function sessionOn(lease: KeptLease, onEnd: () => void): TreeSession {
   lease.lost.addEventListener('abort', onEnd, { once: true })
   const close = async (): Promise<void> => {
@@ -365,30 +256,33 @@ function sessionOn(lease: KeptLease, onEnd: () => void): TreeSession {
   }
 }
 
-function checkOperation(operation: TreeOperation): void {
-  const names = segmentsOf(operation.path)
-  const version = operation.op === 'create' ? undefined : operation.version
+function stepOf(operation: TreeOperation): CommittedStep {
+  if (operation.op === 'create') return creationOf(operation)
+  const { path, version } = operation
+  checkPath(path)
   if (version !== undefined) wholeNumber('version', version, 0, Number.MAX_SAFE_INTEGER)
-  if (operation.op !== 'create') return
-  if (names.length === 0) throw invalidArgument('path', operation.path, 'one below the root')
-  const { kind = 'persistent', session, ttl } = operation
-  const kinds: readonly NodeKind[] = ['persistent', 'ephemeral', 'container', 'ttl']
-  if (!kinds.includes(kind)) throw invalidArgument('kind', kind, kinds.join(', '))
+  if (operation.op === 'set') return { op: 'set', path, version, data: operation.data }
+  if (operation.op === 'delete' || operation.op === 'check') return { op: operation.op, path, version }
+  throw invalidArgument('op', (operation as { op: unknown }).op, 'create, set, delete or check')
+}
+
+function creationOf(operation: Extract<TreeOperation, { op: 'create' }>): CommittedStep {
+  const { path, data, kind = 'persistent', sequential = false, session, ttl } = operation
+  // The number may be the whole name, as in `/queue/`.
+  checkPath(sequential && typeof path === 'string' && path.endsWith('/') ? `${path}0` : path)
+  if (path === '/' && !sequential) throw invalidArgument('path', path, 'one below the root')
+  if (!nodeKinds.includes(kind)) throw invalidArgument('kind', kind, nodeKinds.join(', '))
   if ((kind === 'ephemeral') !== (session !== undefined))
     throw invalidArgument('session', session?.id, 'given for an ephemeral node, and only there')
   if ((kind === 'ttl') !== (ttl !== undefined))
     throw invalidArgument('ttl', ttl, 'given for a ttl node, and only there')
-  if (ttl !== undefined) leaseTtlMs('ttl', ttl)
+  const leaseMs = ttl === undefined ? undefined : leaseTtlMs('ttl', ttl)
   if (session !== undefined && !session.isAlive) throw session.lost.reason ?? sessionClosed()
+  return { op: 'create', path, data, kind, sequential, lease: session?.id, leaseMs }
 }
 
 function sessionClosed(): AlthingError {
   return refusal('closed', 'the session of the node was closed')
-}
-
-function rootState(counter: Parameters<typeof statOf>[1], numChildren: number): Omit<NodeState, 'revision'> {
-  const root = { key: '', value: new Uint8Array(1), createRevision: 0, modRevision: 0, version: 1, lease: 0 }
-  return { data: new Uint8Array(0), stat: statOf(root, counter, numChildren) }
 }
 
 /** -1 is any version, as in ZooKeeper. */
