@@ -5,7 +5,7 @@ import type { EtcdTxnResponse } from './messages.ts'
 import { etcdTxnRequest, txnReplyOf } from './txn-plan.ts'
 
 const bytes = (length: number): Uint8Array => new Uint8Array(length)
-const header = { revision: 9 }
+const header = { clusterId: 0n, memberId: 0n, revision: 9, raftTerm: 0 }
 
 /** What etcd takes a range to be, by its own rules (`mvcc`, `watch`): single keys, ranges, and all from a key on. */
 function holds(

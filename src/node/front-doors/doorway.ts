@@ -5,6 +5,7 @@ import { hostOf } from '../../contracts/address.ts'
 import type { Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
+import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { advertisedDoor } from '../../engines/cluster/membership/member-doors.ts'
 import type { DoorName, DoorStatus } from '../../engines/cluster/node-status.ts'
 import type { DoorMeter } from '../../observe/door-meter.ts'
@@ -47,7 +48,7 @@ export class Doorway {
   readonly node: ClusterNode
   readonly clusterId: string
   /** With the rights of the node: only for what a door keeps for itself. */
-  readonly own: Store
+  readonly own: ClusterStore
   readonly #name: DoorName
   readonly #options: DoorwayOptions
   readonly #stores: CallerStores

@@ -151,6 +151,15 @@ export class ClusterStore extends CommandStore implements Store {
     )
   }
 
+  /** One lease, or `undefined` when there is none. The leader is asked if it is known, since only it can say `remainingMs`. */
+  async lease(lease: LeaseId, options: CallOptions = {}): Promise<LeaseStatus | undefined> {
+    const { leases } = await this.#read(methods.leases, options, leasePageFrom, () => {
+      validateLease(lease)
+      return ['linearizable', lease - 1, 1]
+    })
+    return leases.find((status) => status.lease === lease)
+  }
+
   watch(request: WatchRequest): Watch {
     const watch = new ClusterWatch(this.#world, this.#pool, request, () => this.#watches.delete(watch))
     const problem = this.#isClosed ? closedError() : problemOfWatch(request)

@@ -6,7 +6,9 @@ import { GrpcServer } from './grpc/grpc-server.ts'
 import { healthService } from './health-service.ts'
 import { kvService } from './kv-service.ts'
 import { LeaseIds } from './lease-ids.ts'
+import { leaseService } from './lease-service.ts'
 import { type Handler, routeOf } from './service.ts'
+import { watchService } from './watch-service.ts'
 
 /** As in etcd: 1.5 MiB for a request, and room for gRPC's own. */
 const messageBytesMax = 2 * 1024 * 1024
@@ -19,7 +21,7 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
     header: headersOf(doorway),
     identify: (_token, origin) => doorway.node.access.recognise({}, origin) ?? doorway.signIn({}, origin),
   }
-  const handlers: readonly Handler[] = [...healthService, ...kvService]
+  const handlers: readonly Handler[] = [...healthService, ...kvService, ...watchService, ...leaseService]
   const server = new GrpcServer({
     world: doorway.world,
     routes: handlers.map((handler) => routeOf(door, handler)),

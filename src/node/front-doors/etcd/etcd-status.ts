@@ -69,3 +69,8 @@ export function statusOf(failure: unknown): GrpcError {
   // Clients take every other refusal to mean that nothing has changed.
   return etcdError(outcome === 'unknown' ? 'timeout' : refusal)
 }
+
+/** A status as the reason for which a watch is refused. Go's client compares the whole text. */
+export function reasonOf({ code, message }: GrpcError): string {
+  return `rpc error: code = ${code.charAt(0).toUpperCase()}${code.slice(1)} desc = ${message}`
+}

@@ -1,6 +1,7 @@
 import { type ByteString, prefixRange } from '../../../base/bytes.ts'
 import type { CallOptions, KeyValue, LeaseId, WatchEvent } from '../../../contracts/store.ts'
 import type { Doorway } from '../doorway.ts'
+import { caughtUpCopy } from './own-copy.ts'
 
 /** A lease of the store has the id `assignedFrom + lease`, far from the small numbers that clients choose. */
 const assignedFrom = 0x7000_0000_0000_0000n
@@ -42,6 +43,10 @@ export class LeaseIds {
       .then(({ kvs }) => kvs[0]?.lease ?? unknownLease)
   }
 
+  isChosen(id: bigint): boolean {
+    return id !== 0n && !isAssigned(id)
+  }
+
   /** Gives a new lease the id that its client has chosen. False when the id is taken. */
   async choose(id: bigint, lease: LeaseId, options: CallOptions): Promise<boolean> {
     if (isAssigned(id)) return false
@@ -57,17 +62,10 @@ export class LeaseIds {
   }
 
   /** Waits until {@link idOf} is right for these keys, which another node may have read. */
-  reach(kvs: readonly (KeyValue | undefined)[]): Promise<void> | undefined {
+  reach(kvs: readonly (KeyValue | undefined)[]): Promise<unknown> | undefined {
     const { revision } = this.#doorway.node.host.model
     const isBehind = kvs.some((kv) => kv !== undefined && kv.lease !== 0 && kv.modRevision > revision)
-    return isBehind ? this.catchUp() : undefined
-  }
-
-  /** Waits until this node's copy has all that was acknowledged before. */
-  catchUp(): Promise<void> {
-    return new Promise((resolve, reject) =>
-      this.#doorway.node.host.group.readBarrier((error) => (error === undefined ? resolve() : reject(error))),
-    )
+    return isBehind ? caughtUpCopy(this.#doorway) : undefined
   }
 
   /** A key as etcd's clients see it. */
