@@ -7,7 +7,6 @@ import {
   statusProblems,
   votersAmong,
 } from '../../node/diagnosis/member-answer.ts'
-import { doorsAmong } from '../../node/diagnosis/member-doors.ts'
 import { sightAmong, shownSight } from '../../node/diagnosis/member-sight.ts'
 import { formatTable } from '../../base/format-table.ts'
 import { textLines } from '../../base/text-lines.ts'
@@ -48,14 +47,19 @@ export function formatStatus(answers: readonly MemberAnswer[]): string {
   return formatTable(table) + formatDoors(answers) + textLines([...protocol, ...problems])
 }
 
+/** Of a member that does not answer, the others know where its doors were. */
 function formatDoors(answers: readonly MemberAnswer[]): string {
-  const rows = doorsAmong(answers).map(({ member, name, address, hasTls, clients = '-' }) => [
-    member,
-    name,
-    address,
-    hasTls ? 'yes' : 'no',
-    clients,
-  ])
+  const known = answers.flatMap(({ status }) => status?.members ?? [])
+  const rows = answers.flatMap(({ id, status }) => {
+    const { doors = [] } = status ?? known.find((member) => member.id === id) ?? {}
+    return doors.map(({ name, address, hasTls }, i) => [
+      id,
+      name,
+      address,
+      hasTls ? 'yes' : 'no',
+      status?.doors?.[i]?.clients ?? '-',
+    ])
+  })
   return rows.length === 0 ? '' : `\n${formatTable([['ID', 'DOOR', 'ADDRESS', 'TLS', 'CLIENTS'], ...rows])}\n`
 }
 

@@ -1,4 +1,3 @@
-import { doorsAmong } from '../../../../src/node/diagnosis/member-doors.ts'
 import type { ClusterReply } from '../../api/types.ts'
 import { Badge } from '../../parts/badge.tsx'
 import { Panel } from '../../parts/panel.tsx'
@@ -10,7 +9,7 @@ const protocols = { etcd: 'etcd', zookeeper: 'ZooKeeper' } as const
 
 /** Shown only where some node has a front door. */
 export function DoorsTable({ cluster }: { readonly cluster: ClusterReply }) {
-  const doors = doorsAmong(cluster.members)
+  const doors = doorsOf(cluster)
   if (doors.length === 0) return null
   return (
     <Panel title={t('doors.title')} note={t('doors.note')}>
@@ -42,4 +41,13 @@ export function DoorsTable({ cluster }: { readonly cluster: ClusterReply }) {
       </Table>
     </Panel>
   )
+}
+
+/** Of a member that does not answer, the others know where its doors were. */
+function doorsOf({ members }: ClusterReply) {
+  const known = members.flatMap(({ status }) => status?.members ?? [])
+  return members.flatMap(({ id, status }) => {
+    const { doors = [] } = status ?? known.find((member) => member.id === id) ?? {}
+    return doors.map((door) => ({ member: id, clients: undefined as number | undefined, ...door }))
+  })
 }
