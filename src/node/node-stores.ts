@@ -1,6 +1,7 @@
 import type { Credentials } from '../access/access-control.ts'
-import { node as nodeRef } from '../access/principal.ts'
+import { node as nodeRef, type PrincipalRef } from '../access/principal.ts'
 import { refusal } from '../contracts/errors.ts'
+import type { Store } from '../contracts/store.ts'
 import type { Network, World } from '../contracts/world.ts'
 import type { NodeSpeaker } from '../engines/cluster/client/endpoint-pool.ts'
 import type { ClusterNode } from '../engines/cluster/cluster-node.ts'
@@ -46,15 +47,15 @@ export class NodeStores {
       world: this.#options.world,
       credentials: this.credentials,
       open: (speaker) => openClusterStore(this.#world, this.#as(speaker)),
-      openSharded: async (speaker, name) => {
-        const { openShardedStore } = await import('../shards/open-sharded-store.ts')
-        return await openShardedStore(this.#world, {
-          ...this.#as(speaker),
-          shards: { name },
-          mustExist: true,
-        })
-      },
+      openSharded: ({ principal }, name) => this.openSharded(principal, name),
     })
+  }
+
+  /** A sharded store that exists, with a caller's rights. The caller closes it. */
+  async openSharded(principal: PrincipalRef, name: string): Promise<Store> {
+    const { openShardedStore } = await import('../shards/open-sharded-store.ts')
+    const place = this.#as({ principal, credentials: this.credentials })
+    return await openShardedStore(this.#world, { ...place, shards: { name }, mustExist: true })
   }
 
   #as(speaker: NodeSpeaker): ClusterStoreOptions {

@@ -54,7 +54,7 @@ import { registerNodeCalls } from './operating/node-calls.ts'
 import type { DoorAddress, GroupStatus, NodeStatus } from './node-status.ts'
 import { Operations } from './operating/operations.ts'
 import { OperatorCalls } from './operating/operator-calls.ts'
-import { OperatorLinks } from './operating/operator-links.ts'
+import { type CalledNode, OperatorLinks } from './operating/operator-links.ts'
 import { ConvergentHost } from './shards/convergent-host.ts'
 import { OrderedHost, type OrderedHostOptions } from './shards/ordered-host.ts'
 import { convergentModel, shardModel } from './shards/shard-copy.ts'
@@ -356,6 +356,11 @@ export class ClusterNode {
       blocked: [...this.transport.blocked],
       operations: this.#operations.status(),
     }
+  }
+
+  /** The operator calls of a member, made in this node's own name. */
+  callsOf(member: NodeId): CalledNode {
+    return this.#links.to(member)
   }
 
   groupStatuses(): readonly GroupStatus[] {

@@ -17,8 +17,8 @@ export interface DoorListenerOptions {
   readonly address: string
   readonly logger: Logger
   readonly tls?: DoorTls
-  /** The protocol that TLS announces, such as `h2`. */
-  readonly alpn?: string
+  /** The protocols that TLS announces, such as `h2`. */
+  readonly alpn?: string | readonly string[]
   /** Default 10,000, handshakes included. */
   readonly connectionsMax?: number
   /** Why this caller may not be connected now; `undefined`: it may. */
@@ -97,7 +97,7 @@ export class DoorListener {
   #createTls(tls: DoorTls): TlsServer {
     const { alpn, logger } = this.#options
     const settings = {
-      ALPNProtocols: alpn === undefined ? undefined : [alpn],
+      ALPNProtocols: alpn === undefined ? undefined : [alpn].flat(),
       handshakeTimeout: handshakeMsMax,
       requestCert: tls.caFile !== undefined,
       // Judged after the handshake, where a client may be allowed to have none.

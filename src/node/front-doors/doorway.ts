@@ -89,7 +89,7 @@ export class Doorway {
   async listen(
     address: string,
     accept: (socket: Socket, origin: CallerOrigin) => void,
-    options: { readonly alpn?: string } = {},
+    options: { readonly alpn?: string | readonly string[] } = {},
   ): Promise<DoorListener> {
     const { tls, isInsecure = false } = this.#options
     const needsAccessControl = !isLoopback(address) && !isInsecure

@@ -1,12 +1,18 @@
 import { createHash } from 'node:crypto'
 import type { Doorway, FrontDoor } from '../doorway.ts'
+import { authService } from './auth-service.ts'
+import { clusterService } from './cluster-service.ts'
+import { concurrencyService } from './concurrency-service.ts'
 import type { EtcdDoor } from './etcd-call.ts'
+import { EtcdCallers } from './etcd-callers.ts'
 import { etcdError, statusOf } from './etcd-status.ts'
 import { GrpcServer } from './grpc/grpc-server.ts'
 import { healthService } from './health-service.ts'
+import { HttpProbes } from './http-probes.ts'
 import { kvService } from './kv-service.ts'
 import { LeaseIds } from './lease-ids.ts'
 import { leaseService } from './lease-service.ts'
+import { maintenanceService } from './maintenance-service.ts'
 import { type Handler, routeOf } from './service.ts'
 import { watchService } from './watch-service.ts'
 
@@ -15,13 +21,25 @@ const messageBytesMax = 2 * 1024 * 1024
 
 /** Serves etcd's v3 API at `listen`. Rejects with `unavailable` when the address is taken. */
 export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<FrontDoor> {
+  const callers = new EtcdCallers(doorway)
+  const probes = new HttpProbes(doorway)
+  const closing = new AbortController()
   const door: EtcdDoor = {
     doorway,
     leaseIds: new LeaseIds(doorway),
     header: headersOf(doorway),
-    identify: (_token, origin) => doorway.node.access.recognise({}, origin) ?? doorway.signIn({}, origin),
+    identify: (token, origin) => callers.identify(token, origin),
   }
-  const handlers: readonly Handler[] = [...healthService, ...kvService, ...watchService, ...leaseService]
+  const handlers: readonly Handler[] = [
+    ...healthService,
+    ...kvService,
+    ...watchService,
+    ...leaseService,
+    ...concurrencyService(closing.signal),
+    ...clusterService,
+    ...maintenanceService,
+    ...authService(callers),
+  ]
   const server = new GrpcServer({
     world: doorway.world,
     routes: handlers.map((handler) => routeOf(door, handler)),
@@ -30,13 +48,19 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
     answered: (path, outcome, startedMs) =>
       doorway.answered(path.slice(path.lastIndexOf('.') + 1), outcome, startedMs),
     closing: etcdError('stopped'),
+    answerPlain: (method, path) => probes.answer(method, path),
   })
-  const listener = await doorway.listen(listen, (socket, origin) => server.accept(socket, origin), {
-    alpn: 'h2',
-  })
+  const listener = await doorway.listen(
+    listen,
+    (socket, origin) => probes.sort(socket, () => server.accept(socket, origin)),
+    {
+      alpn: ['h2', 'http/1.1'],
+    },
+  )
   return {
     address: listener.address,
     async close() {
+      closing.abort()
       await server.close()
       await listener.close()
     },

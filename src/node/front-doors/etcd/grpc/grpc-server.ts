@@ -31,6 +31,11 @@ export interface GrpcServerOptions {
   answered(path: string, outcome: string, startedMs: number): void
   /** The status of calls that are ended because the server closes. */
   readonly closing: GrpcError
+  /** Answers a request that is no call of gRPC, with JSON. Never rejects. Default: 415. */
+  answerPlain?(
+    method: string | undefined,
+    path: string | undefined,
+  ): Promise<{ status: number; body: string }>
 }
 
 const mebibyte = 1024 * 1024
@@ -119,7 +124,11 @@ export class GrpcServer {
   async #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, origin: CallerOrigin): Promise<void> {
     if (headers[':method'] !== 'POST' || !headers['content-type']?.startsWith('application/grpc')) {
       stream.on('error', () => stream.destroy())
-      if (!stream.closed && !stream.destroyed) stream.respond({ ':status': 415 }, { endStream: true })
+      const { status = 415, body } =
+        (await this.#options.answerPlain?.(headers[':method'], headers[':path'])) ?? {}
+      if (stream.closed || stream.destroyed) return
+      stream.respond({ ':status': status, 'content-type': 'application/json' })
+      if (stream.writable) stream.end(body)
       return
     }
     const call = new GrpcCall(this.#host, stream, headers, origin)
