@@ -10,6 +10,7 @@ import { s3Targets } from './targets/s3-targets.ts'
 import { shardTargets } from './targets/shard-targets.ts'
 import { streamTargets } from './targets/stream-targets.ts'
 import { wireTargets } from './targets/wire-targets.ts'
+import { zooKeeperTargets } from './targets/zookeeper-targets.ts'
 
 const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>> = {
   wire: () => [
@@ -22,6 +23,7 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...convergentTargets(),
     ...blobTargets(),
     ...s3Targets(),
+    ...zooKeeperTargets(),
   ],
   log: logTargets,
   snapshot: snapshotTargets,

@@ -12,7 +12,8 @@ export type DoorName = keyof DoorAddresses
 /** Each is loaded only where it is asked for. */
 const starters: Partial<Record<DoorName, (doorway: Doorway, listen: string) => Promise<FrontDoor>>> = {
   etcd: async (doorway, listen) => (await import('./etcd/etcd-door.ts')).startEtcdDoor(doorway, listen),
-  // ZooKeeper
+  zookeeper: async (doorway, listen) =>
+    (await import('./zookeeper/zookeeper-door.ts')).startZooKeeperDoor(doorway, listen),
 }
 
 /** The front doors of one node. */

@@ -1,0 +1,89 @@
+import { refusal } from '../../../contracts/errors.ts'
+import type { KeyRange, WatchBatch, WatchEvent } from '../../../contracts/store.ts'
+import type { StoreHost } from '../../../engines/core/store-host.ts'
+import type { Watcher } from '../../../engines/core/watch-hub.ts'
+import { systemPrefix } from '../../../models/store/system-keys.ts'
+
+export interface FeedListener {
+  /** The events of one revision. */
+  changed(events: readonly WatchEvent[]): void
+  /** Some changes were not told. */
+  missed(cause: unknown): void
+}
+
+interface Waiter {
+  readonly revision: number
+  resolve(): void
+  reject(error: Error): void
+}
+
+export function keyOf(event: WatchEvent): string {
+  return event.type === 'put' ? event.kv.key : event.key
+}
+
+export function revisionOf(event: WatchEvent): number {
+  return event.type === 'put' ? event.kv.modRevision : event.modRevision
+}
+
+export function isIn({ key, end }: KeyRange, event: WatchEvent): boolean {
+  return keyOf(event) >= key && (typeof end !== 'string' || keyOf(event) < end)
+}
+
+/**
+ * The one watch of the door on the node's copy. It covers all keys, so it learns of every revision. It hears of a change in the turn in which
+ * that is applied, and lags only after the copy was replaced by a snapshot.
+ */
+export class ChangeFeed {
+  /** All changes up to this one have been told. */
+  revision = 0
+  readonly #host: StoreHost
+  readonly #listener: FeedListener
+  readonly #watcher: Watcher
+  #waiters: Waiter[] = []
+
+  constructor(host: StoreHost, listener: FeedListener) {
+    this.#host = host
+    this.#listener = listener
+    const sink = { push: (batch: WatchBatch) => this.#push(batch) }
+    this.#watcher = host.watches.add({ key: systemPrefix, end: null, previous: true }, sink)
+  }
+
+  /** A read would show a change that has not been told yet. */
+  get isBehind(): boolean {
+    return this.revision < this.#host.model.revision
+  }
+
+  /** Default: the copy's revision. Rejects with `closed`. */
+  reached(revision = this.#host.model.revision): Promise<void> {
+    if (revision <= this.revision) return Promise.resolve()
+    return new Promise((resolve, reject) => this.#waiters.push({ revision, resolve, reject }))
+  }
+
+  close(): void {
+    this.#watcher.close()
+    for (const waiter of this.#waiters.splice(0)) waiter.reject(refusal('closed', 'the door is closed'))
+  }
+
+  #push(batch: WatchBatch): boolean {
+    try {
+      if (batch.kind === 'events') this.#tell(batch.events)
+      if (batch.kind === 'resync') this.#listener.missed('the node fell behind the history')
+    } catch (error) {
+      // This runs while the node applies its log, which must go on.
+      this.#listener.missed(error)
+    }
+    this.revision = batch.revision
+    if (this.#waiters.length === 0) return true
+    for (const waiter of this.#waiters) if (waiter.revision <= this.revision) waiter.resolve()
+    this.#waiters = this.#waiters.filter(({ revision }) => revision > this.revision)
+    return true
+  }
+
+  #tell(events: readonly WatchEvent[]): void {
+    for (let from = 0, to = 0; from < events.length; from = to) {
+      const revision = revisionOf(events[from] as WatchEvent)
+      while (to < events.length && revisionOf(events[to] as WatchEvent) === revision) to++
+      this.#listener.changed(to - from === events.length ? events : events.slice(from, to))
+    }
+  }
+}
