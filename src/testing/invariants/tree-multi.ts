@@ -1,6 +1,5 @@
 import { textFromBytes } from '../../base/bytes.ts'
 import { nodeKey } from '../../coordination/tree/tree-path.ts'
-import { dataOf } from '../../coordination/tree/tree-plan.ts'
 import type { EventLog } from '../checkers/event-log.ts'
 import { InvariantViolation } from './violation.ts'
 
@@ -18,7 +17,7 @@ export function checkTreeMulti(
   for (const revision of [...new Set(changes.map((each) => each.revision))].sort((a, b) => a - b)) {
     for (const path of pair) {
       const event = events.newestAt(nodeKey(path), revision)
-      texts.set(path, event?.type === 'put' ? textFromBytes(dataOf(event.kv)) : 'nothing')
+      texts.set(path, event?.type === 'put' ? textFromBytes(event.kv.value.subarray(1)) : 'nothing')
     }
     const [first, second] = pair.map((path) => texts.get(path))
     const next = String(before)
