@@ -63,6 +63,7 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
       closing.abort()
       await server.close()
       await listener.close()
+      door.leaseIds.close()
     },
   }
 }

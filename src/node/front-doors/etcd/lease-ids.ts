@@ -1,5 +1,7 @@
 import { type ByteString, prefixRange } from '../../../base/bytes.ts'
-import type { CallOptions, KeyValue, LeaseId, WatchEvent } from '../../../contracts/store.ts'
+import type { CallOptions, KeyValue, LeaseId, WatchBatch } from '../../../contracts/store.ts'
+import { allUnder } from '../../../engines/cluster/system-store.ts'
+import type { Watcher } from '../../../engines/core/watch-hub.ts'
 import type { Doorway } from '../doorway.ts'
 import { caughtUpCopy } from './own-copy.ts'
 
@@ -7,7 +9,7 @@ import { caughtUpCopy } from './own-copy.ts'
 const assignedFrom = 0x7000_0000_0000_0000n
 const assignedCount = 2n ** 44n
 /** Followed by an id that a client has chosen. The key hangs on the lease that has this id. */
-const chosenPrefix: ByteString = '\u0000etcd/leases/'
+export const chosenPrefix: ByteString = '/althing/etcd/leases/'
 /** Chosen ids of ended leases that are remembered, for events and reads of old revisions. */
 const endedMax = 10_000
 
@@ -17,14 +19,24 @@ export const unknownLease: LeaseId = Number.MAX_SAFE_INTEGER
 /** The ids by which etcd's clients know the leases of the store. */
 export class LeaseIds {
   readonly #doorway: Doorway
+  readonly #watcher: Watcher
   /** As this node's copy has them. */
   readonly #chosen = new Map<LeaseId, bigint>()
   readonly #ended = new Map<LeaseId, bigint>()
 
   constructor(doorway: Doorway) {
     this.#doorway = doorway
-    doorway.node.host.onSystemChange((events) => (events === undefined ? this.#load() : this.#follow(events)))
-    this.#load()
+    const { host } = doorway.node
+    this.#replace(allUnder(host, chosenPrefix))
+    // On this node's copy, so that it hears of a change in the turn in which that is applied.
+    this.#watcher = host.watches.add(
+      { ...prefixRange(chosenPrefix), previous: true },
+      { push: (batch) => this.#follow(batch) },
+    )
+  }
+
+  close(): void {
+    this.#watcher.close()
   }
 
   /** 0 for 0. Right once this node's copy has the revision at which the lease was seen: see {@link reach}. */
@@ -40,7 +52,7 @@ export class LeaseIds {
     // Not from this node's copy: the id may have passed to another lease a moment ago.
     return this.#doorway.own
       .range({ key: chosenPrefix + id }, options)
-      .then(({ kvs }) => kvs[0]?.lease ?? unknownLease)
+      .then(({ kvs }) => kvs[0]?.lease || unknownLease)
   }
 
   isChosen(id: bigint): boolean {
@@ -73,27 +85,24 @@ export class LeaseIds {
     return kv.lease === 0 ? kv : { ...kv, lease: this.idOf(kv.lease) }
   }
 
-  #load(): void {
-    const { model } = this.#doorway.node.host
+  #replace(kvs: readonly KeyValue[]): void {
     for (const lease of this.#chosen.keys()) this.#end(lease)
-    const { end } = prefixRange(chosenPrefix)
-    for (let key = chosenPrefix, more = true; more; ) {
-      const page = model.range({ key, end })
-      for (const kv of page.kvs) this.#add(kv)
-      key = `${page.kvs.at(-1)?.key}\u0000`
-      more = page.more
-    }
+    for (const kv of kvs) this.#add(kv)
   }
 
-  #follow(events: readonly WatchEvent[]): void {
-    for (const event of events) {
-      if (event.type === 'put' && event.kv.key.startsWith(chosenPrefix)) this.#add(event.kv)
-      else if (event.previous?.key.startsWith(chosenPrefix)) this.#end(event.previous.lease)
+  #follow(batch: WatchBatch): true {
+    if (batch.kind === 'resync') this.#replace(batch.kvs)
+    for (const event of batch.kind === 'events' ? batch.events : []) {
+      if (event.previous !== undefined) this.#end(event.previous.lease)
+      if (event.type === 'put') this.#add(event.kv)
     }
+    return true
   }
 
+  /** Clients can write here too, so a key that is no id is passed over. */
   #add({ key, lease }: KeyValue): void {
-    this.#chosen.set(lease, BigInt(key.slice(chosenPrefix.length)))
+    const digits = key.slice(chosenPrefix.length)
+    if (/^-?\d{1,19}$/.test(digits)) this.#chosen.set(lease, BigInt.asIntN(64, BigInt(digits)))
   }
 
   #end(lease: LeaseId): void {

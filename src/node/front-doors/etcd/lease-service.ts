@@ -4,9 +4,9 @@ import { isAlthingError } from '../../../contracts/errors.ts'
 import { type LeaseId, type LeaseStatus, storeLimits } from '../../../contracts/store.ts'
 import { pause } from '../../../contracts/waiting.ts'
 import { methods } from '../../../engines/etcd/messages.ts'
-import { isSystemKey } from '../../../models/store/system-keys.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError, statusOf } from './etcd-status.ts'
+import { chosenPrefix } from './lease-ids.ts'
 import { caughtUpCopy } from './own-copy.ts'
 import { type Handler, type Send, twoWayStream, unary } from './service.ts'
 
@@ -40,7 +40,7 @@ export const leaseService: readonly Handler[] = [
     const lease = await existing(id, call)
     if (!leaseIds.isChosen(id))
       return { header: call.header((await call.store.revokeLease(lease, call.options)).revision) }
-    // The key that names the lease is the cluster's own, so only a node may end it.
+    // Ending a lease takes the right to write its keys, and the caller need not have that for the key that names it.
     const keys = await keysOf(lease, call)
     const rights = leaseRights(call)
     for (const key of keys) needRange(rights, 'write', { key })
@@ -85,7 +85,7 @@ async function existing(id: bigint, call: EtcdCall): Promise<LeaseId> {
 
 async function keysOf(lease: LeaseId, call: EtcdCall): Promise<readonly string[]> {
   const copy = await caughtUpCopy(call.door.doorway)
-  return copy.lease(lease)?.keys.filter((key) => !isSystemKey(key)) ?? []
+  return copy.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
 }
 
 /** Only the leader knows how much time is left, and another node may answer until the leader is found. */
