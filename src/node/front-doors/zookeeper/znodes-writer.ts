@@ -1,5 +1,5 @@
 import { AlthingError } from '../../../contracts/errors.ts'
-import type { KeyValue, Store } from '../../../contracts/store.ts'
+import type { Compare, KeyValue, Store } from '../../../contracts/store.ts'
 import type { World } from '../../../contracts/world.ts'
 import { counterFrom, type PathRead } from '../../../coordination/tree/tree-node.ts'
 import { TreePlan, type TreePlanOptions } from '../../../coordination/tree/tree-plan.ts'
@@ -12,6 +12,8 @@ const retryForMs = 30_000
 
 export interface Change<Result> {
   readonly store: Store
+  /** Must hold too. Once it has failed, `build` must throw. */
+  readonly fence?: Compare | undefined
   readonly permit?: TreePlanOptions['permit']
   /** Applies its steps, or throws. Called once for each attempt. */
   readonly build: (plan: TreePlan) => Result
@@ -68,12 +70,14 @@ export class TreeWriter {
   }
 
   /** Undefined: it was refused, but perhaps only because the copy is behind. */
-  #plan<Result>({ permit, build }: Change<Result>, isFresh: boolean): Planned<Result> | undefined {
+  #plan<Result>({ permit, build, fence }: Change<Result>, isFresh: boolean): Planned<Result> | undefined {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const plan = new TreePlan({ read: (path) => this.#read(path), nowMs, permit })
     try {
       const result = build(plan)
-      return { result, nowMs, txn: transactionOf(plan, { commutes: true }) }
+      const txn = transactionOf(plan, { commutes: true })
+      if (fence !== undefined) txn.compare.push(fence)
+      return { result, nowMs, txn }
     } catch (error) {
       if (isFresh) throw error
       return undefined

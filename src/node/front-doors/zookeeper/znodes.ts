@@ -136,10 +136,12 @@ export class Znodes implements ZnodeService {
         await Promise.allSettled(leases.map((lease) => caller.store.keepLeaseAlive(lease)))
       const committed = await this.#writer.commit({
         store: caller.store,
+        fence: caller.fence,
         permit: ({ acl }, permission) => {
           if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
         },
         build: (plan) => {
+          this.#checkFence(caller)
           const results = requests.map((each, index) => {
             at = index
             return plan.apply(this.#allowedStep(caller, each))
@@ -157,7 +159,8 @@ export class Znodes implements ZnodeService {
       return { zxid, error: ok, body: steps as StepResult[] }
     } catch (cause) {
       const error = errorNumberOf(cause)
-      if (request.op !== 'multi' || error === errorNumbers.sessionExpired) return { zxid: this.zxid, error }
+      const isOfSession = error === errorNumbers.sessionExpired || error === errorNumbers.sessionMoved
+      if (request.op !== 'multi' || isOfSession) return { zxid: this.zxid, error }
       const errors = requests.map((_, index) =>
         index < at ? ok : index === at ? error : runtimeInconsistency,
       )
@@ -177,6 +180,13 @@ export class Znodes implements ZnodeService {
     this.#sweeper.close()
     this.#turns.close()
     this.#copy.close()
+  }
+
+  #checkFence({ fence }: ZnodeCaller): void {
+    if (fence === undefined) return
+    const [kv] = this.#node.host.model.range({ key: fence.key }).kvs
+    if (kv?.modRevision !== fence.value)
+      throw new ZnodeRefusal(kv === undefined ? 'sessionExpired' : 'sessionMoved')
   }
 
   #find(caller: ZnodeCaller, path: string): TreeNode | undefined {
