@@ -38,7 +38,6 @@ export const errorNumbers = {
   sessionMoved: -118,
   notReadOnly: -119,
   noWatcher: -121,
-  reconfigDisabled: -123,
   quotaExceeded: -125,
 } as const
 

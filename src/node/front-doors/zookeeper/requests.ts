@@ -1,3 +1,4 @@
+import { isPath } from '../../../coordination/tree/tree-path.ts'
 import type { Caller } from './caller.ts'
 import type { DoorParts } from './door-parts.ts'
 import { addWatchModes, errorNumbers, type Request, type RequestOf, watcherTypes } from './records.ts'
@@ -62,11 +63,7 @@ export function runRequest(parts: DoorParts, asker: Asker, request: Request): An
       return findWatches(parts, asker, request)
     case 'setWatches':
     case 'setWatches2':
-      // A client with many watches sends several of these. Its zxid must not pass events that the later ones will replay.
-      return restoreWatches(parts, asker, request.body).then(() => ({
-        ...done,
-        zxid: request.body.relativeZxid,
-      }))
+      return setWatches(parts, asker, request.body)
     case 'auth':
       return caller
         .addAuth(request.body)
@@ -78,7 +75,8 @@ export function runRequest(parts: DoorParts, asker: Asker, request: Request): An
     case 'sasl':
       return { error: errorNumbers.authFailed, isLast: true }
     case 'reconfig':
-      return { error: errorNumbers.reconfigDisabled }
+      // Not `reconfigDisabled`: kazoo 2.8 does not know that number, and its call would never return.
+      return { error: errorNumbers.unimplemented }
     default:
       return askCluster(parts, asker, request)
   }
@@ -97,23 +95,26 @@ function askCluster(
 
 function read(parts: DoorParts, asker: Asker, op: ReadName, { path, watch }: RequestOf<'getData'>): Answer {
   const answer = parts.znodes.read(asker.caller, op, path)
-  const isSet = answer.error === errorNumbers.ok || (op === 'exists' && answer.error === errorNumbers.noNode)
-  if (!watch || !isSet) return answer
+  if (!watch) return answer
+  const mayCome = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
+  if (answer.error !== errorNumbers.ok && !mayCome) return answer
   const kind = op === 'exists' || op === 'getData' ? watchKinds.data : watchKinds.child
   return parts.watches.add(asker, path, kind) ? answer : { error: errorNumbers.quotaExceeded }
 }
 
-function addWatch(
-  { znodes, watches }: DoorParts,
-  asker: Asker,
-  { path, mode }: RequestOf<'addWatch'>,
-): Answer {
+function addWatch({ watches }: DoorParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
   const kind = kindsByMode[mode]
-  if (kind === undefined || znodes.read(asker.caller, 'exists', path).error === errorNumbers.badArguments)
-    return { error: errorNumbers.badArguments }
+  if (kind === undefined || !isPath(path)) return { error: errorNumbers.badArguments }
   if (!asker.mayWatch(path)) return { error: errorNumbers.noAuth }
   if (!watches.add(asker, path, kind)) return { error: errorNumbers.quotaExceeded }
   return { error: errorNumbers.ok, body: { error: errorNumbers.ok } }
+}
+
+async function setWatches(parts: DoorParts, asker: Asker, watches: RequestOf<'setWatches'>): Promise<Answer> {
+  if (asker.caller.rights === undefined) return { error: errorNumbers.noAuth }
+  await restoreWatches(parts, asker, watches)
+  // A client with many watches sends several of these. Its zxid must not pass events that the later ones will replay.
+  return { ...done, zxid: watches.relativeZxid }
 }
 
 function findWatches(

@@ -1,4 +1,5 @@
 import { refusal } from '../../../contracts/errors.ts'
+import { isPath } from '../../../coordination/tree/tree-path.ts'
 import type { DoorParts } from './door-parts.ts'
 import { errorNumbers, eventTypes, type RequestOf } from './records.ts'
 import { type WatchOwner, WatchTable, watchKinds } from './watch-table.ts'
@@ -25,14 +26,12 @@ export async function restoreWatches(
   owner: ReturningOwner,
   watches: Watches,
 ): Promise<void> {
-  const { feed, znodes, doorway } = parts
+  const { feed, doorway } = parts
   const { model } = doorway.node.host
   const { relativeZxid, persistent = [], recursive = [] } = watches
   const returning = new WatchTable()
   const add = (paths: readonly string[], kind: number): void => {
-    for (const path of paths)
-      if (znodes.read(owner.caller, 'exists', path).error !== errorNumbers.badArguments)
-        returning.add(owner, path, kind)
+    for (const path of paths) if (isPath(path)) returning.add(owner, path, kind)
   }
   add(watches.exist, watchKinds.data)
   add(persistent, watchKinds.persistent)

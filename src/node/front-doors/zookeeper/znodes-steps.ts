@@ -135,7 +135,7 @@ export function errorNumberOf(error: unknown): number {
   if (code === 'conflict' && typeof details?.reason === 'string')
     return conflicts[details.reason as TreeConflict]
   if (code === 'not-found') return errorNumbers.noNode
-  if (code === 'permission-denied') return errorNumbers.noAuth
+  if (code === 'permission-denied' || code === 'unauthenticated') return errorNumbers.noAuth
   if (code === 'lease-not-found') return errorNumbers.sessionExpired
   if (code === 'invalid-argument' || code === 'too-large') return errorNumbers.badArguments
   if (code === 'no-space') return errorNumbers.quotaExceeded
