@@ -1,24 +1,16 @@
 import { withAnySignal } from '../base/any-signal.ts'
 import { prefixRange } from '../base/bytes.ts'
-import { AlthingError, isAlthingError, refusal } from '../contracts/errors.ts'
+import { type AlthingError, isAlthingError, refusal } from '../contracts/errors.ts'
 import { blobsPrefix } from '../contracts/file-marks.ts'
 import type { KeyRange, Operation, Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { BlobMover } from './blob-mover.ts'
 import { foldEvents } from './fold-events.ts'
-import {
-  covers,
-  decodeMarker,
-  encodeMarker,
-  type Marker,
-  markerKey,
-  raiseKey,
-  type SourceMarker,
-  type TargetMarker,
-} from './marker.ts'
+import { covers, encodeMarker, markerKey, raiseKey, type SourceMarker, type TargetMarker } from './marker.ts'
 import { patiently } from './patiently.ts'
 import { reconcile, type Tally } from './reconcile.ts'
+import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
 import { TargetWriter } from './target-writer.ts'
 import { TopicMover, type TopicsPass } from './topic-mover.ts'
 
@@ -65,7 +57,7 @@ export interface MigrationReport {
 
 const everyKey: KeyRange = { key: '\u0001', end: null }
 /** Passes of {@link Migration.cutOver} that may find something to mend. */
-const passesMax = 10
+export const passesMax = 10
 /** Writes that raise the new store's revision, at a time. */
 const raisingAtOnce = 64
 /** Between two passes over the topics, while changes are followed. */
@@ -228,10 +220,7 @@ export class Migration {
         ...copied,
       }
     }
-    throw refusal(
-      'conflict',
-      `the old store has changed in each of ${passesMax} passes of comparison: stop all who write to it, then hand over again`,
-    )
+    throw stillWritten()
   }
 
   async #copy(signal: AbortSignal): Promise<void> {
@@ -318,7 +307,7 @@ function rangeOf({ range }: MigrationOptions): KeyRange {
   return range ?? everyKey
 }
 
-function assertOrdered({ capabilities: { sharded, watchResume } }: Store): void {
+export function assertOrdered({ capabilities: { sharded, watchResume } }: Store): void {
   if (sharded !== true || watchResume) return
   const problem =
     'a migration needs conditions and watches, which quorum and multi-primary stores do not have'
@@ -345,11 +334,6 @@ function assertWhole(topics: TopicsPass | undefined): void {
   )
 }
 
-async function markerIn({ world }: MigrationOptions, store: Store): Promise<Marker | undefined> {
-  const { kvs } = await patiently(world, undefined, () => store.range({ key: markerKey }))
-  return kvs[0] && decodeMarker(kvs[0].value)
-}
-
 /** The old store tells of one migration at a time; one that is done makes way for the next. */
 async function sourceMarker(
   options: MigrationOptions,
@@ -359,39 +343,13 @@ async function sourceMarker(
   if (found?.role === 'target') throw filling()
   if (target !== undefined) {
     if (found?.id === target.id) return found
-    throw refusal(
-      'conflict',
-      'the new store is being filled from another store, or its old one has moved elsewhere since',
-    )
+    throw filledFromElsewhere()
   }
   const marker: SourceMarker = { role: 'source', id: randomId(options.world), state: 'moving' }
   await patiently(options.world, undefined, () =>
     options.from.txn({ then: [{ op: 'put', key: markerKey, value: encodeMarker(marker) }] }),
   )
   return marker
-}
-
-async function takeOver(
-  options: MigrationOptions,
-  found: Marker | undefined,
-  next: TargetMarker,
-): Promise<void> {
-  const { to, world } = options
-  const compare =
-    found === undefined
-      ? { target: 'version' as const, key: markerKey, op: '=' as const, value: 0 }
-      : { target: 'value' as const, key: markerKey, op: '=' as const, value: encodeMarker(found) }
-  const isTaken = await patiently(world, undefined, async () => {
-    const reply = await to.txn({
-      compare: [compare],
-      then: [{ op: 'put', key: markerKey, value: encodeMarker(next) }],
-    })
-    if (reply.succeeded) return true
-    const now = await markerIn(options, to)
-    return now?.role === 'target' && now.run === next.run
-  })
-  if (isTaken) return
-  throw refusal('conflict', 'another run of a migration has just begun in the new store')
 }
 
 async function assertEmpty(options: MigrationOptions): Promise<void> {
@@ -403,15 +361,13 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
   if (count > 0) throw occupied(count)
 }
 
-function occupied(count?: number): AlthingError {
-  const what = count === undefined ? 'was moved from here before' : `has ${count} keys in the range already`
-  return refusal('conflict', `the new store ${what}: give an empty one, or let its keys make way (replace)`)
+export function stillWritten(): AlthingError {
+  return refusal(
+    'conflict',
+    `the old store has changed in each of ${passesMax} passes of comparison: stop all who write to it, then hand over again`,
+  )
 }
 
 function filling(): AlthingError {
   return refusal('conflict', 'the old store is itself being filled by a migration')
-}
-
-function randomId({ random }: Pick<World, 'random'>): string {
-  return Buffer.from(random.bytes(8)).toString('hex')
 }

@@ -79,7 +79,8 @@ export class TargetWriter {
   }
 }
 
-function* split(changes: readonly Change[]): Generator<readonly Change[]> {
+/** In pieces that each fit one transaction. */
+export function* split(changes: readonly Change[]): Generator<readonly Change[]> {
   let piece: Change[] = []
   let bytes = 0
   for (const change of changes) {

@@ -74,6 +74,12 @@ export function engineKindOf(url: string): EngineKind {
     ({ schemes }) => typeof url === 'string' && schemes.some((scheme) => url.startsWith(`${scheme}:`)),
   )
   if (kind !== undefined) return { ...kind, open: (url, options) => openKind(kind, url, options) }
+  if (typeof url === 'string' && isZooKeeperUrl(url))
+    throw invalidArgument(
+      'url',
+      withoutCredentials(url),
+      'that of a store: ZooKeeper is no engine. Copy its tree with `althing migrate zookeeper://HOST:PORT althing://HOST:PORT`, then open the new store and use `althing.tree`',
+    )
   if (typeof url !== 'string' || !isKafkaUrl(url)) throw invalidUrl(url)
   throw invalidArgument(
     'url',
@@ -97,6 +103,10 @@ async function openKind(kind: EngineKind, url: string, options: EngineOptions): 
   const openOwn = async (own: string): Promise<Store> => (await kind.open(own, { ...rest, world })).store
   const settings = { clusterId: options.clusterId, timeoutMs: timeoutMsOf(options) }
   return { world, store: await place.openStore(url, settings, openOwn) }
+}
+
+export function isZooKeeperUrl(url: string): boolean {
+  return url.startsWith('zookeeper:')
 }
 
 export function isKafkaUrl(url: string): boolean {

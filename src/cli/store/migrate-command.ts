@@ -1,18 +1,20 @@
 import type { Command } from 'commander'
-import { formatBytes } from '../../contracts/byte-size.ts'
-import { Migration, type MigrationProgress, type MigrationReport } from '../../migration/migration.ts'
+import type { World } from '../../contracts/world.ts'
+import { Migration, type MigrationProgress } from '../../migration/migration.ts'
 import type { Althing } from '../../node/althing.ts'
 import { prefixKeyRange } from '../../node/http/store/key-range.ts'
+import { isZooKeeperUrl } from '../../node/open-engine.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { commandWorld, openStore } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
+import { type MigrationWording, storeWording, zooKeeperWording } from './migration-wording.ts'
 
 const takes = {
-  '<from>': 'URL of the current store',
+  '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',
   '<to>': 'URL of the new store',
-  '--prefix <prefix>': 'move only keys that start with this',
+  '--prefix <prefix>': 'move only keys that start with this; of ZooKeeper, only this node and all below it',
   '--replace': 'replace what the new store already has there',
   '--without-topics': 'move only keys; the messages of topics stay where they are',
   '--without-blobs': 'blobs and the bytes of files stay where they are; never use the old store again',
@@ -21,6 +23,7 @@ const takes = {
 } as const
 
 type MigrateOptions = Typed<typeof takes>
+type Move = Pick<Migration, 'reached' | 'follow' | 'cutOver'>
 
 /** `althing migrate FROM TO`, until Ctrl-C; then `althing migrate FROM TO --cut-over`. */
 export function registerMigrateCommand(program: Command): void {
@@ -30,11 +33,12 @@ export function registerMigrateCommand(program: Command): void {
 
 async function migrate(options: MigrateOptions): Promise<void> {
   const world = commandWorld()
+  if (isZooKeeperUrl(options.from)) return await fromZooKeeper(options, world)
   const from = await openStore(options.from, world)
   try {
     const to = await openStore(options.to, world)
     try {
-      await run(from, to, options)
+      await fromStore(from, to, options)
     } finally {
       await to.close()
     }
@@ -43,37 +47,64 @@ async function migrate(options: MigrateOptions): Promise<void> {
   }
 }
 
-async function run(from: Althing, to: Althing, options: MigrateOptions): Promise<void> {
+function fromStore(from: Althing, to: Althing, options: MigrateOptions): Promise<void> {
+  return run(options, storeWording, (progressed) =>
+    Migration.begin({
+      from: from.raw,
+      to: to.raw,
+      world: from.world,
+      range: options.prefix === undefined ? undefined : prefixKeyRange(options.prefix),
+      replace: options.replace === true,
+      withoutTopics: options.withoutTopics === true,
+      withoutBlobs: options.withoutBlobs === true,
+      progressed,
+    }),
+  )
+}
+
+async function fromZooKeeper(options: MigrateOptions, world: World): Promise<void> {
+  const { sourceSettingsOf } = await import('../../node/zookeeper-source/source-settings.ts')
+  const { ZooKeeperMigration } = await import('../../node/zookeeper-source/zookeeper-migration.ts')
+  const from = sourceSettingsOf(options.from, options.prefix, process.env)
+  const to = await openStore(options.to, world)
+  try {
+    await run(options, zooKeeperWording, (progressed) =>
+      ZooKeeperMigration.begin({ from, to: to.raw, world, replace: options.replace === true, progressed }),
+    )
+  } finally {
+    await to.close()
+  }
+}
+
+async function run<Step extends string>(
+  options: MigrateOptions,
+  wording: MigrationWording<Step>,
+  begin: (
+    progressed: (now: Omit<MigrationProgress, 'step'> & { readonly step: Step }) => void,
+  ) => Promise<Move>,
+): Promise<void> {
   const progress = countingProgress('Moving', options.json !== true, String)
-  let step: MigrationProgress['step'] | undefined
-  const migration = await Migration.begin({
-    from: from.raw,
-    to: to.raw,
-    world: from.world,
-    range: options.prefix === undefined ? undefined : prefixKeyRange(options.prefix),
-    replace: options.replace === true,
-    withoutTopics: options.withoutTopics === true,
-    withoutBlobs: options.withoutBlobs === true,
-    progressed: (now) => {
-      if (now.step !== step && options.json !== true) process.stderr.write(`${beginOf[now.step]}\n`)
+  let step: Step | undefined
+  try {
+    const migration = await begin((now) => {
+      if (now.step !== step && options.json !== true) process.stderr.write(`${wording.beginOf[now.step]}\n`)
       step = now.step
       progress.show(now.keys ?? now.revision)
-    },
-  })
-  try {
-    if (options.cutOver === true) await handOver(migration, options)
-    else await follow(migration, options)
+    })
+    if (options.cutOver === true) {
+      const report = await migration.cutOver()
+      await print(options.json, report, wording.report(report))
+    } else await follow(migration, options, wording.reached)
   } finally {
     progress.end()
   }
 }
 
-async function handOver(migration: Migration, options: MigrateOptions): Promise<void> {
-  const report = await migration.cutOver()
-  await print(options.json, report, formatReport(report))
-}
-
-async function follow(migration: Migration, options: MigrateOptions): Promise<void> {
+async function follow(
+  migration: Move,
+  options: MigrateOptions,
+  reached: MigrationWording<never>['reached'],
+): Promise<void> {
   const abort = new AbortController()
   const following = migration.follow(abort.signal)
   await untilStopped(following)
@@ -82,29 +113,5 @@ async function follow(migration: Migration, options: MigrateOptions): Promise<vo
   const { revision, phase } = migration.reached
   const hint =
     'To finish, stop all writes to the old store and run this command with --cut-over. To keep copying, run it again.\n'
-  await print(
-    options.json,
-    { revision, phase },
-    `\n${phase === 'follow' ? 'The new store has' : 'The copy is not complete. It has'} revision ${revision} of the old one. ${hint}`,
-  )
-}
-
-const beginOf: Readonly<Record<MigrationProgress['step'], string>> = {
-  copying: 'Copying the keys ...',
-  following: 'All keys are copied. Now copying new changes. Press Ctrl-C to stop; nothing is lost.',
-  comparing: 'Comparing both stores ...',
-  raising: 'Raising the revision of the new store above the old one ...',
-}
-
-function formatReport(report: MigrationReport): string {
-  const { keys, bytes, leased, revision, newRevision, passes, topics, blobs } = report
-  const moved = topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`
-  const copied =
-    blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
-  const held =
-    leased === 0 ? '' : `${leased} keys on leases were not copied: running programs create them again.\n`
-  return (
-    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${moved}${copied}${held}` +
-    `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
-  )
+  await print(options.json, { revision, phase }, `\n${reached({ revision, phase })} ${hint}`)
 }

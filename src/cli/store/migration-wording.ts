@@ -1,0 +1,59 @@
+import { formatBytes } from '../../contracts/byte-size.ts'
+import type { Migration, MigrationProgress, MigrationReport } from '../../migration/migration.ts'
+import type { ZooKeeperProgress } from '../../node/zookeeper-source/zookeeper-migration.ts'
+
+/** What `althing migrate` says about one kind of source. */
+export interface MigrationWording<Step extends string> {
+  readonly beginOf: Readonly<Record<Step, string>>
+  readonly reached: (reached: Migration['reached']) => string
+  readonly report: (report: MigrationReport) => string
+}
+
+export const storeWording: MigrationWording<MigrationProgress['step']> = {
+  beginOf: {
+    copying: 'Copying the keys ...',
+    following: 'All keys are copied. Now copying new changes. Press Ctrl-C to stop; nothing is lost.',
+    comparing: 'Comparing both stores ...',
+    raising: 'Raising the revision of the new store above the old one ...',
+  },
+  reached: ({ phase, revision }) =>
+    `${phase === 'follow' ? 'The new store has' : 'The copy is not complete. It has'} revision ${revision} of the old one.`,
+  report: formatReport,
+}
+
+export const zooKeeperWording: MigrationWording<ZooKeeperProgress['step']> = {
+  beginOf: {
+    copying: 'Copying the nodes ...',
+    following: 'All nodes are copied. Now copying new changes. Press Ctrl-C to stop; nothing is lost.',
+    comparing: 'Comparing both trees ...',
+    reconnecting: 'The connection to ZooKeeper is lost. Connecting again ...',
+  },
+  reached: ({ phase }) => (phase === 'follow' ? 'The nodes are copied.' : 'The copy is not complete.'),
+  report: formatTreeReport,
+}
+
+function formatReport(report: MigrationReport): string {
+  const { keys, bytes, leased, revision, newRevision, passes, topics, blobs } = report
+  const moved = topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`
+  const copied =
+    blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
+  const held =
+    leased === 0 ? '' : `${leased} keys on leases were not copied: running programs create them again.\n`
+  return (
+    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${moved}${copied}${held}` +
+    `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
+  )
+}
+
+function formatTreeReport({ keys, bytes, leased, revision, newRevision, passes }: MigrationReport): string {
+  const lines = [
+    `${keys} nodes (${formatBytes(bytes)}) are the same in both trees, as comparison ${passes} showed.`,
+    ...(leased === 0
+      ? []
+      : [`${leased} ephemeral nodes were not copied. Their sessions are still open at ZooKeeper.`]),
+    'Container and TTL nodes are persistent now: ZooKeeper does not tell clients which they are.',
+    `ZooKeeper ended at zxid ${revision}, and the new store is at ${newRevision}. If you use zxids as fencing tokens, reset what checks them.`,
+    'Now use the new store in your programs.',
+  ]
+  return `${lines.join('\n')}\n`
+}
