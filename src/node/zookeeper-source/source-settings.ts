@@ -26,7 +26,7 @@ export function sourceSettingsOf(url: string, prefix: string | undefined, env: E
   const addresses = endpointsIn(list)
   if (addresses === undefined) {
     const form = `'zookeeper://HOST:PORT,HOST:PORT', perhaps with '/CHROOT'. A user and password go into $${digestVariable}`
-    throw invalidArgument('from', withoutCredentials(url), form)
+    throw invalidArgument('from', withoutCredentials(url).replace(/\?.*/s, '?***'), form)
   }
   const chroot = path.replace(/\/$/, '')
   const top = prefix?.replace(/(?<=.)\/$/, '') ?? '/'

@@ -69,7 +69,10 @@ export class TreePass {
         if (known?.get(path) === stampOf(stat)) return undefined
         const node = await session.node(path)
         this.tally.bytes += node?.stat.dataLength ?? 0
-        return { path, node: node?.stat.ephemeralOwner === 0n ? restoredOf(path, node) : undefined }
+        if (node?.stat.ephemeralOwner === 0n) return { path, node: restoredOf(path, node) }
+        // It went between the two reads. Children that it gets later must not count as copied.
+        stats[index] = undefined
+        return { path, node: undefined }
       }),
     )
     this.tally.differences += await copy.makeEqual(wanted.filter((each) => each !== undefined))
