@@ -505,6 +505,22 @@ export const storeMutations: readonly Mutation[] = [
     test: 'migration/migration.test.ts',
   },
   {
+    name: 'zookeeper-move-counts-children-left',
+    file: 'node/zookeeper-source/tree-pass.ts',
+    find: '(cversion + numChildren) >>> 1',
+    replace: 'numChildren',
+    source: 'a deleted sequential node has used its number',
+    test: 'node/zookeeper-source/zookeeper-migration.test.ts',
+  },
+  {
+    name: 'zookeeper-move-trusts-one-reading',
+    file: 'node/zookeeper-source/zookeeper-migration.ts',
+    find: '!isStill || pass.tally.differences > 0',
+    replace: 'pass.tally.differences > 0',
+    source: 'ZooKeeper has no reads at a revision',
+    test: 'node/zookeeper-source/zookeeper-migration.test.ts',
+  },
+  {
     name: 'timeout-signal-is-collected',
     file: 'base/any-signal.ts',
     find: 'return new LinkedSignal(sources).signal',

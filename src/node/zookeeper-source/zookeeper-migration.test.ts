@@ -177,6 +177,8 @@ describe.skipIf(unavailable !== undefined)(
       await old.set(`${top}/kept`, 'changed')
       await until(expectEqualTrees)
       expect(steps).toEqual(['copying', 'following'])
+      const watches = /zk_watch_count\t(\d+)/.exec(await servers.ask(0, 'mntr'))?.[1]
+      expect(watches !== '0').toBe(way === 'by a watch')
     })
 
     test('finds what changed while the connection was lost', async () => {
@@ -193,18 +195,23 @@ describe.skipIf(unavailable !== undefined)(
       expect(steps.slice(0, 4)).toEqual(['copying', 'following', 'reconnecting', 'copying'])
     })
 
-    test('refuses the hand-over while somebody writes to a node that was already compared', async () => {
-      await old.create(`${top}/child`)
-      // Our own write at the end of each pass is the moment: the source changes before the pass asks for its zxid.
+    test('does not hand over while somebody writes, not even to a node that was already compared', async () => {
+      await move()
+      let writes = 1
+      // Each pass ends with a write of the marker, after all nodes have been read.
       const txn: Store['txn'] = async (request, options) => {
-        if (request.compare !== undefined) await old.set(top, 'again')
+        if (request.else !== undefined && writes-- > 0) await old.set(top, `${writes}`)
         return await bed.store.txn(request, options)
       }
-      const { capabilities } = bed.store
-      const to = { capabilities, txn, range: bed.store.range.bind(bed.store) } as Store
-      await expect(move({ to })).rejects.toThrow(/has changed in each of 10 passes/)
-      await move()
+      const to = {
+        capabilities: bed.store.capabilities,
+        txn,
+        range: bed.store.range.bind(bed.store),
+      } as Store
+      await move({ to, replace: true })
       await expectEqualTrees()
+      writes = Infinity
+      await expect(move({ to, replace: true })).rejects.toThrow(/has changed in each of 10 passes/)
     })
 
     test('hands over while other parts of the same ZooKeeper are written', async () => {

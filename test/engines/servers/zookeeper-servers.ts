@@ -9,8 +9,8 @@ import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 const readyWithinMs = 300_000
 const jars = '/usr/share/java'
 
-/** Debian's jar names the libraries that it needs, but no logger. */
-export const zooKeeperClassPath = `${jars}/zookeeper.jar:${jars}/slf4j-simple.jar`
+/** Debian's jar names the libraries that it needs, but no logger, and not the part of Netty that TLS needs. */
+export const zooKeeperClassPath = `${jars}/zookeeper.jar:${jars}/slf4j-simple.jar:${jars}/netty-codec.jar`
 
 /** `undefined` where a real ZooKeeper can be started. */
 export function zooKeeperUnavailable(): string | undefined {
