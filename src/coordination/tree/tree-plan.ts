@@ -97,6 +97,14 @@ export class TreePlan {
     return { path, node: this.#draft(path).node }
   }
 
+  /** The node as the steps so far have left it. Throws `not-found`, and what `permit` throws. */
+  existing(path: string, permission?: Permission): TreeNode {
+    const { node } = this.#draft(path)
+    if (node === undefined) throw noNode(path)
+    if (permission !== undefined) this.#options.permit?.(node, permission)
+    return node
+  }
+
   /** Returns the path where it is not the step's own. */
   #apply(step: TreeStep): string | void {
     switch (step.op) {
@@ -113,14 +121,14 @@ export class TreePlan {
       case 'expire':
         return this.#expire(step.path)
       case 'check':
-        this.#existing(step.path, 'read')
+        this.existing(step.path, 'read')
         return this.#expectVersion(step)
     }
   }
 
   #create(step: Extract<TreeStep, { op: 'create' }>): string {
     const parent = parentOf(step.path)
-    const above = this.#existing(parent, 'create')
+    const above = this.existing(parent, 'create')
     const path = step.sequential === true ? step.path + String(above.births).padStart(10, '0') : step.path
     const draft = this.#draft(path)
     if (draft.node !== undefined) throw conflict('node-exists', path, 'it exists already')
@@ -138,7 +146,7 @@ export class TreePlan {
     const draft = this.#draft(path)
     const before = draft.node
     if (before === undefined) {
-      expectFertile(parentOf(path), this.#existing(parentOf(path)))
+      expectFertile(parentOf(path), this.existing(parentOf(path)))
       this.#countChild(parentOf(path), { births: 0, numChildren: 1 })
       this.#draft(parentOf(path)).isNumbered = true
     }
@@ -154,7 +162,7 @@ export class TreePlan {
 
   #set(step: Extract<TreeStep, { op: 'set' }>): void {
     const { path, data } = step
-    const node = this.#existing(path, 'write')
+    const node = this.existing(path, 'write')
     this.#expectVersion(step)
     const draft = this.#draft(path)
     const { lease = node.lease } = step
@@ -173,7 +181,7 @@ export class TreePlan {
   }
 
   #setAcl({ path, acl, version }: Extract<TreeStep, { op: 'setAcl' }>): void {
-    const node = this.#existing(path, 'admin')
+    const node = this.existing(path, 'admin')
     if (version !== undefined && version !== node.aversion)
       throw conflict('bad-version', path, `the version of its ACL is ${node.aversion}, not ${version}`)
     this.#draft(path).node = { ...node, acl, aversion: node.aversion + 1 }
@@ -182,8 +190,8 @@ export class TreePlan {
   #delete(step: AtVersion): void {
     const { path } = step
     if (path === '/') throw invalidArgument('path', path, 'one below the root, which stays')
-    this.#existing(parentOf(path), 'delete')
-    const { numChildren } = this.#existing(path)
+    this.existing(parentOf(path), 'delete')
+    const { numChildren } = this.existing(path)
     this.#expectVersion(step)
     if (numChildren > 0) throw conflict('not-empty', path, `it has ${numChildren} children`)
     const draft = this.#draft(path)
@@ -195,27 +203,20 @@ export class TreePlan {
   }
 
   #expire(path: string): void {
-    const node = this.#existing(path)
+    const node = this.existing(path)
     if (!isSpent(node, this.#options.nowMs)) throw conflict('not-empty', path, 'it is still in use')
     this.#delete({ path, version: node.version })
   }
 
-  #existing(path: string, permission?: Permission): TreeNode {
-    const { node } = this.#draft(path)
-    if (node === undefined) throw noNode(path)
-    if (permission !== undefined) this.#options.permit?.(node, permission)
-    return node
-  }
-
   #expectVersion({ path, version }: AtVersion): void {
     if (version === undefined) return
-    const found = this.#existing(path).version
+    const found = this.existing(path).version
     if (version !== found) throw conflict('bad-version', path, `its version is ${found}, not ${version}`)
     this.#draft(path).isPinned = true
   }
 
   #countChild(parent: string, by: Pick<TreeNode, 'births' | 'numChildren'>): void {
-    const node = this.#existing(parent)
+    const node = this.existing(parent)
     const draft = this.#draft(parent)
     const births = node.births + by.births
     draft.node = { ...node, births, numChildren: node.numChildren + by.numChildren, pzxid: planned }

@@ -2,7 +2,7 @@
 import { isAlthingError } from '../../../contracts/errors.ts'
 import { cversionOf, noData, type TreeNode } from '../../../coordination/tree/tree-node.ts'
 import { isPath, isWithin, parentOf } from '../../../coordination/tree/tree-path.ts'
-import type { StepResult as PlannedStep, TreeStep } from '../../../coordination/tree/tree-plan.ts'
+import type { StepResult as PlannedStep, TreePlan, TreeStep } from '../../../coordination/tree/tree-plan.ts'
 import type { NodeKind, TreeConflict } from '../../../coordination/tree/tree-types.ts'
 import { errorNumbers, type ReplyOf, type Step, type WireStat } from './records.ts'
 import { storedAcl } from './znodes-acl.ts'
@@ -40,12 +40,15 @@ const conflicts: Readonly<Record<TreeConflict, number>> = {
 }
 
 /** Throws a {@link ZnodeRefusal}. */
-export function stepOf(request: SingleRequest, caller: ZnodeCaller): TreeStep {
+export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePlan): TreeStep {
   if (request.op === 'getData' || request.op === 'getChildren') throw new ZnodeRefusal('badArguments')
-  if (!('version' in request.body)) return creationOf(request as Creation, caller)
+  if (!('version' in request.body)) return creationOf(request as Creation, caller, plan)
   const { path } = request.body
-  if (!isPath(path))
-    throw new ZnodeRefusal(request.op === 'delete' && path.includes('/') ? 'noNode' : 'badArguments')
+  if (request.op !== 'delete' && !isValid(path)) throw new ZnodeRefusal('badArguments')
+  if (!isPath(path)) {
+    expectParent(plan, path, 'delete')
+    throw new ZnodeRefusal('noNode')
+  }
   if (builtIn.has(path)) throw new ZnodeRefusal(request.op === 'delete' ? 'badArguments' : 'noAuth')
   const version = request.body.version === -1 ? undefined : request.body.version
   if (request.op === 'setData') return { op: 'set', path, version, data: request.body.data }
@@ -54,7 +57,7 @@ export function stepOf(request: SingleRequest, caller: ZnodeCaller): TreeStep {
   return { op: request.op === 'delete' ? 'delete' : 'check', path, version }
 }
 
-function creationOf({ op, body }: Creation, caller: ZnodeCaller): TreeStep {
+function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan): TreeStep {
   const { path, data } = body
   const mode = modes[body.flags]
   const ttlMs = op === 'createTTL' && body.ttl >= 0 ? body.ttl : undefined
@@ -63,8 +66,10 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller): TreeStep {
   if (mode === undefined || !isTtlRight || !path.includes('/')) throw new ZnodeRefusal('badArguments')
   const { kind, sequential } = mode
   const acl = storedAcl(body.acl, caller.identities)
-  if (!isPath(sequential ? `${path}0000000000` : path) || refusedInNames.test(path))
-    throw new ZnodeRefusal(isPath(parentOf(path)) ? 'badArguments' : 'noNode')
+  if (!isValid(sequential ? `${path}0000000000` : path)) {
+    expectParent(plan, path, 'create')
+    throw new ZnodeRefusal('badArguments')
+  }
   if (!sequential && (path === '/' || builtIn.has(path))) throw new ZnodeRefusal('nodeExists')
   if (isWithin(parentOf(path), '/zookeeper')) throw new ZnodeRefusal('noAuth')
   return {
@@ -77,6 +82,17 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller): TreeStep {
     ttlMs,
     lease: kind === 'ephemeral' ? caller.session : 0,
   }
+}
+
+function isValid(path: string): boolean {
+  return isPath(path) && !refusedInNames.test(path)
+}
+
+/** ZooKeeper looks at the parent before it looks at the name. */
+function expectParent(plan: TreePlan, path: string, permission: 'create' | 'delete'): void {
+  if (!path.includes('/')) throw new ZnodeRefusal('badArguments')
+  if (!isPath(parentOf(path))) throw new ZnodeRefusal('noNode')
+  plan.existing(parentOf(path), permission)
 }
 
 /** The reply to a step that was committed at `revision`. */

@@ -14,6 +14,8 @@ export interface Change<Result> {
   readonly store: Store
   /** Must hold too. Once it has failed, `build` must throw. */
   readonly fence?: Compare | undefined
+  /** Called with each path before it is read. May throw. */
+  readonly look?: (path: string) => void
   readonly permit?: TreePlanOptions['permit']
   /** Applies its steps, or throws. Called once for each attempt. */
   readonly build: (plan: TreePlan) => Result
@@ -70,9 +72,13 @@ export class TreeWriter {
   }
 
   /** Undefined: it was refused, but perhaps only because the copy is behind. */
-  #plan<Result>({ permit, build, fence }: Change<Result>, isFresh: boolean): Planned<Result> | undefined {
+  #plan<Result>({ look, permit, build, fence }: Change<Result>, isFresh: boolean): Planned<Result> | undefined {
     const nowMs = Math.round(this.#world.clock.wallMs())
-    const plan = new TreePlan({ read: (path) => this.#read(path), nowMs, permit })
+    const read = (path: string): PathRead => {
+      look?.(path)
+      return this.#read(path)
+    }
+    const plan = new TreePlan({ read, nowMs, permit })
     try {
       const result = build(plan)
       const txn = transactionOf(plan, { commutes: true })

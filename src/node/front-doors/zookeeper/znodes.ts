@@ -137,6 +137,8 @@ export class Znodes implements ZnodeService {
       const committed = await this.#writer.commit({
         store: caller.store,
         fence: caller.fence,
+        // A refusal tells of a node, so it needs the right to read it. The store checks the other rights.
+        look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
         permit: ({ acl }, permission) => {
           if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
         },
@@ -144,7 +146,7 @@ export class Znodes implements ZnodeService {
           this.#checkFence(caller)
           const results = requests.map((each, index) => {
             at = index
-            return plan.apply(this.#allowedStep(caller, each))
+            return plan.apply(stepOf(each, caller, plan))
           })
           // What the store refuses, it refuses as a whole.
           at = 0
@@ -243,14 +245,6 @@ export class Znodes implements ZnodeService {
     }
   }
 
-  /** A refusal tells of a node, so it needs the right to read it. The store checks the other rights when it gets the transaction. */
-  #allowedStep(caller: ZnodeCaller, request: SingleRequest) {
-    const step = stepOf(request, caller)
-    const isNumbered = step.op === 'create' && step.sequential === true
-    this.#authorize(caller, () => ({ key: nodeKey(isNumbered ? `${step.path}0000000000` : step.path) }))
-    return step
-  }
-
   /** The `ttl` nodes of `althing.tree` hang on a lease, and new data starts its time again. */
   #ttlLeases(requests: readonly SingleRequest[]): readonly number[] {
     return requests.flatMap(({ op, body: { path } }) => {
@@ -279,7 +273,7 @@ export class Znodes implements ZnodeService {
     try {
       return requests.map((request, index) => {
         const made = result[index] as PlannedStep
-        const step = stepOf(request, caller)
+        const step = stepOf(request, caller, plan)
         const again = plan.apply(
           step.op === 'create' ? { ...step, path: made.path, sequential: false } : step,
         )
