@@ -59,6 +59,7 @@ export interface StepResult {
 export interface NodeChange {
   readonly type: 'created' | 'deleted' | 'dataChanged'
   readonly path: string
+  readonly acl: readonly AclEntry[] | undefined
 }
 
 /** One path: as it was read, as the steps so far have made it, and what they relied on. */
@@ -137,7 +138,7 @@ export class TreePlan {
     draft.node = newNode(step, this.#options.nowMs)
     draft.isNew = true
     this.#countChild(parent, { births: 1, numChildren: 1 })
-    this.changes.push({ type: 'created', path })
+    this.changes.push({ type: 'created', path, acl: step.acl })
     return path
   }
 
@@ -157,7 +158,7 @@ export class TreePlan {
     draft.node = { ...fresh, mtime, version, aversion, czxid, pzxid, numChildren, births }
     draft.isNew = draft.isPinned = true
     draft.isNumbered ||= births > birthsBefore
-    this.changes.push({ type: before === undefined ? 'created' : 'dataChanged', path })
+    this.changes.push({ type: before === undefined ? 'created' : 'dataChanged', path, acl: step.acl })
   }
 
   #set(step: Extract<TreeStep, { op: 'set' }>): void {
@@ -177,7 +178,7 @@ export class TreePlan {
     draft.sets++
     // The lease of a ttl node changes with its data.
     draft.isPinned ||= node.kind === 'ttl' && node.lease !== 0
-    this.changes.push({ type: 'dataChanged', path })
+    this.changes.push({ type: 'dataChanged', path, acl: node.acl })
   }
 
   #setAcl({ path, acl, version }: Extract<TreeStep, { op: 'setAcl' }>): void {
@@ -191,7 +192,7 @@ export class TreePlan {
     const { path } = step
     if (path === '/') throw invalidArgument('path', path, 'one below the root, which stays')
     this.existing(parentOf(path), 'delete')
-    const { numChildren } = this.existing(path)
+    const { numChildren, acl } = this.existing(path)
     this.#expectVersion(step)
     if (numChildren > 0) throw conflict('not-empty', path, `it has ${numChildren} children`)
     const draft = this.#draft(path)
@@ -199,7 +200,7 @@ export class TreePlan {
     draft.isDeleted = draft.stored !== undefined
     draft.isNew = draft.isNumbered = draft.haveChildrenChanged = false
     this.#countChild(parentOf(path), { births: 0, numChildren: -1 })
-    this.changes.push({ type: 'deleted', path })
+    this.changes.push({ type: 'deleted', path, acl })
   }
 
   #expire(path: string): void {

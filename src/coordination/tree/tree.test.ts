@@ -126,6 +126,65 @@ describe('nodes', () => {
     }))
 })
 
+describe('as in ZooKeeper', () => {
+  test('a multi changes one path several times', () =>
+    withBed(async (app) => {
+      const tree = new Tree(app)
+      await tree.multi([
+        { op: 'create', path: '/a' },
+        { op: 'set', path: '/a', data: some, version: 0 },
+        { op: 'set', path: '/a', data: other, version: 1 },
+      ])
+      await tree.setData('/a', some, { version: 2 })
+      const [again] = await tree.multi([
+        { op: 'delete', path: '/a', version: 3 },
+        { op: 'create', path: '/a', data: other },
+        { op: 'create', path: '/a/', sequential: true },
+      ])
+      await tree.multi([
+        { op: 'set', path: '/a', data: some, version: 0 },
+        { op: 'set', path: '/a', data: some },
+      ])
+      expect(await tree.exists('/a')).toMatchObject({ czxid: again?.revision, version: 2, cversion: 1 })
+      expect(await names(tree, '/a')).toEqual(['0000000000'])
+    }))
+
+  test('the root has data, and cversion counts children that end with their session', () =>
+    withBed(async (app) => {
+      const tree = new Tree(app)
+      await tree.setData('/', some, { version: 0 })
+      const session = await tree.session()
+      await tree.create('/e', some, { kind: 'ephemeral', session })
+      await session.close()
+      const { data, stat } = await tree.getData('/')
+      expect([textFromBytes(data), stat]).toMatchObject(['some', { czxid: 0, version: 1, cversion: 2 }])
+      await tree.close()
+    }))
+})
+
+describe('nodes of the previous release', () => {
+  test('are read and changed, and notes that it leaves behind count for nothing', () =>
+    withBed(async (app) => {
+      const tree = new Tree(app)
+      const put = (key: string, text: string) =>
+        ({ op: 'put', key: `/althing/tree/${key}`, value: bytesFromText(text) }) as const
+      await tree.multi([
+        { op: 'create', path: '/q' },
+        { op: 'set', path: '/q', data: some },
+      ])
+      await app.store.txn({ then: [{ op: 'delete', key: '/althing/tree/nodes/01/q' }] })
+      await app.store.txn({
+        then: [put('nodes/01/q', '\u0000old'), put('children/01/q', '{"cversion":14,"next":7}')],
+      })
+      expect(await tree.exists('/q')).toMatchObject({ version: 0, cversion: 14, dataLength: 3 })
+      expect(await tree.create('/q/n-', some, { sequential: true })).toBe('/q/n-0000000007')
+      const value = async (key: string) =>
+        (await app.store.range({ key: `/althing/tree/${key}` })).kvs[0]?.value ?? other
+      expect(textFromBytes(await value('nodes/02/q/n-0000000007'))).toBe('\u0000some')
+      expect(JSON.parse(textFromBytes(await value('children/01/q')))).toMatchObject({ cversion: 15, next: 8 })
+    }))
+})
+
 describe('sequential nodes', () => {
   test('never have a number twice, whoever creates them, and whatever was deleted', () =>
     withBed(async (app, bed) => {

@@ -18,6 +18,7 @@ import { type Answer, type Asker, runRequest } from './requests.ts'
 import type { Session } from './session.ts'
 import { Traffic } from './traffic.ts'
 import { takeRun } from './write-runs.ts'
+import type { ZnodeChange } from './znodes-types.ts'
 
 export interface Line {
   readonly origin: CallerOrigin
@@ -71,8 +72,8 @@ export class Conversation implements Asker {
     }
   }
 
-  mayWatch(path: string): boolean {
-    return this.#parts.znodes.mayWatch(this.caller, path)
+  mayWatch(path: string, acl?: ZnodeChange['acl']): boolean {
+    return this.#parts.znodes.mayWatch(this.caller, path, acl)
   }
 
   notify(type: number, path: string): void {

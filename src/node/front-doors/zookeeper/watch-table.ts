@@ -7,7 +7,7 @@ export const watchKinds = { data: 1, child: 2, persistent: 4, recursive: 8 } as 
 const { data, child, persistent, recursive } = watchKinds
 
 export interface WatchOwner {
-  mayWatch(path: string): boolean
+  mayWatch(path: string, acl?: ZnodeChange['acl']): boolean
   notify(type: number, path: string): void
 }
 
@@ -79,9 +79,14 @@ export class WatchTable {
     for (const path of this.pathsOf(owner)) this.remove(owner, path, ~0)
   }
 
-  fire({ type, path }: ZnodeChange): void {
+  fire({ type, path, acl }: ZnodeChange): void {
     const isDeleted = type === 'deleted'
-    const told = this.#tell(eventTypes[type], path, data | persistent | recursive | (isDeleted ? child : 0))
+    const told = this.#tell(
+      eventTypes[type],
+      path,
+      data | persistent | recursive | (isDeleted ? child : 0),
+      acl,
+    )
     if (path === '/') return
     const parent = parentOf(path)
     for (let above = path; this.#recursiveCount > 0 && above !== '/'; ) {
@@ -89,18 +94,16 @@ export class WatchTable {
       for (const [owner, kinds] of this.#byPath.get(above) ?? []) {
         if (!(kinds & recursive) || told.has(owner)) continue
         told.add(owner)
-        // A deleted node has no ACL left to ask, so its name goes only to those who may list its parent.
-        if (owner.mayWatch(path) && (!isDeleted || owner.mayWatch(parent)))
-          owner.notify(eventTypes[type], path)
+        if (owner.mayWatch(path, acl)) owner.notify(eventTypes[type], path)
       }
     }
     if (type !== 'dataChanged') this.#tell(eventTypes.childrenChanged, parent, child | persistent)
   }
 
-  #tell(type: number, path: string, wanted: number): Set<WatchOwner> {
+  #tell(type: number, path: string, wanted: number, acl?: ZnodeChange['acl']): Set<WatchOwner> {
     const told = new Set<WatchOwner>()
     for (const [owner, kinds] of this.#byPath.get(path) ?? []) {
-      if (!(kinds & wanted) || !owner.mayWatch(path)) continue
+      if (!(kinds & wanted) || !owner.mayWatch(path, acl)) continue
       this.remove(owner, path, wanted & (data | child))
       told.add(owner)
       owner.notify(type, path)

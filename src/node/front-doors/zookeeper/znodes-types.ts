@@ -1,5 +1,6 @@
 import type { PrincipalRef } from '../../../access/principal.ts'
 import type { Compare, LeaseId, Store } from '../../../contracts/store.ts'
+import type { AclEntry } from '../../../coordination/tree/tree-node.ts'
 import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
 
 /** Who a connection is for ACLs: `digest` with `user:hash`, `ip` with its address, `x509` with its subject. */
@@ -48,6 +49,8 @@ export interface ZnodeWritten extends ZnodeAnswer<ReplyOf<WriteName>> {
 export interface ZnodeChange {
   readonly type: 'created' | 'deleted' | 'dataChanged'
   readonly path: string
+  /** Of the node at that moment, where the change itself tells. */
+  readonly acl?: readonly AclEntry[]
 }
 
 export interface ZnodeService {
@@ -58,8 +61,8 @@ export interface ZnodeService {
   multiRead(caller: ZnodeCaller, steps: readonly Step[]): ZnodeAnswer<readonly StepResult[]>
   /** The paths of the caller's session that begin with `prefix`. */
   ephemerals(caller: ZnodeCaller, prefix: string): readonly string[]
-  /** Whether the caller may be told of changes of this node: by its rights on keys, and by the ACL if the node exists. */
-  mayWatch(caller: ZnodeCaller, path: string): boolean
+  /** Whether the caller may be told of changes of this node: by its rights on keys, and by `acl` (default: that of the node, if it exists). */
+  mayWatch(caller: ZnodeCaller, path: string, acl?: ZnodeChange['acl']): boolean
   /**
    * Calls are independent: to keep a session's order, wait for one before the next. A `multi` that is refused answers `ok`, with an error for each
    * step. Rejects with the store's error when the cluster cannot decide; the outcome may then be unknown, so close the connection.

@@ -72,7 +72,10 @@ export class TreeWriter {
   }
 
   /** Undefined: it was refused, but perhaps only because the copy is behind. */
-  #plan<Result>({ look, permit, build, fence }: Change<Result>, isFresh: boolean): Planned<Result> | undefined {
+  #plan<Result>(
+    { look, permit, build, fence }: Change<Result>,
+    isFresh: boolean,
+  ): Planned<Result> | undefined {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const read = (path: string): PathRead => {
       look?.(path)

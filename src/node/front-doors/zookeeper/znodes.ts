@@ -1,18 +1,8 @@
 /** ZooKeeper's data on the tree: reads from the node's own copy, and writes through the planner that `althing.tree` uses too. */
 import { authorizeRead } from '../../../access/requirements.ts'
-import { type KeySpan, prefixRange } from '../../../base/bytes.ts'
-import { objectFromBytes } from '../../../base/json-bytes.ts'
-import type { KeyRange, WatchEvent } from '../../../contracts/store.ts'
+import type { KeyRange } from '../../../contracts/store.ts'
 import type { TreeNode } from '../../../coordination/tree/tree-node.ts'
-import {
-  childrenRange,
-  isPath,
-  nameOf,
-  nodeKey,
-  nodesPrefix,
-  noteOf,
-  treePrefix,
-} from '../../../coordination/tree/tree-path.ts'
+import { childrenRange, isPath, nameOf, nodeKey } from '../../../coordination/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../../coordination/tree/tree-plan.ts'
 import type { Doorway } from '../doorway.ts'
 import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
@@ -41,25 +31,7 @@ import {
 } from './znodes-types.ts'
 import { type Committed, TreeWriter } from './znodes-writer.ts'
 
-/** The keys to watch for {@link changesOf}. */
-export const znodeKeys: KeySpan = prefixRange(treePrefix)
-
-/** What the events of one revision did to nodes, in the order in which it was asked for. */
-export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[] {
-  const changes: ZnodeChange[] = []
-  for (const event of events) {
-    const key = event.type === 'put' ? event.kv.key : event.key
-    if (event.type === 'put' && noteOf(key) === 'steps') {
-      const steps = objectFromBytes<{ changes: ZnodeChange[] }>(event.kv.value)?.changes
-      if (Array.isArray(steps) && steps.every((step) => isPath(step?.path))) return steps
-    }
-    const path = key.startsWith(nodesPrefix) ? pathOfNode(key) : undefined
-    if (path === undefined) continue
-    if (event.type === 'delete') changes.push({ type: 'deleted', path })
-    else changes.push({ type: event.kv.version === 1 && path !== '/' ? 'created' : 'dataChanged', path })
-  }
-  return changes
-}
+export { changesOf, znodeKeys } from './znodes-changes.ts'
 
 export interface ZnodesOptions {
   /** How often spent containers and TTL nodes are deleted. Default 60,000, as in ZooKeeper. */
@@ -118,9 +90,10 @@ export class Znodes implements ZnodeService {
     return keys.flatMap((key) => pathOfNode(key) ?? []).filter((path) => path.startsWith(prefix))
   }
 
-  mayWatch(caller: ZnodeCaller, path: string): boolean {
+  mayWatch(caller: ZnodeCaller, path: string, acl?: ZnodeChange['acl']): boolean {
     try {
-      return admits(this.#find(caller, path)?.acl, permissionBits.read, caller.identities)
+      if (acl !== undefined) this.#authorize(caller, () => ({ key: nodeKey(path) }))
+      return admits(acl ?? this.#find(caller, path)?.acl, permissionBits.read, caller.identities)
     } catch {
       return false
     }
