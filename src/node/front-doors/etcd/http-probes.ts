@@ -2,6 +2,7 @@ import { createServer, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { settledWithin } from '../../../contracts/waiting.ts'
 import type { Doorway } from '../doorway.ts'
+import { mendAuthority } from './grpc/mend-authority.ts'
 import { etcdVersion, isFull } from './maintenance-service.ts'
 
 export interface ProbeAnswer {
@@ -12,8 +13,8 @@ export interface ProbeAnswer {
 
 /** A client of HTTP/2 begins with `PRI`, which is no method of HTTP/1.1. */
 const prefaceStart = 'PRI'
-/** For the first bytes of a connection, and between those of a probe. */
-const silenceMsMax = 10_000
+/** For the opening of a connection of HTTP/2, and for the whole of a probe. */
+const openingMsMax = 10_000
 const quorumWithinMs = 3_000
 
 /** etcd's `GET /health` and `GET /version`, which load balancers and Kubernetes ask at the clients' port without signing in. */
@@ -31,8 +32,9 @@ export class HttpProbes {
 
   /** Serves a connection that speaks HTTP/1.1, and hands any other to `http2` with nothing read. */
   sort(socket: Socket, http2: () => void): void {
-    const silence = this.#doorway.world.timers.after(silenceMsMax, () => socket.destroy())
-    socket.once('close', () => silence.cancel())
+    const { world } = this.#doorway
+    const deadline = world.timers.after(openingMsMax, () => socket.destroy())
+    socket.once('close', () => deadline.cancel())
     const look = (): void => {
       const start = socket.read(prefaceStart.length) as Buffer | null
       if (start === null) return
@@ -40,8 +42,10 @@ export class HttpProbes {
       if (start.length < prefaceStart.length) return void socket.destroy()
       socket.unshift(start)
       if (start.toString('latin1') !== prefaceStart) return void this.#http.emit('connection', socket)
-      silence.cancel()
-      http2()
+      mendAuthority(world, socket, () => {
+        deadline.cancel()
+        http2()
+      })
     }
     socket.on('readable', look)
   }
