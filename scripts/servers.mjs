@@ -30,6 +30,13 @@ export const programs = [
     file: '/usr/share/zookeeper/bin/zkServer.sh',
     for: 'ZooKeeper, as a source of migrations and as a peer',
   },
+  {
+    command: 'curator',
+    debianPackage: 'libcurator-recipes-java',
+    file: '/usr/share/java/curator-recipes.jar',
+    for: "Curator, as a client of ZooKeeper's protocol",
+  },
+  { command: 'javac', debianPackage: 'default-jdk-headless', for: 'the program that drives Curator' },
   { command: 'weed', condaPackage: 'seaweedfs', for: 'S3, as an engine of blobs' },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
