@@ -1,6 +1,6 @@
 import { anonymous } from '../../../access/principal.ts'
 import { errorText } from '../../../base/error-text.ts'
-import { pause } from '../../../contracts/waiting.ts'
+import { pause, pollUntil } from '../../../contracts/waiting.ts'
 import type { ServedMethod } from '../../../engines/etcd/messages.ts'
 import { EtcdCall, type EtcdDoor } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
@@ -87,7 +87,7 @@ export function routeOf(
 ): GrpcRoute {
   const serve = async (grpc: GrpcCall): Promise<Uint8Array | undefined> => {
     if (grpc.metadata('hasleader') === 'true') {
-      if (!hasLeader(door)) throw etcdError('noLeader')
+      if (!hasLeader(door) && !(await leaderComes(door, grpc))) throw etcdError('noLeader')
       if (isEndless) void endWithoutLeader(door, grpc)
     }
     const token = grpc.metadata('token') ?? grpc.metadata('authorization')
@@ -104,6 +104,12 @@ export function routeOf(
 
 export function hasLeader({ doorway }: EtcdDoor): boolean {
   return doorway.node.host.group.leader !== 0
+}
+
+/** A client that moves here from a dead leader arrives during the election. If it were refused, Go's client would give its watches up. */
+function leaderComes(door: EtcdDoor, { signal }: GrpcCall): Promise<boolean> {
+  const timeoutMs = leaderlessLooksMax * leaderLookEveryMs
+  return pollUntil(door.doorway.world, () => hasLeader(door), { everyMs: 20, timeoutMs, signal })
 }
 
 async function endWithoutLeader(door: EtcdDoor, grpc: GrpcCall): Promise<void> {
