@@ -41,8 +41,9 @@ function runEtcdctl(...args: readonly string[]): Child {
 
 /** With passwords: a client that has signed in at one node must be known at the next. */
 async function startCluster(): Promise<void> {
-  cluster = await NodeCluster.create(3, { reach })
-  doors = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
+  const ports = await freePorts(9)
+  cluster = await NodeCluster.create(3, { reach, ports })
+  doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
   for (const member of cluster.members) {
     member.servesHttp = false
     member.args = ['--etcd', doors[member.id - 1] as string]

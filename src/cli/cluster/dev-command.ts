@@ -33,7 +33,7 @@ export function registerDevCommand(program: Command): void {
 async function dev(options: Typed<typeof takes>): Promise<void> {
   const address = `127.0.0.1:${await portFor('--port', options.port, 7400)}`
   const http = `127.0.0.1:${await portFor('--http-port', options.httpPort, 7500)}`
-  const [doors = {}] = await localDoors(doorPortsFrom(options), [{}])
+  const [doors = {}] = await localDoors(doorPortsFrom(options), [{ address, http }])
   const world = createNodeWorld({ dataFolder: options.data, logger: new NodeLogger('warn') })
   const identity = await readIdentity(world.disk, storeDirectory)
   const flags = {

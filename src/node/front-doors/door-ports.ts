@@ -1,5 +1,6 @@
 import { invalidArgument } from '../../contracts/errors.ts'
 import { type DoorName, doorNames } from '../../engines/cluster/node-status.ts'
+import type { NodePlace } from '../cluster-note.ts'
 import { freePorts } from '../free-ports.ts'
 import type { DoorAddresses } from './front-doors.ts'
 
@@ -14,7 +15,7 @@ const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
  */
 export async function localDoors(
   wanted: DoorPorts,
-  former: readonly DoorAddresses[],
+  former: readonly (DoorAddresses & Pick<NodePlace, 'address' | 'http'>)[],
 ): Promise<DoorAddresses[]> {
   const nodes = former.map((): Partial<Record<DoorName, string>> => ({}))
   for (const name of doorNames) {
@@ -23,10 +24,22 @@ export async function localDoors(
     const portMax = 65_536 - nodes.length
     if (first !== 'any' && first > portMax)
       throw invalidArgument(`--${name}`, first, `a port up to ${portMax}`)
-    const free = first === 'any' ? await freePorts(nodes.length, usualPorts[name]) : []
+    const free =
+      first === 'any' ? await freePortsBeside([...former, ...nodes], nodes.length, usualPorts[name]) : []
     nodes.forEach((doors, i) => {
       doors[name] = first === 'any' ? (former[i]?.[name] ?? `127.0.0.1:${free[i]}`) : `127.0.0.1:${first + i}`
     })
   }
   return nodes
+}
+
+/** A port that a node has been given looks free until that node listens. */
+async function freePortsBeside(
+  nodes: readonly object[],
+  count: number,
+  preferred: number,
+): Promise<number[]> {
+  const given = nodes.flatMap((node): unknown[] => Object.values(node))
+  const ports = await freePorts(count + given.length, preferred)
+  return ports.filter((port) => !given.includes(`127.0.0.1:${port}`))
 }

@@ -2,7 +2,9 @@ import type { Socket } from 'node:net'
 import type { CallerOrigin, Credentials } from '../../access/access-control.ts'
 import type { PrincipalRef } from '../../access/principal.ts'
 import { hostOf } from '../../contracts/address.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
 import type { Store } from '../../contracts/store.ts'
+import { retry } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ClusterNode } from '../../engines/cluster/cluster-node.ts'
 import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
@@ -41,6 +43,7 @@ export interface CallerStore {
 
 /** Refused connections are logged this often at most; the metrics count them all. */
 const warningEveryMs = 1_000
+const electionMsMax = 5_000
 
 /** What each front door of a node gets: how callers connect, who they are, and the store in their name. */
 export class Doorway {
@@ -108,7 +111,12 @@ export class Doorway {
 
   /** Rejects with `unauthenticated`, `permission-denied`, `overloaded` or `unavailable`. Nobody signs in as a node. */
   signIn({ token, user, password }: Credentials, origin: CallerOrigin): Promise<PrincipalRef> {
-    return this.node.access.authenticate({ token, user, password }, origin)
+    return this.#overElection(() => this.node.access.authenticate({ token, user, password }, origin))
+  }
+
+  /** Resolves once this node's copy has all that was acknowledged before. Rejects with `unavailable`. */
+  caughtUp(): Promise<void> {
+    return this.#overElection(() => this.node.access.caughtUp())
   }
 
   /** The nodes check each of its calls against the caller's rights. Throws `overloaded`. */
@@ -133,6 +141,17 @@ export class Doorway {
   async close(): Promise<void> {
     this.#stopReviews()
     await Promise.all([this.own.close(), this.#stores.close()])
+  }
+
+  /** A client that moves here from a dead leader arrives during the election, and some clients take a failed sign-in for final. */
+  #overElection<T>(attempt: () => Promise<T>): Promise<T> {
+    const mayRepeat = (error: unknown): boolean =>
+      isAlthingError(error, 'unavailable') && !this.node.isClosing
+    return retry(this.world, attempt, {
+      timeoutMs: electionMsMax,
+      backoff: { minMs: 10, maxMs: 100 },
+      mayRepeat,
+    })
   }
 
   /** Decided for the whole connection, so it also holds for what a protocol answers before anybody signs in. */

@@ -19,7 +19,7 @@ export class EtcdCallers {
   /** Resolves with a token. */
   async signIn(user: string, password: string, origin: CallerOrigin): Promise<string> {
     const { access } = this.#doorway.node
-    await access.caughtUp()
+    await this.#doorway.caughtUp()
     if (!access.isEnabled) throw etcdError('authNotEnabled')
     const principal = await this.#doorway.signIn({ user, password }, origin).catch((error: unknown) => {
       throw isAlthingError(error, 'unauthenticated') ? etcdError('authFailed') : error
@@ -54,7 +54,7 @@ export class EtcdCallers {
     if (token !== undefined && parseToken(token) !== undefined)
       return await this.#doorway.signIn({ token }, origin)
     const { access } = this.#doorway.node
-    await access.caughtUp()
+    await this.#doorway.caughtUp()
     const principal = this.#known(access.isEnabled ? token : undefined, origin)
     if (principal !== undefined) return principal
     const certified = origin.identity?.kind === 'certificate' ? origin.identity.name : undefined

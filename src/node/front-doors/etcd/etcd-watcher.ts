@@ -67,8 +67,9 @@ export class EtcdWatcher {
   async deliver(): Promise<void> {
     try {
       const { startRevision } = this.#asked
+      // Some clients resume after this revision. With the newest, a second break would cost them the events that are still to come.
       await this.#tell({
-        header: this.#call.header(startRevision > 0 ? undefined : this.#sentRevision),
+        header: this.#call.header(startRevision > 0 ? startRevision - 1 : this.#sentRevision),
         created: true,
       })
       if (startRevision < 0) await this.#cancelAsCompacted(0)

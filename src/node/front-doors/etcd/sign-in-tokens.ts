@@ -89,7 +89,7 @@ export class SignInTokens {
     const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' })
     const publicKey = String(createPublicKey(privateKey).export({ format: 'jwk' }).x)
     const key = signerKey(node.id)
-    await node.access.caughtUp()
+    await this.#doorway.caughtUp()
     const before = this.#system.get<SignerRecord>(key)
     const keys = [publicKey, ...(before?.value.keys ?? [])].slice(0, keysPerNode)
     const { succeeded } = await own.txn({
