@@ -72,11 +72,12 @@ export function reportFrom(output: string, replyBytes = 0): NativeReport {
   const rate = /finished in .*?, ([\d.]+) req\/s/.exec(output)?.[1]
   const [, succeeded, failed] = /(\d+) succeeded, (\d+) failed/.exec(output) ?? []
   const [, mean, unit] = /time for request:\s+\S+\s+\S+\s+([\d.]+)(us|ms|s)\b/.exec(output) ?? []
-  const statuses = /status codes: (\d+) 2xx/.exec(output)?.[1]
+  const statuses = /status codes: (\d+) 2xx, 0 3xx, 0 4xx, 0 5xx/.exec(output)?.[1]
   const bodyBytes = Number(/\((\d+)\) data/.exec(output)?.[1] ?? 0)
-  // The replies that are under way when the warm-up ends are counted in part.
+  // Replies that are under way when the warm-up ends count with their status or body, but not as requests.
   const hasBodies = bodyBytes >= 0.98 * Number(succeeded) * replyBytes
-  const isClean = hasBodies && Number(succeeded) > 0 && Number(failed) === 0 && statuses === succeeded
+  const isClean =
+    hasBodies && Number(succeeded) > 0 && Number(failed) === 0 && Number(statuses) >= Number(succeeded)
   if (rate === undefined || mean === undefined || !isClean)
     throw new Error(`h2load did not give a clean result:\n${output}`)
   const factor = unit === 'us' ? 0.001 : unit === 'ms' ? 1 : 1_000

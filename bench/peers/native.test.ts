@@ -21,6 +21,7 @@ describe('a native client', () => {
 
   test('is read by its closing lines', () => {
     expect(reportFrom(output())).toEqual({ requestsPerSecond: 10_364.33, meanMs: 5.94 })
+    expect(reportFrom(output(0, 321)).meanMs).toBe(5.94)
   })
 
   test('has no result when replies lack their bodies, as those of failed gRPC calls do', () => {

@@ -77,12 +77,13 @@ export async function pathsBelow({ to, world }: MigrationTarget, top: string): P
   const paths: string[] = []
   for (let level = 1, before = -1; paths.length > before; level++) {
     before = paths.length
-    let range: ReturnType<typeof childrenRange> | undefined = childrenRange(top, level)
-    while (range !== undefined) {
-      const page = { ...range, keysOnly: true, limit: pageKeys }
+    const { key: first, end } = childrenRange(top, level)
+    for (let key = first, hasMore = true; hasMore; ) {
+      const page = { key, end, keysOnly: true, limit: pageKeys }
       const { kvs, more } = await patiently(world, undefined, () => to.range(page))
-      for (const { key, lease } of kvs) if (lease === 0) paths.push(pathOf(key, nodesPrefix))
-      range = more ? { ...range, key: `${kvs.at(-1)?.key}\u0000` } : undefined
+      for (const kv of kvs) if (kv.lease === 0) paths.push(pathOf(kv.key, nodesPrefix))
+      key = `${kvs.at(-1)?.key}\u0000`
+      hasMore = more
     }
   }
   return paths
