@@ -7,6 +7,7 @@ import { inTree } from './tree.mjs'
 
 export const programs = [
   { command: 'etcd', debianPackage: 'etcd-server', for: 'etcd, as an engine and as a peer' },
+  { command: 'etcdctl', debianPackage: 'etcd-client', for: "etcd's own tool at the front door" },
   {
     command: 'postgres',
     debianPackage: 'postgresql',
