@@ -90,14 +90,18 @@ describe('the requests of a session', () => {
     expect((await writer.create('/a')).error).toBe('ok')
   })
 
-  test('wait while the client does not read', async () => {
+  test('wait while the client does not read, and cannot ask for an answer without bound', async () => {
     const { bed, watcher: slow, writer } = await twoClients()
     await writer.create('/big')
     await writer.set('/big', 'x'.repeat(1_000_000))
+    const step = { op: 'getData', body: { path: '/big', watch: false } } as const
+    expect((await writer.call('multiRead', [step, step])).body).toHaveLength(2)
+    expect((await writer.call('multiRead', Array<typeof step>(20_000).fill(step))).error).toBe('badArguments')
+    await sayWord(bed, 'srst')
     slow.socket.pause()
     const reads = Array.from({ length: 60 }, () => slow.get('/big').then(({ length }) => length))
     const answered = async (): Promise<number> => Number(/Sent: (\d+)/.exec(await sayWord(bed, 'srvr'))?.[1])
-    await vi.waitFor(async () => expect(await answered()).toBeGreaterThan(3), patient)
+    await vi.waitFor(async () => expect(await answered()).toBeGreaterThan(1), patient)
     await writer.news()
     expect(await answered()).toBeLessThan(50)
     slow.socket.resume()
@@ -204,9 +208,10 @@ describe('with access control', () => {
     onTestFinished(() => rm(folder, { recursive: true }))
     const authority = new TestAuthority(folder)
     const { caFile } = authority
+    const doorTls = { ...authority.issue('node'), caFile }
     const bed = await openBed({
       hasAccessControl: true,
-      server: { doorTls: { ...authority.issue('node'), caFile } },
+      server: { doorTls },
     })
     await bed.addUser('ann', undefined, [{ rights: ['read', 'write'], ...prefixRange('/althing/tree/') }])
     const outcomes = []

@@ -1,7 +1,15 @@
 import { isPath } from '../../../coordination/tree/tree-path.ts'
 import type { Caller } from './caller.ts'
 import type { DoorParts } from './door-parts.ts'
-import { addWatchModes, errorNumbers, type Request, type RequestOf, watcherTypes } from './records.ts'
+import {
+  addWatchModes,
+  errorNumbers,
+  type Request,
+  type RequestOf,
+  type Step,
+  type StepResult,
+  watcherTypes,
+} from './records.ts'
 import { restoreWatches, type ReturningOwner } from './restore-watches.ts'
 import type { Session } from './session.ts'
 import { watchKinds } from './watch-table.ts'
@@ -21,6 +29,7 @@ export interface Asker extends ReturningOwner {
   readonly session: Session
 }
 
+const multiReadBytesMax = 16 * 1024 * 1024
 const done: Answer = { error: errorNumbers.ok, body: {} }
 const kindsByType: Readonly<Record<number, number>> = {
   [watcherTypes.children]: watchKinds.child,
@@ -53,7 +62,7 @@ export function runRequest(parts: DoorParts, asker: Asker, request: Request): An
     case 'getAllChildrenNumber':
       return znodes.read(caller, request.op, request.body.path)
     case 'multiRead':
-      return znodes.multiRead(caller, request.body)
+      return multiRead(parts, caller, request.body)
     case 'getEphemerals':
       return { error: errorNumbers.ok, body: { paths: znodes.ephemerals(caller, request.body.prefix) } }
     case 'addWatch':
@@ -100,6 +109,21 @@ function read(parts: DoorParts, asker: Asker, op: ReadName, { path, watch }: Req
   if (answer.error !== errorNumbers.ok && !mayCome) return answer
   const kind = op === 'exists' || op === 'getData' ? watchKinds.data : watchKinds.child
   return parts.watches.add(asker, path, kind) ? answer : { error: errorNumbers.quotaExceeded }
+}
+
+/** A small request can name a large node many times, so the answer has a bound. */
+function multiRead({ znodes }: DoorParts, caller: Caller, steps: readonly Step[]): Answer {
+  const results: StepResult[] = []
+  let bytes = 0
+  for (const step of steps) {
+    const { error, body: [result] = [] } = znodes.multiRead(caller, [step])
+    if (result === undefined) return { error }
+    if (result.op === 'getData') bytes += result.body.data?.length ?? 0
+    if (result.op === 'getChildren') for (const name of result.body.children) bytes += 4 + name.length
+    if (bytes > multiReadBytesMax) return { error: errorNumbers.badArguments }
+    results.push(result)
+  }
+  return { error: errorNumbers.ok, body: results }
 }
 
 function addWatch({ watches }: DoorParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {

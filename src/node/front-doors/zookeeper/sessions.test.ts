@@ -1,10 +1,11 @@
-import { describe, expect, test, vi } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createDeferred } from '../../../base/deferred.ts'
 import { refusal } from '../../../contracts/errors.ts'
 import type { Store } from '../../../contracts/store.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
 import type { DoorBed } from '../door-bed.test-support.ts'
-import { Doorway } from '../doorway.ts'
+import { type CallerStore, Doorway } from '../doorway.ts'
 import { Renewals } from './renewals.ts'
 import { marginMsOf, Session } from './session.ts'
 import { dial, openBed, patient, sayWord, WireClient } from './wire-client.test-support.ts'
@@ -63,13 +64,30 @@ describe('a session', () => {
     expect((await WireClient.open(dial(bed), silent.resumption)).welcome).toMatchObject(expired)
   })
 
+  test('gets no answer to a ping while its lease is not renewed', async () => {
+    const bed = await openBed()
+    const client = await WireClient.open(dial(bed))
+    const want = vi.spyOn(Renewals.prototype, 'want').mockImplementation(() => {})
+    onTestFinished(() => want.mockRestore())
+    await sleep(marginMsOf(120_000) + 10)
+    const ping = client.call('ping', {})
+    await vi.waitFor(() => expect(want).toHaveBeenCalled(), patient)
+    await sayWord(bed, 'ruok')
+    expect(client.heard).toEqual([])
+    const [renewals, [session]] = [want.mock.contexts[0] as Renewals, want.mock.calls[0] as [Session]]
+    want.mockRestore()
+    renewals.want(session)
+    expect((await ping).error).toBe('ok')
+  })
+
   test('moves to another node with its ephemeral nodes, and a delayed write of the old connection is refused', async () => {
     const bed = await openBed({ nodes: 3 })
     const old = await WireClient.open(dial(bed, 0))
     const [held, release, sent] = [createDeferred<void>(), createDeferred<void>(), createDeferred<unknown>()]
     const take = vi.spyOn(Doorway.prototype, 'take')
     await old.create('/mine', 1)
-    const { store } = take.mock.results[0]?.value as { store: Store }
+    const [{ value }] = take.mock.results as [{ type: 'return'; value: CallerStore }]
+    const { store } = value
     take.mockRestore()
     const txn = store.txn.bind(store)
     vi.spyOn(store, 'txn').mockImplementationOnce(async (request) => {
