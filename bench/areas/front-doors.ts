@@ -18,7 +18,7 @@ type Print = (text: string) => void
 
 const realServers = { etcd, zookeeper: zooKeeper }
 /** For each operation and side, in lengths of one measurement. Three JVMs take long to compile their code. */
-const warmUps: Readonly<Record<Door, number>> = { etcd: 1, zookeeper: 5 }
+const warmUps: Readonly<Record<Door, number>> = { etcd: 2, zookeeper: 4 }
 const warmUpClients = 64
 
 /** The same client against our front doors and against the real servers. One pair of clusters runs at a time. The headline is the worst ratio. */
