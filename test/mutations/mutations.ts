@@ -18,6 +18,7 @@ import { streamMutations } from './stream-mutations.ts'
 import { syncMutations } from './sync-mutations.ts'
 import { topicMutations } from './topic-mutations.ts'
 import { zabMutations } from './zab-mutations.ts'
+import { znodeMutations } from './znode-mutations.ts'
 
 export const mutations = [
   ...storeMutations,
@@ -40,4 +41,5 @@ export const mutations = [
   ...erasureMutations,
   ...blockMutations,
   ...blobMutations,
+  ...znodeMutations,
 ]

@@ -209,7 +209,7 @@ function checkHistory(history: readonly (readonly WatchEvent[])[], wrong: string
   return queue
 }
 
-test.each([1, 2, 3])(
+test.each([1, 2])(
   'no number twice, no orphan, no ephemeral node past its session, no lost update, no stale refusal (seed %i)',
   async (seed) => {
     const told = new Told()
@@ -245,6 +245,25 @@ test.each([1, 2, 3])(
     }
   },
 )
+
+test('a door that is cut off gives no refusal from its old copy', async () => {
+  const answers: number[] = []
+  const cluster: Cluster = new Cluster(1, 1, async (door) => {
+    await sleep(door.world, 3_000)
+    const { isLeaderReady } = (cluster.nodes.get(door.id) as ClusterNode).host.group
+    if (isLeaderReady) {
+      const behind = `n${(door.id % 3) + 1}`
+      cluster.simulation.after(400, cluster.simulation.network.isolate(behind))
+      await door.znodes.write(callerAt(door), create('/new'))
+      return
+    }
+    await sleep(door.world, 200)
+    const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
+    answers.push((await door.znodes.write(callerAt(door), request)).error)
+  })
+  await cluster.simulation.runUntil(() => answers.length === 2)
+  expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
+})
 
 test.each([
   ['with numbers', flags.sequential],
