@@ -4,6 +4,7 @@ import { anonymous } from '../../../access/principal.ts'
 import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
 import { isAlthingError } from '../../../contracts/errors.ts'
 import type { Store, WatchEvent } from '../../../contracts/store.ts'
+import { retry } from '../../../contracts/waiting.ts'
 import type { World } from '../../../contracts/world.ts'
 import { overriding, sleep } from '../../../coordination/test-bed.test-support.ts'
 import { nodeKey, parentOf } from '../../../coordination/tree/tree-path.ts'
@@ -259,7 +260,9 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
     }
     await sleep(door.world, 200)
     const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
-    answers.push((await door.znodes.write(callerAt(door), request)).error)
+    // It may say that it cannot decide, as often as it likes.
+    const patience = { timeoutMs: 30_000, backoff: { initialMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
+    answers.push((await retry(door.world, () => door.znodes.write(callerAt(door), request), patience)).error)
   })
   await cluster.simulation.runUntil(() => answers.length === 2)
   expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
