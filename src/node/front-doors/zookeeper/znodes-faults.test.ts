@@ -261,7 +261,7 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
     await sleep(door.world, 200)
     const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
     // It may say that it cannot decide, as often as it likes.
-    const patience = { timeoutMs: 30_000, backoff: { initialMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
+    const patience = { timeoutMs: 30_000, backoff: { minMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
     answers.push((await retry(door.world, () => door.znodes.write(callerAt(door), request), patience)).error)
   })
   await cluster.simulation.runUntil(() => answers.length === 2)
