@@ -64,7 +64,7 @@ const slow = [
   'src/node/gateway-server.test.ts',
   'src/node/front-doors/doorway.test.ts',
   'src/node/front-doors/etcd/{auth,concurrency,maintenance}-service.test.ts',
-  'src/node/front-doors/zookeeper/{conversation,sessions}.test.ts',
+  'src/node/front-doors/zookeeper/{conversation,sessions,znodes}.test.ts',
   'src/node/http/{request-body,wrong-requests}.test.ts',
   '**/{backup-blocks,backup-shards,blob-mover,near-blocks,shard-operations,profile-edits,stored-files}.test.ts',
   'src/replication/{wal,storage}/**',
