@@ -3,6 +3,7 @@ import { blobTargets } from './targets/blob-targets.ts'
 import { convergentTargets } from './targets/convergent-targets.ts'
 import { logTargets, snapshotTargets } from './targets/disk-targets.ts'
 import { dnsTargets } from './targets/dns-targets.ts'
+import { etcdTargets } from './targets/etcd-targets.ts'
 import { fileTargets } from './targets/file-targets.ts'
 import { httpTargets } from './targets/http-targets.ts'
 import { partitionTargets } from './targets/partition-targets.ts'
@@ -23,6 +24,7 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...convergentTargets(),
     ...blobTargets(),
     ...s3Targets(),
+    ...etcdTargets(),
     ...zooKeeperTargets(),
   ],
   log: logTargets,

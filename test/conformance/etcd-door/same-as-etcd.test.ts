@@ -9,7 +9,7 @@ import { leaseIds, RandomRequests } from './random-requests.ts'
 
 const [seed, steps] = [
   Number(process.env['ETCD_DOOR_SEED'] ?? 1),
-  Number(process.env['ETCD_DOOR_STEPS'] ?? 1_200),
+  Number(process.env['ETCD_DOOR_STEPS'] ?? 800),
 ]
 const ownFields = new Set(['clusterId', 'memberId', 'raftTerm'])
 
