@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { verifyBackup } from '../../../engines/cluster/backup/verify-backup.ts'
 import { methods } from '../../../engines/etcd/messages.ts'
 import { DoorBed } from '../door-bed.test-support.ts'
 import {
@@ -91,4 +92,37 @@ test("changes of members are refused with etcd's errors, or made", async () => {
   expect((await probe('/health?serializable=true', leader))[0]).toBe(200)
   expect(await probe('/version', leader)).toEqual([200, { etcdserver: '3.5.13', etcdcluster: '3.5.0' }])
   expect((await probe('/v2/keys', leader))[0]).toBe(404)
+})
+
+test('a snapshot has the topics and sharded stores of other nodes too, and counts as a backup', async () => {
+  await using four = await DoorBed.open({ nodes: 4, doors: ['etcd'] })
+  const [log, shards] = [await four.store.openLog?.(), await four.store.openShards?.()]
+  const patient = { timeoutMs: 60_000 }
+  await log?.create({ name: 'orders', partitions: 4 }, patient)
+  await shards?.create({ name: 'carts', count: 2 }, patient)
+  for (const partition of [0, 1, 2, 3])
+    await log?.append({ topic: 'orders', partition }, { records: [{ value: new Uint8Array(9) }] }, patient)
+  await Promise.all([log?.close(), shards?.close()])
+  const emptiest = [0, 1, 2, 3].toSorted(
+    (a, b) => four.server(a).node.copies.size - four.server(b).node.copies.size,
+  )[0]
+  using client = new WireClient(four.address('etcd', emptiest))
+  const stream = client.stream(maintenance.snapshot)
+  stream.send({})
+  let size = 0
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    for (let isLast = false; !isLast; ) {
+      const { blob, remainingBytes } = await stream.next()
+      size += blob.byteLength
+      isLast = remainingBytes === 0
+      yield blob
+    }
+  }
+  const backup = await verifyBackup(pieces(), 'snapshot')
+  expect(backup).toMatchObject({
+    partitions: [{ end: 1 }, { end: 1 }, { end: 1 }, { end: 1 }],
+    shards: [{ store: 'carts' }],
+  })
+  expect(size % 512).toBe(32)
+  expect(four.server(await four.leader()).node.status().operations?.lastBackup).toMatchObject({ bytes: size })
 })
