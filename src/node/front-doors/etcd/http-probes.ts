@@ -24,9 +24,10 @@ export class HttpProbes {
 
   constructor(doorway: Doorway) {
     this.#doorway = doorway
-    this.#http = createServer(async (request, response) => {
-      const { status, body } = await this.answer(request.method, request.url)
-      response.writeHead(status, { 'content-type': 'application/json', connection: 'close' }).end(body)
+    this.#http = createServer((request, response) => {
+      void this.answer(request.method, request.url).then(({ status, body }) => {
+        response.writeHead(status, { 'content-type': 'application/json', connection: 'close' }).end(body)
+      })
     })
   }
 

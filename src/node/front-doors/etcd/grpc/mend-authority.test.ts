@@ -10,8 +10,9 @@ function frame(type: number, flags: number, payload: Uint8Array = Buffer.alloc(0
 
 const start = Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), frame(4, 0)])
 const ack = frame(4, 1)
+/** POST, http, the path `/a`, the authority, and one more field. */
 const request = (authority: Buffer): Buffer =>
-  frame(1, 4, Buffer.concat([Buffer.from('83864402' + '2f61' + '41', 'hex'), authority, Buffer.of(0x90)]))
+  frame(1, 4, Buffer.concat([Buffer.from('838644022f6141', 'hex'), authority, Buffer.of(0x90)]))
 const plain = (text: string): Buffer => Buffer.concat([Buffer.of(text.length), Buffer.from(text)])
 // From RFC 7541, C.6.1 and C.4.1.
 const huffmanUrl = Buffer.from('919d29ad171863c78f0b97c8e9ae82ae43d3', 'hex')
