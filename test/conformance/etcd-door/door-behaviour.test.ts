@@ -44,6 +44,14 @@ describe('calls', () => {
     expect(await client.call(healthMethods.check, {})).toEqual({ status: 1 })
   })
 
+  test('that are serializable see what was written through the same node', async () => {
+    for (let i = 0; i < 20; i++) {
+      const revision = await put('mine')
+      const { kvs } = await client.call(methods.range, { key: 'mine', serializable: true })
+      expect(kvs[0]?.modRevision).toBe(revision)
+    }
+  })
+
   test('get a range whole that is larger than a reply of the store, also before a delete', async () => {
     for (let i = 0; i < 10; i++) await put(`big/${i}`, 1_000_000)
     const { kvs, more } = await client.call(methods.range, { ...under('big'), sortOrder: 2 })

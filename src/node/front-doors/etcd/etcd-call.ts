@@ -13,6 +13,8 @@ export type ResponseHeader = Sent<typeof responseHeader>
 export interface EtcdDoor {
   readonly doorway: Doorway
   readonly leaseIds: LeaseIds
+  /** The newest revision that a reply of this door has named. */
+  toldRevision: number
   /** Default: the revision of this node's copy. */
   header(revision?: number): ResponseHeader
   /** Who calls, by the metadata `token` and the connection. Throws or rejects to refuse the call. */
@@ -56,6 +58,7 @@ export class EtcdCall {
 
   /** Default: the revision of this node's copy. */
   header(revision?: number): ResponseHeader {
+    if (revision !== undefined && revision > this.door.toldRevision) this.door.toldRevision = revision
     return this.door.header(revision)
   }
 

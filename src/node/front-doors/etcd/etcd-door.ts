@@ -27,6 +27,7 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
   const door: EtcdDoor = {
     doorway,
     leaseIds: new LeaseIds(doorway),
+    toldRevision: 0,
     header: headersOf(doorway),
     identify: (token, origin) => callers.identify(token, origin),
   }

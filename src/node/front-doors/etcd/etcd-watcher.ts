@@ -39,6 +39,8 @@ export class EtcdWatcher {
   #sentRevision = 0
   /** The revision of the last event that was sent. */
   #eventRevision = 0
+  /** Of the store when the watch was set, if the watch starts later than that. */
+  #newestRevision = Number.POSITIVE_INFINITY
   #onAdvance: (() => void) | undefined
   #isClosed = false
 
@@ -53,11 +55,14 @@ export class EtcdWatcher {
   /** Sets the watch. */
   async open(): Promise<void> {
     const { startRevision, prevKv: previous } = this.#asked
+    const { doorway } = this.#call.door
+    if (startRevision - 1 > doorway.node.host.model.revision)
+      this.#newestRevision = (await caughtUpCopy(doorway)).revision
     const from = startRevision > 0 ? { fromRevision: safe(startRevision) } : {}
     const watch = this.#call.store.watch({ ...this.#range, ...from, previous, progressMs })
     this.#watch = watch
     this.#batches = watch[Symbol.asyncIterator]()
-    const timer = this.#call.door.doorway.world.timers.after(openWithinMs, () => watch.close())
+    const timer = doorway.world.timers.after(openWithinMs, () => watch.close())
     const created = await this.#batches.next().finally(() => timer.cancel())
     if (created.done) throw etcdError('timeout')
     this.#sentRevision = created.value.revision
@@ -69,7 +74,7 @@ export class EtcdWatcher {
       const { startRevision } = this.#asked
       // Some clients resume after this revision. With the newest, a second break would cost them the events that are still to come.
       await this.#tell({
-        header: this.#call.header(startRevision > 0 ? startRevision - 1 : this.#sentRevision),
+        header: this.#call.header(Math.min(this.#sentRevision, this.#newestRevision)),
         created: true,
       })
       if (startRevision < 0) await this.#cancelAsCompacted(0)

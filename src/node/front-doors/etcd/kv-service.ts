@@ -5,7 +5,7 @@ import {
 } from '../../../engines/etcd/messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
-import { caughtUpCopy } from './own-copy.ts'
+import { caughtUpCopy, readSerializable } from './own-copy.ts'
 import { checkRange, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
 import { type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
@@ -14,10 +14,10 @@ import { runTxn } from './txn.ts'
 export const kvService: readonly Handler[] = [
   unary(methods.range, async (asked, call) => {
     checkRange(asked)
-    const options = asked.serializable
-      ? { ...call.options, consistency: 'serializable' as const }
-      : call.options
-    const found = await readRange(call, storeRangeOf(asked), options)
+    const request = storeRangeOf(asked)
+    const found = await (asked.serializable
+      ? readSerializable(call, (options) => readRange(call, request, options))
+      : readRange(call, request, call.options))
     await call.door.leaseIds.reach(found.kvs)
     return rangeResponseOf(call, asked, found, call.header(found.revision))
   }),

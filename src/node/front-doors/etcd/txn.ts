@@ -10,6 +10,7 @@ import {
 import type { EtcdCall } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
+import { readSerializable } from './own-copy.ts'
 import { keyRangeOf, readRange } from './ranges.ts'
 import { Branch } from './txn-branch.ts'
 import { type AskedCompare, isUnchanged, judge, storeCompareOf, type Verdict } from './txn-compares.ts'
@@ -50,10 +51,9 @@ async function runPlain(
   const [success, failure] = [await Branch.of(call, txn.success), await Branch.of(call, txn.failure)]
   const all = [...txn.success, ...txn.failure]
   const isSerializable = all.length > 0 && all.every(({ range }) => range?.serializable)
-  const options: ReadOptions = isSerializable
-    ? { ...call.options, consistency: 'serializable' }
-    : call.options
-  const reply = await call.store.txn({ compare, then: success.operations, else: failure.operations }, options)
+  const run = (options: ReadOptions): Promise<TxnReply> =>
+    call.store.txn({ compare, then: success.operations, else: failure.operations }, options)
+  const reply = await (isSerializable ? readSerializable(call, run) : run(call.options))
   const { succeeded, revision } = reply
   return {
     header: call.header(revision),
