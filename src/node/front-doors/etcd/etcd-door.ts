@@ -18,6 +18,7 @@ import { watchService } from './watch-service.ts'
 
 /** As in etcd: 1.5 MiB for a request, and room for gRPC's own. */
 const messageBytesMax = 2 * 1024 * 1024
+const termKeptMs = 100
 
 /** Serves etcd's v3 API at `listen`. Rejects with `unavailable` when the address is taken. */
 export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<FrontDoor> {
@@ -70,13 +71,16 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
 }
 
 /** The id of a member is that of its node. The cluster's is made from our own, which is a text. */
-function headersOf({ node, clusterId: name }: Doorway): EtcdDoor['header'] {
+function headersOf({ node, world, clusterId: name }: Doorway): EtcdDoor['header'] {
   const clusterId = createHash('sha256').update(name).digest().readBigUInt64BE()
   const memberId = BigInt(node.id)
-  return (revision = node.host.model.revision) => ({
-    clusterId,
-    memberId,
-    revision,
-    raftTerm: node.host.group.status().term,
-  })
+  let known = { leader: 0, term: 0, atMs: Number.NEGATIVE_INFINITY }
+  return (revision = node.host.model.revision) => {
+    const { group } = node.host
+    const nowMs = world.clock.monotonicMs()
+    // A group's status is too dear for every reply.
+    if (group.leader !== known.leader || nowMs - known.atMs > termKeptMs)
+      known = { leader: group.leader, term: group.status().term, atMs: nowMs }
+    return { clusterId, memberId, revision, raftTerm: known.term }
+  }
 }
