@@ -104,7 +104,7 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
   }
   const key = counterKey(path)
   const { counter: before } = read
-  if (before === undefined) txn.compare.push(unchanged(key, before))
+  if (before === undefined || !commutes) txn.compare.push(unchanged(key, before))
   else txn.compare.push({ target: 'value', key, op: '=', value: before.value })
   if (mayCommute && births === 1 && before !== undefined && counterFrom(before).at !== undefined) {
     txn.then.push({ op: 'put', key, value: before.value })
@@ -112,7 +112,8 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
     return
   }
   // A higher version does no harm: those are children without a number, and `at` keeps them counted.
-  if (before !== undefined) txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
+  if (before !== undefined && commutes)
+    txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
   const at = (before?.version ?? 0) + 1
   const value = jsonBytes({ cversion: cversionOf(node), next: node.births, at } satisfies Counter)
   txn.then.push({ op: 'put', key, value })

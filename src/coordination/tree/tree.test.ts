@@ -149,6 +149,16 @@ describe('as in ZooKeeper', () => {
       expect(await names(tree, '/a')).toEqual(['0000000000'])
     }))
 
+  test('twenty operations fit into a multi, each under a parent of its own', () =>
+    withBed(async (app) => {
+      const tree = new Tree(app)
+      const parents = Array.from({ length: 20 }, (_, index) => `/p${index}`)
+      await tree.multi(parents.map((path) => ({ op: 'create', path })))
+      await tree.multi(parents.map((path) => ({ op: 'create', path: `${path}/c`, kind: 'container' })))
+      await tree.multi(parents.map((path) => ({ op: 'delete', path: `${path}/c`, version: 0 })))
+      expect(await tree.exists('/p19')).toMatchObject({ cversion: 2, numChildren: 0 })
+    }))
+
   test('the root has data, and cversion counts children that end with their session', () =>
     withBed(async (app) => {
       const tree = new Tree(app)
