@@ -1,6 +1,6 @@
 /** ZooKeeper's data on the tree: reads from the node's own copy, and writes through the planner that `althing.tree` uses too. */
 import { authorizeRead } from '../../../access/requirements.ts'
-import type { KeyRange } from '../../../contracts/store.ts'
+import type { KeyRange, Store } from '../../../contracts/store.ts'
 import type { TreeNode } from '../../../coordination/tree/tree-node.ts'
 import { childrenRange, isPath, nameOf, nodeKey } from '../../../coordination/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../../coordination/tree/tree-plan.ts'
@@ -38,7 +38,7 @@ export interface ZnodesOptions {
   readonly sweepMs?: number | undefined
 }
 
-type Place = Pick<Doorway, 'world' | 'node' | 'own'>
+type Place = Pick<Doorway, 'world' | 'node'> & { readonly own: Store }
 
 const { ok, noNode, noAuth, runtimeInconsistency } = errorNumbers
 
