@@ -7,6 +7,12 @@ import { type AskedWatch, EtcdWatcher, type WatchResponse } from './etcd-watcher
 import { caughtUpCopy } from './own-copy.ts'
 import { type Handler, type Send, twoWayStream } from './service.ts'
 
+/**
+ * When its last watch is cancelled, etcd3 closes all its channels, and a call that it has just begun fails. Our events precede the reply to their write,
+ * so that call is often the one after the write. Holding the answer back lets it get under way.
+ */
+const lastCancelHeldMs = 10
+
 /** The id in a response that is about no single watch. */
 const noWatch = -1n
 const watchersMax = 100_000
@@ -20,6 +26,8 @@ class WatchCall {
   readonly #call: EtcdCall
   readonly #send: Send<WatchResponse>
   readonly #watchers = new Map<bigint, EtcdWatcher>()
+  /** Sends the answer that is held back, before any later one. */
+  #sendHeld: (() => void) | undefined
   #nextId = 0n
   #isProgressAsked = false
   #isProgressUnderWay = false
@@ -32,6 +40,7 @@ class WatchCall {
   async serve(requests: AsyncIterable<Received<typeof watchRequest>>): Promise<void> {
     try {
       for await (const { create, cancel, progress } of requests) {
+        this.#sendHeld?.()
         if (create !== undefined) await this.#create(create)
         else if (cancel !== undefined) await this.#cancel(cancel.watchId)
         else if (progress !== undefined) this.#reportProgress().catch((error: unknown) => this.#fail(error))
@@ -81,7 +90,15 @@ class WatchCall {
     if (watcher === undefined) return
     watcher.close()
     this.#watchers.delete(watchId)
-    await this.#send({ header: this.#call.header(), watchId, canceled: true })
+    const answer = () => this.#send({ header: this.#call.header(), watchId, canceled: true })
+    if (this.#watchers.size > 0) return await answer()
+    const sendHeld = (): void => {
+      timer.cancel()
+      this.#sendHeld = undefined
+      void answer()
+    }
+    const timer = this.#call.door.doorway.world.timers.after(lastCancelHeldMs, sendHeld)
+    this.#sendHeld = sendHeld
   }
 
   /** Clients resume all their watches from the revision told, so it goes out only when each has been sent all its events up to it. */
