@@ -156,7 +156,12 @@ export default defineConfig({
       },
       {
         // Packs, installs and starts the package as its users do.
-        test: { ...shared, name: 'installed', include: ['test/installed/*.test.ts'] },
+        test: {
+          ...shared,
+          name: 'installed',
+          globalSetup: 'test/installed/pack-once.ts',
+          include: ['test/installed/*.test.ts'],
+        },
       },
       {
         test: { ...shared, name: 'browser', include: ['test/browser/**/*.test.ts'] },

@@ -1,17 +1,15 @@
 // The package as its users get it: from an archive and from a git address, both made of sources alone.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
-import { freshClone, RunningCluster, run, userFolder } from './user-folder.ts'
+import { RunningCluster, run, userFolder } from './user-folder.ts'
 
 let scratch: string
-let clone: string
 
-beforeAll(async () => {
+beforeAll(() => {
   scratch = scratchFolder('installed')
-  clone = await freshClone(join(scratch, 'clone'))
 })
 afterAll(removeScratchFolders)
 
@@ -26,7 +24,7 @@ async function keepsAValue(folder: string): Promise<void> {
 }
 
 test('installed from a git address, it runs a cluster', async () => {
-  await keepsAValue(await userFolder(join(scratch, 'from-git'), `git+file://${clone}`))
+  await keepsAValue(await userFolder(join(scratch, 'from-git'), `git+file://${inject('clone')}`))
 })
 
 describe('packed in a fresh clone', () => {
@@ -34,9 +32,9 @@ describe('packed in a fresh clone', () => {
   let files: readonly string[]
 
   beforeAll(async () => {
-    const archive = (await run(clone, 'npm', 'pack', '--pack-destination', scratch)).split('\n').at(-1) ?? ''
+    const archive = inject('archive')
     files = (await run(scratch, 'tar', '-tf', archive)).split('\n')
-    folder = await userFolder(join(scratch, 'from-archive'), join(scratch, archive))
+    folder = await userFolder(join(scratch, 'from-archive'), archive)
   })
 
   test('it runs a cluster', async () => {

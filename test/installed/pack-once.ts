@@ -1,0 +1,36 @@
+// The global setup of this suite: one fresh clone and one archive for all its files, which get them with `inject`.
+// `ALTHING_TEST_ARCHIVE=althing-0.1.0.tgz` uses an archive that is already packed, and saves the install and the build.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import type { TestProject } from 'vitest/node'
+import { freshClone, run } from './user-folder.ts'
+
+declare module 'vitest' {
+  interface ProvidedContext {
+    /** A git repository with the sources as they are now. */
+    clone: string
+    /** The path of the packed package. */
+    archive: string
+  }
+}
+
+async function pack(clone: string, into: string): Promise<string> {
+  const printed = await run(clone, 'npm', 'pack', '--pack-destination', into)
+  return join(into, printed.split('\n').at(-1) ?? '')
+}
+
+export async function setup(project: TestProject): Promise<() => void> {
+  const scratch = mkdtempSync(join(tmpdir(), 'althing-packed-'))
+  const remove = () => rmSync(scratch, { recursive: true, force: true })
+  try {
+    const clone = await freshClone(join(scratch, 'clone'))
+    const given = process.env.ALTHING_TEST_ARCHIVE
+    project.provide('clone', clone)
+    project.provide('archive', given === undefined ? await pack(clone, scratch) : resolve(given))
+    return remove
+  } catch (error) {
+    remove()
+    throw error
+  }
+}
