@@ -60,6 +60,7 @@ const slow = [
   'src/cli/simulator/**',
   'src/{cli,node/http}/files/**',
   'src/node/observe/**',
+  'src/node/shutdown/**',
   'src/node/zookeeper-source/zookeeper-migration.test.ts',
   'src/node/gateway-server.test.ts',
   'src/node/front-doors/doorway.test.ts',

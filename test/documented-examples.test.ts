@@ -36,6 +36,7 @@ const printed: Readonly<Record<string, readonly unknown[][]>> = {
   'deployed-services': [['sent to ada']],
   'map-reduce': [[{ be: 2, not: 1, or: 1, to: 2 }]],
   scheduler: [['It needs more than any worker has: too little memory on 1 worker.']],
+  shutdown: [[{ problems: [] }]],
   saga: [['reserved a lamp'], ['released a lamp'], ['order 7 was rolled back: charge: card declined']],
   transactions: [[3]],
   files: [['rice'], [['copy.csv', 'log', 'may']], [36]],

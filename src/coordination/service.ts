@@ -62,6 +62,16 @@ export abstract class Service {
     for (const type of [new.target, ...handles]) traceMethods(block, type)
   }
 
+  /** Drains all that `service` has at work, and rejects with the first failure once all have ended. */
+  static async drain(service: Service): Promise<void> {
+    const ends = await Promise.allSettled(
+      [...service.atWork].map(async (each: { drain?(): unknown }) =>
+        each instanceof Service ? await Service.drain(each) : await each.drain?.(),
+      ),
+    )
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+
   /** Ends waits (`closed`) and gives up all that is held. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#close()
@@ -76,6 +86,11 @@ export abstract class Service {
     if (this.#keeper !== undefined) return this.#keeper
     this.#ownKeeper ??= new LeaseKeeper(this.store, this.world)
     return this.#ownKeeper
+  }
+
+  /** Those of these that have `drain()` get to finish their work in `althing.drain()`. */
+  protected get atWork(): Iterable<object> {
+    return this.held.keys()
   }
 
   /** Fires with `closed`. */

@@ -14,7 +14,7 @@ import { type RequestStep, Visit, type WebReply, type WebRequest } from './visit
 /** `Native`: the request as the framework has it. */
 export interface MiddlewareOptions<Native> extends DeadlineRules {
   /** From `open()`. */
-  readonly althing: Pick<Althing, 'world' | 'raw' | 'resilience'>
+  readonly althing: Pick<Althing, 'world' | 'raw' | 'resilience'> & { readonly isLeaving?: boolean }
   /** Answers 429 to who sends more. Default: no limit. */
   readonly limit?: RequestLimitRules<Native>
   /** Answers `/livez` and `/readyz`. Default: these go to your handlers. */
@@ -34,6 +34,7 @@ export class RequestGuard<Native> {
   /** In their order. Something new that the middleware does for requests is one more. */
   readonly #steps: readonly RequestStep<Native>[]
   readonly #visits = new Set<Visit<Native>>()
+  #isDraining = false
   #drained: Deferred<void> | undefined
 
   /** Throws `invalid-argument`. */
@@ -41,7 +42,7 @@ export class RequestGuard<Native> {
     assertKnownOptions(options, ['althing', 'limit', 'health', 'trustedProxies', 'deadline', 'retries'])
     const { althing, limit, health, trustedProxies = [] } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
-    const isDraining = (): boolean => this.#drained !== undefined
+    const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true
     const proxies = new IpNetworks(trustedProxies)
     this.#options = options
     this.#steps = [
@@ -70,13 +71,16 @@ export class RequestGuard<Native> {
 
   async #drain(within: Duration = '30s'): Promise<void> {
     const withinMs = durationArgument('within', within)
+    this.#isDraining = true
+    if (this.#visits.size === 0) return
     this.#drained ??= createDeferred()
-    if (this.#visits.size === 0) this.#drained.resolve()
     await settledWithin(this.#options.althing.world, this.#drained.promise, withinMs)
   }
 
   #ended(visit: Visit<Native>): void {
     this.#visits.delete(visit)
-    if (this.#visits.size === 0) this.#drained?.resolve()
+    if (this.#visits.size > 0) return
+    this.#drained?.resolve()
+    this.#drained = undefined
   }
 }

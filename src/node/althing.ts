@@ -5,6 +5,7 @@ import type { Blobs } from '../contracts/blobs.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import type { Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
+import { Service } from '../coordination/service.ts'
 import { AcceptanceNotices } from '../coordination/accepted-weaknesses.ts'
 import type { MasterKey } from '../coordination/config/secret-box.ts'
 import { assertGuarantees, type Guarantee, missingGuarantees } from '../coordination/guarantees.ts'
@@ -158,6 +159,7 @@ export class Althing {
   readonly #pairedLog: PairedLog | undefined
   readonly #pairedBlobs: PairedBlobs | undefined
   #closing: Promise<void> | undefined
+  #isLeaving = false
 
   static {
     for (const name of Object.keys(blocks) as BlockName[])
@@ -221,6 +223,30 @@ export class Althing {
     const made = create(this.#parts)
     if (this.#closing !== undefined) void made.close()
     return made
+  }
+
+  /** Since {@link leave} or {@link drain}. `/readyz` of the middleware then says 503. */
+  get isLeaving(): boolean {
+    return this.#isLeaving
+  }
+
+  /** Tells balancers to send nothing new: `/readyz` says 503, and registrations become `draining`. All work goes on. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true
+    await this.#drain(this.#made.get('discovery'))
+  }
+
+  /** Takes no more jobs, messages, runs, tasks or sessions, and resolves when those at work are done. They can still use every block. `shutdown` calls it. */
+  async drain(): Promise<void> {
+    const others = [...this.#made].filter(([name]) => name !== 'discovery')
+    // Jobs do not wait for a store that cannot take the note.
+    if (!this.#isLeaving) this.leave().catch(() => {})
+    const ends = await Promise.allSettled(others.map(([, block]) => this.#drain(block)))
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+
+  async #drain(block: object | undefined): Promise<void> {
+    if (block instanceof Service && this.#closing === undefined) await Service.drain(block)
   }
 
   /** Gives up what is held (locks, leaderships, registrations), then closes the engine. Idempotent. */

@@ -130,6 +130,10 @@ export class CronService extends Service {
     await Promise.all([...this.#participants].map((each) => each.stop()))
   }
 
+  protected override get atWork(): Iterable<object> {
+    return [{ drain: () => this.drain() }]
+  }
+
   get #office(): CronOffice {
     this.assertOpen()
     return new CronOffice(this.store, this.world)

@@ -138,6 +138,10 @@ export class TopicService extends Service {
     return startSink(this.#access, topic, options)
   }
 
+  protected override get atWork(): Iterable<object> {
+    return this.#consumers
+  }
+
   get #access(): TopicAccess {
     const { store, world, closing, held } = this
     return {
