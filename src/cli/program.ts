@@ -7,6 +7,7 @@ type Register = (program: Command) => void
 
 /** Commands with more to them than the operations of a block. In the order of `althing --help`. A command's module is loaded when the command is called: most of them need much that the others do not. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> = {
+  init: async () => (await import('./init/init-command.ts')).registerInitCommand,
   dev: async () => (await import('./cluster/dev-command.ts')).registerDevCommand,
   up: async () => (await import('./cluster/up-command.ts')).registerUpCommand,
   demo: async () => (await import('./cluster/demo-command.ts')).registerDemoCommand,
@@ -53,7 +54,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
 /** Of the groups in `althing --help`. */
 const blocksHeading = 'Use the blocks:'
 const headings: Readonly<Record<string, readonly string[]>> = {
-  'Start:': ['dev', 'up', 'demo', 'node', 'join', 'gateway', 'sidecar', 's3'],
+  'Start:': ['init', 'dev', 'up', 'demo', 'node', 'join', 'gateway', 'sidecar', 's3'],
   'Manage a cluster:': [
     'member',
     'group',

@@ -9,7 +9,7 @@ import { packageFolder } from '../processes/support/package-folder.ts'
 const execute = promisify(execFile)
 
 /** As on a user's terminal: without the settings of the npm and the vitest that run this. */
-const env = Object.fromEntries(
+export const env = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_ENV$|VITEST)/i.test(name)),
 )
 

@@ -1,0 +1,62 @@
+// What the service does. It knows nothing of HTTP, so the simulator can run it unchanged.
+import type { Althing } from 'althing'
+import type { Cache } from 'althing/cache'
+import type { Queue } from 'althing/messaging'
+import type { Order } from './order.ts'
+
+export interface Sales {
+  readonly item: string
+  readonly sold: number
+  /** Stays the same while the answer comes from the cache. */
+  readonly countedAt: string
+}
+
+const orderKey = (id: string) => `shop/orders/${id}`
+const soldKey = (item: string) => `shop/sold/${item}`
+
+export class Shop {
+  readonly #store: Althing['store']
+  readonly #orders: Queue<Order>
+  readonly #sales: Cache<Sales>
+
+  constructor(althing: Althing) {
+    this.#store = althing.store
+    // Orders of one item take turns, over all instances.
+    this.#orders = althing.queues.open('orders', { attempts: 10, perKey: { concurrency: 1 } })
+    this.#sales = althing.caches.open('sales', { ttl: '1m' })
+  }
+
+  /** Resolves when the order is stored as a job. A client that gets no answer can send it again. */
+  async place(order: Order): Promise<void> {
+    await this.#orders.add(order, { id: order.id, key: order.item })
+  }
+
+  /** One instance counts, and all share its answer until the next order of this item. */
+  salesOf(item: string): Promise<Sales> {
+    return this.#sales.getOrLoad(item, async () => {
+      const sold = await this.#store.get(soldKey(item))
+      return { item, sold: Number(sold?.value ?? 0), countedAt: new Date().toISOString() }
+    })
+  }
+
+  /** Books orders until the process shuts down. */
+  startWorker(): void {
+    this.#orders.process(({ data }) => this.#book(data), { concurrency: 10 })
+  }
+
+  /** A job comes again if its worker dies before it has reported the end. So this must be safe to repeat. */
+  async #book({ id, item, quantity }: Order): Promise<void> {
+    const sold = await this.#store.get(soldKey(item))
+    const { succeeded } = await this.#store
+      .transaction()
+      .ifAbsent(orderKey(id)) // THE GUARD: remove this line, and the simulator finds an order that counts twice.
+      .if(soldKey(item), 'modRevision', '=', sold?.modRevision ?? 0)
+      .thenPut(orderKey(id), { item, quantity })
+      .thenPut(soldKey(item), Number(sold?.value ?? 0) + quantity)
+      .commit()
+    if (succeeded) console.log(`booked order ${id}: ${quantity} ${item}`)
+    // The queue repeats a job that throws.
+    else if (!(await this.#store.get(orderKey(id)))) throw new Error(`the sales of ${item} changed meanwhile`)
+    await this.#sales.delete(item)
+  }
+}

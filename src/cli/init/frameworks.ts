@@ -1,0 +1,20 @@
+export const frameworks = ['express', 'fastify', 'hono', 'nest'] as const
+
+export type Framework = (typeof frameworks)[number]
+
+interface Needs {
+  readonly dependencies: readonly string[]
+  readonly devDependencies?: readonly string[]
+  readonly compilerOptions?: Readonly<Record<string, boolean>>
+}
+
+/** What a service needs beyond Althing and TypeScript. The versions are those that this package is tested with. */
+export const needsOf: Readonly<Record<Framework, Needs>> = {
+  express: { dependencies: ['express'], devDependencies: ['@types/express'] },
+  fastify: { dependencies: ['fastify'] },
+  hono: { dependencies: ['@hono/node-server', 'hono'] },
+  nest: {
+    dependencies: ['@nestjs/common', '@nestjs/core', '@nestjs/platform-express', 'reflect-metadata', 'rxjs'],
+    compilerOptions: { experimentalDecorators: true, emitDecoratorMetadata: true },
+  },
+}

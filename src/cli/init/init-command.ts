@@ -1,0 +1,100 @@
+import { basename, relative, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Command } from 'commander'
+import { textLines } from '../../base/text-lines.ts'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { version } from '../../node/version.ts'
+import { expandHome } from '../../world/home-folder.ts'
+import { addCommand, type Typed } from '../command-form.ts'
+import { print } from '../output.ts'
+import { withProgress } from '../progress.ts'
+import { type Framework, frameworks } from './frameworks.ts'
+import { packageFolder, packOwnPackage } from './own-package.ts'
+import { packageNameOf, serviceFiles } from './service-files.ts'
+import { ServiceFolder } from './service-folder.ts'
+
+const takes = {
+  '[folder]': 'where to write it; by default, this folder',
+  '--framework <name>': ['the web framework; a terminal asks for it', undefined, frameworks],
+  '--json': 'print one JSON object, and ask nothing',
+} as const
+
+const more = `
+The service has a queue worker, a cached endpoint, health checks and tests.
+It gets an archive of this package in vendor/, unless Althing is installed in
+its folder. No file is overwritten.
+
+Example:
+  althing init shop --framework hono`
+
+const archive = `vendor/althing-${version}.tgz`
+
+/** `althing init`: a small service that works. */
+export function registerInitCommand(program: Command): void {
+  const about = 'write a small working service in TypeScript'
+  addCommand(program, 'init', { about, isLocal: true, takes, more, run: init })
+}
+
+async function init({ folder: typed = '.', framework: given, json }: Typed<typeof takes>): Promise<void> {
+  if (typed.trim() === '') throw invalidArgument('FOLDER', typed, 'a name, or . for this folder')
+  const path = resolve(expandHome(typed))
+  const folder = new ServiceFolder(path, packageFolder)
+  const framework = given ?? (await askForFramework(json === true))
+  const name = packageNameOf(basename(path))
+  const althing = folder.installedFrom ?? `file:${archive}`
+  const files = new Map<string, string | Uint8Array>(serviceFiles({ name, framework, althing }))
+  const written = folder.installedFrom === undefined ? [...files.keys(), archive] : [...files.keys()]
+  folder.checkFree(written)
+  if (written.includes(archive))
+    files.set(archive, await withProgress('Packing Althing', json !== true, packOwnPackage))
+  await folder.write(files)
+
+  const next = [...changeTo(path), 'npm install', 'npm test', 'npm start']
+  const indented = (lines: readonly string[]) => lines.map((line) => `  ${line}`)
+  const listed = written.map((file) =>
+    file === 'package.json' && folder.installedFrom !== undefined ? `${file} (completed)` : file,
+  )
+  await print(
+    json,
+    { folder: path, name, framework, althing, files: written, next },
+    textLines([
+      `Wrote a service for ${framework} in ${path}:`,
+      ...indented(listed),
+      '',
+      'Next:',
+      ...indented(next),
+    ]),
+  )
+}
+
+/** Takes a name or its number. Rejects with `invalid-argument` where nobody can be asked, and with `aborted`. */
+async function askForFramework(asJson: boolean): Promise<Framework> {
+  const { stdin: input, stderr: output } = process
+  if (asJson || !input.isTTY || !output.isTTY)
+    throw refusal('invalid-argument', `name a framework with --framework: ${frameworks.join(', ')}`)
+  output.write(textLines(frameworks.map((name, i) => `  ${i + 1}  ${name}`)))
+  const lines = createInterface({ input, output, prompt: 'Which framework? ' })
+  try {
+    lines.prompt()
+    for await (const line of lines) {
+      const answer = line.trim().toLowerCase()
+      const chosen = frameworks.find((name, i) => [name, `${name}js`, `${i + 1}`].includes(answer))
+      if (chosen !== undefined) return chosen
+      output.write(`Type a name, or a number from 1 to ${frameworks.length}.\n`)
+      lines.prompt()
+    }
+  } finally {
+    lines.close()
+  }
+  output.write('\n')
+  throw refusal('aborted', 'no framework was chosen, and nothing was written')
+}
+
+/** The command that leads there, ready to paste. */
+function changeTo(path: string): string[] {
+  const near = relative('.', path)
+  if (near === '') return []
+  const way = near.startsWith('..') ? path : near.replace(/^-/, './-')
+  if (/^[\p{L}\p{N}_./-]+$/u.test(way)) return [`cd ${way}`]
+  return [process.platform === 'win32' ? `cd "${way}"` : `cd '${way.replaceAll("'", "'\\''")}'`]
+}

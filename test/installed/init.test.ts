@@ -1,0 +1,117 @@
+// `althing init` as a new user meets it: from the packed package, in an empty folder.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { afterAll, beforeAll, expect, inject, onTestFinished, test } from 'vitest'
+import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
+import { env, run } from './user-folder.ts'
+
+const install = ['install', '--no-audit', '--no-fund', '--prefer-offline']
+
+let scratch: string
+/** Where the user has just installed the archive, and nothing else. */
+let first: string
+
+beforeAll(async () => {
+  scratch = scratchFolder('init')
+  first = join(scratch, 'first')
+  mkdirSync(first)
+  // The prefix keeps npm from a project above the scratch folder.
+  await run(first, 'npm', ...install, '--prefix', '.', inject('archive'))
+})
+afterAll(removeScratchFolders)
+
+interface Written {
+  readonly name: string
+  readonly althing: string
+}
+
+async function init(...args: readonly string[]): Promise<Written> {
+  return JSON.parse(await run(first, 'npx', '--no', '--', 'althing', 'init', ...args, '--json')) as Written
+}
+
+/** `npm test` checks the types too. One seed is enough here: the last test runs all, on the same code. */
+async function installAndTest(folder: string, seeds = ['ALTHING_SEEDS=1']): Promise<void> {
+  await run(folder, 'npm', ...install)
+  const printed = await run(folder, 'env', ...seeds, 'npm', 'test').catch(({ stdout }) => {
+    throw new Error(`npm test fails:\n${stdout}`)
+  })
+  expect(printed).toMatch(/pass 6\b/)
+}
+
+/** Runs a command that starts the service, in a process group of its own. Resolves when it listens. */
+async function start(folder: string, program: string, ...args: readonly string[]) {
+  const child = spawn(program, args, {
+    cwd: folder,
+    env: { ...env, ALTHING_URL: '', PORT: '0' },
+    detached: true,
+  })
+  const group = -(child.pid as number)
+  let errors = ''
+  let hasEnded = false
+  child.stderr.on('data', (chunk: Buffer) => (errors += chunk.toString()))
+  const ended = once(child, 'close').then(([code]) => {
+    hasEnded = true
+    return { code, errors }
+  })
+  onTestFinished(() => void (hasEnded || process.kill(group, 'SIGKILL')))
+  for await (const line of createInterface(child.stdout)) {
+    const url = /^Listening on (\S+)/.exec(line)?.[1]
+    if (url === undefined) continue
+    child.stdout.resume()
+    return { url, group, ended }
+  }
+  throw new Error(`It ended before it listened:\n${(await ended).errors}`)
+}
+
+const sold = async (url: string) =>
+  ((await (await fetch(`${url}/sales/${encodeURIComponent('Äpfel/梨')}`)).json()) as { sold: number }).sold
+
+/** A job is booked. After Ctrl-C the folder is free and has the data, and SIGTERM ends the service cleanly. */
+async function serves(folder: string): Promise<void> {
+  const byNpm = await start(folder, 'npm', 'start')
+  expect((await fetch(`${byNpm.url}/readyz`)).status).toBe(200)
+  expect(await sold(byNpm.url)).toBe(0)
+  const body = JSON.stringify({ id: 'a', item: 'Äpfel/梨', quantity: 3 })
+  const headers = { 'content-type': 'application/json' }
+  expect((await fetch(`${byNpm.url}/orders`, { method: 'POST', headers, body })).status).toBe(202)
+  await expect.poll(() => sold(byNpm.url)).toBe(3)
+  process.kill(byNpm.group, 'SIGINT')
+  expect((await byNpm.ended).errors).toBe('')
+
+  const byNode = await start(folder, process.execPath, 'dist/main.js')
+  expect(await sold(byNode.url)).toBe(3)
+  process.kill(byNode.group, 'SIGTERM')
+  expect(await byNode.ended).toEqual({ code: 0, errors: '' })
+}
+
+test.each([
+  ['express', 'shop', 'shop'],
+  ['fastify', '商店', 'service'],
+  ['nest', 'My Café & Co', 'my-cafe-co'],
+])('a service for %s in the folder %s passes its tests and serves', async (framework, folderName, name) => {
+  const written = await init(folderName, '--framework', framework)
+  expect(written).toMatchObject({ name, althing: expect.stringMatching(/^file:vendor\/althing-.*\.tgz$/) })
+  // It needs nothing of the place where it was made.
+  const folder = join(scratch, folderName)
+  renameSync(join(first, folderName), folder)
+  await installAndTest(folder)
+  await serves(folder)
+  rmSync(folder, { recursive: true })
+})
+
+test('a service for hono in the folder of the install serves, and its simulation fails without the guard', async () => {
+  const { dependencies } = JSON.parse(readFileSync(join(first, 'package.json'), 'utf8'))
+  expect(await init('--framework', 'hono')).toMatchObject({ althing: dependencies.althing })
+  expect(readFileSync(join(first, '.gitignore'), 'utf8')).toContain('node_modules')
+  await installAndTest(first, [])
+  await serves(first)
+
+  const shop = join(first, 'src', 'shop.ts')
+  writeFileSync(shop, readFileSync(shop, 'utf8').replace(/.*THE GUARD.*\n/, ''))
+  await expect(run(first, 'npm', 'test')).rejects.toMatchObject({
+    stdout: expect.stringMatching(/10 apples were ordered, but 1\d are counted[^]*Replay: ALTHING_SEED=/),
+  })
+})
