@@ -4,6 +4,8 @@
  */
 export type ByteString = string
 
+/** V8 keeps an array of up to so many bytes in its heap. Native code first moves it out, which costs more than a loop over it. */
+const inHeapBytesMax = 64
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const notAscii = /[^\u0000-\u007f]/
@@ -27,12 +29,26 @@ export function bytesFromByteString(bytes: ByteString): Uint8Array {
 }
 
 export function bytesFromText(text: string): Uint8Array {
-  return encoder.encode(text)
+  if (typeof text !== 'string' || text.length > inHeapBytesMax) return encoder.encode(text)
+  const bytes = new Uint8Array(text.length)
+  for (let i = 0; i < text.length; i++) {
+    const code = text.charCodeAt(i)
+    if (code >= 0x80) return encoder.encode(text)
+    bytes[i] = code
+  }
+  return bytes
 }
 
 /** Decodes UTF-8. Throws a `TypeError` when the bytes are not valid UTF-8. */
 export function textFromBytes(bytes: Uint8Array): string {
-  return decoder.decode(bytes)
+  if (!(bytes instanceof Uint8Array) || bytes.length > inHeapBytesMax) return decoder.decode(bytes)
+  const codes: number[] = []
+  for (let i = 0; i < bytes.length; i++) {
+    const code = bytes[i] as number
+    if (code >= 0x80) return decoder.decode(bytes)
+    codes.push(code)
+  }
+  return String.fromCharCode(...codes)
 }
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
@@ -40,7 +56,10 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
-  return Buffer.compare(a, b)
+  const shared = Math.min(a.length, b.length)
+  if (shared > inHeapBytesMax) return Buffer.compare(a, b)
+  for (let i = 0; i < shared; i++) if (a[i] !== b[i]) return Math.sign((a[i] as number) - (b[i] as number))
+  return Math.sign(a.length - b.length)
 }
 
 /**

@@ -2,6 +2,7 @@ import { runToEnd } from '../../base/run-to-end.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import type {
   KeyRange,
+  KeyValue,
   LeaseId,
   LeaseStatus,
   RangeReply,
@@ -121,6 +122,16 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
     const applied = this.#mutate(command)
     this.#sessions.keep(command, applied.reply)
     return applied
+  }
+
+  /** For the node's own use: the key is not validated. */
+  get(key: string): KeyValue | undefined {
+    return this.#keys.get(key)
+  }
+
+  /** For the node's own use: the range is not validated, and the result has no bound. */
+  keysIn(range: KeyRange): readonly KeyValue[] {
+    return this.#keys.keysIn(range)
   }
 
   range(request: RangeRequest): RangeReply {

@@ -109,8 +109,16 @@ function validateBranch(operations: readonly Operation[], branch: string): numbe
     bytes += validateOperation(operation, `${branch}[${i}]`)
     if (operation.op !== 'range') writes++
   }
-  if (writes > 1) validateWrittenOnce(operations, branch)
+  if (writes > 1 && !areFewDistinctPuts(operations)) validateWrittenOnce(operations, branch)
   return bytes
+}
+
+/** The usual branch, which needs no sorting. */
+function areFewDistinctPuts(operations: readonly Operation[]): boolean {
+  if (operations.length > 8) return false
+  return operations.every(
+    ({ op, key }, index) => op === 'put' && operations.findIndex((each) => each.key === key) === index,
+  )
 }
 
 function validateOperation(operation: Operation, field: string): number {
