@@ -31,13 +31,16 @@ const encodedBytesMax = 4_000
 const allowed = `'/' or up to ${depthMax} names, each after a '/', of ${encodedBytesMax} bytes in all when percent-encoded; no control characters, no '.' and no '..'`
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
 const forbidden = /[\u0000-\u001f\u007f\ud800-\udfff]|\/\.{0,2}(?:\/|$)/u
-const needsEncoding = /[^\w./-]/
+/** Most paths are like this: nothing is forbidden, and nothing needs encoding. */
+const plain = /^(?:\/[\w-][\w.-]*)+$/
 
 /** `D/PATH`; undefined for text that is no path. */
 function placeIfAny(path: string): ByteString | undefined {
   if (path === '/') return '00'
-  if (typeof path !== 'string' || !path.startsWith('/') || forbidden.test(path)) return undefined
-  const encoded = needsEncoding.test(path) ? path.split('/').map(encodeURIComponent).join('/') : path
+  if (typeof path !== 'string' || path.length > encodedBytesMax) return undefined
+  const isPlain = plain.test(path)
+  if (!isPlain && (!path.startsWith('/') || forbidden.test(path))) return undefined
+  const encoded = isPlain ? path : path.split('/').map(encodeURIComponent).join('/')
   const depth = depthOf(path)
   return depth > depthMax || encoded.length > encodedBytesMax ? undefined : depthText(depth) + encoded
 }
@@ -116,5 +119,6 @@ function placeOf(path: string): ByteString {
 
 /** `00` to `99`, and then from `a0` on in base 36. */
 function depthText(depth: number): string {
-  return depth < 100 ? String(depth).padStart(2, '0') : (depth + 260).toString(36)
+  if (depth < 10) return `0${depth}`
+  return depth < 100 ? String(depth) : (depth + 260).toString(36)
 }

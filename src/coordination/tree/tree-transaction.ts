@@ -106,13 +106,14 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
   const { counter: before } = read
   if (before === undefined || !commutes) txn.compare.push(unchanged(key, before))
   else txn.compare.push({ target: 'value', key, op: '=', value: before.value })
-  if (mayCommute && births === 1 && before !== undefined && counterFrom(before).at !== undefined) {
+  const madeFor = counterFrom(before).at
+  if (mayCommute && births === 1 && before !== undefined && madeFor !== undefined) {
     txn.then.push({ op: 'put', key, value: before.value })
     txn.counted.push({ path })
     return
   }
-  // A higher version does no harm: those are children without a number, and `at` keeps them counted.
-  if (before !== undefined && commutes)
+  // A higher version does no harm: those are children without a number, and `at` keeps them counted. No key is below the `at` of its value.
+  if (before !== undefined && commutes && madeFor !== before.version)
     txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
   const at = (before?.version ?? 0) + 1
   const value = jsonBytes({ cversion: cversionOf(node), next: node.births, at } satisfies Counter)

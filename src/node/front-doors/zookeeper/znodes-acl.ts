@@ -20,6 +20,7 @@ export function storedAcl(
   acl: readonly AclEntry[],
   identities: readonly Identity[],
 ): readonly AclEntry[] | undefined {
+  if (acl.length === 1 && isOpen(acl[0])) return undefined
   const distinct = new Map(acl.map((entry) => [`${entry.perms} ${entry.scheme} ${entry.id}`, entry]))
   const entries = [...distinct.values()].flatMap(({ perms, scheme, id }) => {
     if (scheme !== 'auth' && isValid({ scheme, id })) return { perms, scheme, id }
@@ -27,9 +28,12 @@ export function storedAcl(
     if (proved.length === 0) throw new ZnodeRefusal('invalidAcl')
     return proved.map((each) => ({ perms, scheme: each.scheme, id: each.id }))
   })
-  const [first] = entries
-  if (first === undefined) throw new ZnodeRefusal('invalidAcl')
-  return entries.length === 1 && first.scheme === 'world' && first.perms === allBits ? undefined : entries
+  if (entries.length === 0) throw new ZnodeRefusal('invalidAcl')
+  return entries.length === 1 && isOpen(entries[0]) ? undefined : entries
+}
+
+function isOpen(entry: AclEntry | undefined): boolean {
+  return entry?.perms === allBits && entry.scheme === 'world' && entry.id === 'anyone'
 }
 
 /** Whether the list gives one of `bits` to one of the identities. */

@@ -7,6 +7,7 @@ import {
   childrenRange,
   nodeKey,
   nodesPrefix,
+  noteOf,
   parentOf,
   pathOf,
   treePrefix,
@@ -29,6 +30,8 @@ export class TreeCopy {
   readonly #watcher: Watcher
   #waiting: { readonly revision: number; readonly resolve: (after?: Promise<void>) => void }[] = []
   #timer: Timer | undefined
+  /** Creations come in bursts under one parent. */
+  #lastParent: { readonly path: string; readonly revision: number; readonly read: PathRead } | undefined
 
   constructor(world: World, host: StoreHost) {
     this.#world = world
@@ -53,14 +56,9 @@ export class TreeCopy {
 
   /** Now, or at an earlier revision. */
   read(path: string, revision?: number): PathRead {
-    const { model } = this.#host
-    const [node] = model.range({ key: nodeKey(path), revision }).kvs
-    const { key, end } = besideRange(path)
-    const beside = model.range({ key, end, revision }).kvs
-    // Only a node that has had children has a counter.
-    if (beside[0]?.key !== key) return pathRead(node, beside, 0)
+    const read = revision === undefined ? this.#readNow(path) : this.#readAt(path, revision)
+    if (read.counter === undefined) return read
     const endedAt = this.ended.get(path) ?? 0
-    const read = pathRead(node, beside, this.count(childrenRange(path), revision))
     return endedAt === 0 || endedAt > (revision ?? endedAt) ? read : { ...read, endedAt }
   }
 
@@ -72,15 +70,9 @@ export class TreeCopy {
     return this.#host.model.range({ key, end, revision, countOnly: true, limit: 1 }).count
   }
 
-  /** However many they are, without their values. */
-  keysIn({ key, end }: KeySpan): readonly KeyValue[] {
-    let page = this.#host.model.range({ key, end, keysOnly: true })
-    let { kvs } = page
-    while (page.more) {
-      page = this.#host.model.range({ key: `${kvs.at(-1)?.key}\u0000`, end, keysOnly: true })
-      kvs = kvs.concat(page.kvs)
-    }
-    return kvs
+  /** However many they are. */
+  keysIn(range: KeySpan): readonly KeyValue[] {
+    return this.#host.model.keysIn(range)
   }
 
   /** Resolves when the copy holds every write that was acknowledged before the call. */
@@ -101,6 +93,32 @@ export class TreeCopy {
     this.#watcher.close()
     this.#timer?.cancel()
     this.#stopWaiting()
+  }
+
+  #readNow(path: string): PathRead {
+    const { model } = this.#host
+    const last = this.#lastParent
+    if (last?.revision === model.revision && last.path === path) return last.read
+    const read = this.#counted(path, model.get(nodeKey(path)), model.keysIn(besideRange(path)))
+    if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }
+    return read
+  }
+
+  #readAt(path: string, revision: number): PathRead {
+    const { model } = this.#host
+    const [node] = model.range({ key: nodeKey(path), revision }).kvs
+    return this.#counted(path, node, model.range({ ...besideRange(path), revision }).kvs, revision)
+  }
+
+  /** Only a node that has had children has a counter. */
+  #counted(
+    path: string,
+    node: KeyValue | undefined,
+    beside: readonly KeyValue[],
+    revision?: number,
+  ): PathRead {
+    const hasCounter = beside[0] !== undefined && noteOf(beside[0].key) === 'counter'
+    return pathRead(node, beside, hasCounter ? this.count(childrenRange(path), revision) : 0)
   }
 
   #stopWaiting(): void {

@@ -84,6 +84,12 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan)
   }
 }
 
+/** The parent, if the request asks for a sequential node. The path may be invalid. */
+export function numberingParent(request: SingleRequest | undefined): string | undefined {
+  if (request === undefined || !('flags' in request.body)) return undefined
+  return modes[request.body.flags]?.sequential === true ? parentOf(request.body.path) : undefined
+}
+
 function isValid(path: string): boolean {
   return isPath(path) && !refusedInNames.test(path)
 }

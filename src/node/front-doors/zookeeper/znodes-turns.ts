@@ -47,9 +47,14 @@ export class Turns {
     })
   }
 
+  /** Whether this door waits to create below this parent. */
+  isInLine(parent: string): boolean {
+    return this.#lines.has(parent)
+  }
+
   /** Whether a door waits to create below this parent. */
   isContended(parent: string): boolean {
-    return this.#lines.has(parent) || this.#host.model.range({ ...ticketsOf(parent), limit: 1 }).count > 0
+    return this.#lines.has(parent) || this.#host.model.keysIn(ticketsOf(parent)).length > 0
   }
 
   /** Calls `send` in this door's next turn. It must send before it returns, and not throw. */
@@ -77,7 +82,7 @@ export class Turns {
   }
 
   #look(parent: string, line: Line): void {
-    const oldest = byCreation(this.#host.model.range(line.tickets).kvs)[0]?.key
+    const oldest = byCreation(this.#host.model.keysIn(line.tickets))[0]?.key
     if (oldest === line.ticket) return this.#go(parent, line)
     if (oldest === line.oldest && line.timer !== undefined) return
     line.oldest = oldest

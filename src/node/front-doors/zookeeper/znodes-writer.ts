@@ -14,6 +14,8 @@ export interface Change<Result> {
   readonly store: Store
   /** Must hold too. Once it has failed, `build` must throw. */
   readonly fence?: Compare | undefined
+  /** The parent from which it takes a sequential number. Only a hint, which saves a plan. */
+  readonly numbersBelow?: string | undefined
   /** Called with each path before it is read. May throw. */
   readonly look?: (path: string) => void
   readonly permit?: TreePlanOptions['permit']
@@ -56,9 +58,9 @@ export class TreeWriter {
     let isFresh = false
     let hasLost = false
     do {
-      const planned: Planned<Result> | undefined = this.#plan(change, isFresh)
-      if (planned !== undefined) {
-        const committed = await this.#start(change, planned, hasLost)
+      const attempt = this.#attempt(change, isFresh, hasLost)
+      if (attempt !== undefined) {
+        const committed = await attempt
         if (committed !== undefined) return committed
         hasLost = true
       }
@@ -101,18 +103,27 @@ export class TreeWriter {
     return { ...read, counter: { ...counter, modRevision: read.counter?.modRevision ?? 0 } }
   }
 
-  /** Sends it now, or plans it anew in this door's turn. */
-  #start<Result>(
+  /** Sends it now, or plans it in this door's turn. Undefined: see `#plan`. */
+  #attempt<Result>(
     change: Change<Result>,
-    planned: Planned<Result>,
+    isFresh: boolean,
     hasLost: boolean,
-  ): Promise<Committed<Result> | undefined> {
+  ): Promise<Committed<Result> | undefined> | undefined {
+    const { numbersBelow } = change
+    if (!isFresh && numbersBelow !== undefined && this.#turns.isInLine(numbersBelow))
+      return this.#inTurn(numbersBelow, change)
+    const planned = this.#plan(change, isFresh)
+    if (planned === undefined) return undefined
     const contended = planned.txn.counted.find(
       ({ path, counter }) => hasLost || (counter !== undefined && this.#turns.isContended(path)),
     )
     if (contended === undefined) return this.#send(change.store, planned)
+    return this.#inTurn(contended.path, change)
+  }
+
+  #inTurn<Result>(parent: string, change: Change<Result>): Promise<Committed<Result> | undefined> {
     return new Promise((resolve) => {
-      this.#turns.take(contended.path, () => {
+      this.#turns.take(parent, () => {
         const again = this.#plan(change, false)
         resolve(again === undefined ? undefined : this.#send(change.store, again))
       })

@@ -12,6 +12,7 @@ import {
   builtIn,
   builtInNode,
   errorNumberOf,
+  numberingParent,
   replyOf,
   type SingleRequest,
   stepOf,
@@ -110,6 +111,7 @@ export class Znodes implements ZnodeService {
       const committed = await this.#writer.commit({
         store: caller.store,
         fence: caller.fence,
+        numbersBelow: numberingParent(requests[0]),
         // A refusal tells of a node, so it needs the right to read it. The store checks the other rights.
         look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
         permit: ({ acl }, permission) => {
@@ -159,7 +161,7 @@ export class Znodes implements ZnodeService {
 
   #checkFence({ fence }: ZnodeCaller): void {
     if (fence === undefined) return
-    const [kv] = this.#node.host.model.range({ key: fence.key }).kvs
+    const kv = this.#node.host.model.get(fence.key)
     if (kv?.modRevision !== fence.value)
       throw new ZnodeRefusal(kv === undefined ? 'sessionExpired' : 'sessionMoved')
   }
@@ -222,7 +224,7 @@ export class Znodes implements ZnodeService {
   #ttlLeases(requests: readonly SingleRequest[]): readonly number[] {
     return requests.flatMap(({ op, body: { path } }) => {
       if (op !== 'setData' || !isPath(path)) return []
-      const [kv] = this.#node.host.model.range({ key: nodeKey(path) }).kvs
+      const kv = this.#node.host.model.get(nodeKey(path))
       return kv !== undefined && kv.lease !== 0 && this.#copy.node(path)?.kind === 'ttl' ? kv.lease : []
     })
   }
