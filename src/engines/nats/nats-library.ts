@@ -21,7 +21,7 @@ export interface NatsConnection {
 export interface NatsStatus {
   readonly type: string
   /** Of an error: a refused right has the subject that it was needed for. */
-  readonly error?: { readonly subject?: string }
+  readonly error?: { readonly message?: string; readonly subject?: string }
 }
 
 export interface NatsMessage {
