@@ -1,0 +1,142 @@
+// Asks TypeScript about the examples. They share one program with the sources of the package, which is read only once.
+import path from 'node:path'
+import ts from 'typescript-5'
+
+export interface Hover {
+  readonly start: number
+  readonly end: number
+  readonly signature: string
+  readonly documentation: string
+  /** For its colour. */
+  readonly kind: 'call' | 'type' | 'value'
+}
+
+export interface TypedExample {
+  readonly hovers: readonly Hover[]
+  readonly errors: readonly string[]
+}
+
+const { Alias, Class, Interface, Module, TypeAlias, TypeParameter, Value, Variable } = ts.SymbolFlags
+const format =
+  ts.TypeFormatFlags.UseAliasDefinedOutsideCurrentScope | ts.TypeFormatFlags.WriteTypeArgumentsOfSignature
+
+/** The answers, by the code of each example. */
+export function typeExamples(root: string, examples: ReadonlySet<string>): Map<string, TypedExample> {
+  const inRoot = (file: string) => path.join(root, file).replaceAll(path.sep, '/')
+  // Beside the real examples, whose relative imports they share.
+  const files = new Map([...examples].map((code, index) => [inRoot(`docs/examples/shown-${index}.ts`), code]))
+  const options: ts.CompilerOptions = {
+    ...ts.convertCompilerOptionsFromJson(
+      ts.readConfigFile(inRoot('tsconfig.json'), ts.sys.readFile).config.compilerOptions,
+      root,
+    ).options,
+    paths: { althing: [inRoot('src/index.ts')], 'althing/*': [inRoot('src/*/index.ts')] },
+    noUnusedLocals: false,
+    noUnusedParameters: false,
+  }
+  const host = ts.createCompilerHost(options)
+  host.readFile = (file) => files.get(file) ?? ts.sys.readFile(file)
+  const program = ts.createProgram([...files.keys()], options, host)
+  return new Map(
+    [...files].map(([file, code]) => {
+      const source = program.getSourceFile(file) as ts.SourceFile
+      return [code, { errors: errorsOf(program, source), hovers: hoversOf(program.getTypeChecker(), source) }]
+    }),
+  )
+}
+
+function errorsOf(program: ts.Program, source: ts.SourceFile): string[] {
+  return [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)].map(
+    ({ start = 0, messageText }) =>
+      `line ${source.getLineAndCharacterOfPosition(start).line + 1}: ${ts.flattenDiagnosticMessageText(messageText, '\n')}`,
+  )
+}
+
+/** An editor's quick info would double the time of the build: it searches all modules for a name of each type. */
+function hoversOf(checker: ts.TypeChecker, source: ts.SourceFile): Hover[] {
+  const hovers: Hover[] = []
+  const visit = (node: ts.Node): void => {
+    ts.forEachChild(node, visit)
+    const hover = ts.isIdentifier(node) ? hoverOf(checker, node) : undefined
+    if (hover !== undefined) hovers.push(hover)
+  }
+  visit(source)
+  return hovers
+}
+
+function hoverOf(checker: ts.TypeChecker, node: ts.Identifier): Hover | undefined {
+  const named = checker.getSymbolAtLocation(node)
+  if (named === undefined) return undefined
+  const option = optionOf(checker, node)
+  const symbol = option ?? (named.flags & Alias ? checker.getAliasedSymbol(named) : named)
+  if (checker.isUnknownSymbol(symbol)) return undefined
+  const call = callOf(node)
+  const type = option === undefined ? checker.getTypeAtLocation(node) : checker.getTypeOfSymbol(option)
+  const isImported = ts.isImportSpecifier(node.parent)
+  const signature = call
+    ? checker.getResolvedSignature(call)
+    : isImported
+      ? type.getCallSignatures()[0]
+      : undefined
+  const isType =
+    Boolean(symbol.flags & (Class | TypeParameter)) ||
+    !(symbol.flags & (Value | Module)) ||
+    ts.isTypeReferenceNode(node.parent)
+  const comments = [signature, symbol, named].map((each) =>
+    ts.displayPartsToString(each?.getDocumentationComment(checker)),
+  )
+  // Some comments of Node.js fill several screens.
+  const [paragraph = ''] = (comments.find((comment) => comment !== '') ?? '').split(/\n\s*\n/)
+  return {
+    start: node.getStart(),
+    end: node.end,
+    kind: isType ? 'type' : signature ? 'call' : 'value',
+    documentation: paragraph.replaceAll(/\{@link (.+?) ?\}/g, '`$1`'),
+    signature: signature
+      ? `${call && ts.isNewExpression(call) ? 'new ' : ownerOf(symbol)}${node.text}${checker.signatureToString(signature, undefined, format)}`
+      : isType
+        ? typeDeclaration(checker, symbol, node.text)
+        : valueDeclaration(symbol, node.text, checker.typeToString(type, undefined, format)),
+  }
+}
+
+/** A key of an object in an argument shows what the parameter declares for it, with its comment. */
+function optionOf(checker: ts.TypeChecker, node: ts.Identifier): ts.Symbol | undefined {
+  const { parent } = node
+  if (
+    !ts.isObjectLiteralElement(parent) ||
+    parent.name !== node ||
+    !ts.isObjectLiteralExpression(parent.parent)
+  )
+    return undefined
+  return checker.getContextualType(parent.parent)?.getNonNullableType().getProperty(node.text)
+}
+
+function callOf(node: ts.Node): ts.CallExpression | ts.NewExpression | undefined {
+  const { parent } = node
+  if (ts.isPropertyAccessExpression(parent)) return parent.name === node ? callOf(parent) : undefined
+  return (ts.isCallExpression(parent) || ts.isNewExpression(parent)) && parent.expression === node
+    ? parent
+    : undefined
+}
+
+function typeDeclaration(checker: ts.TypeChecker, symbol: ts.Symbol, name: string): string {
+  const type = checker.getDeclaredTypeOfSymbol(symbol)
+  if (symbol.flags & TypeAlias)
+    return `type ${name} = ${checker.typeToString(type, undefined, format | ts.TypeFormatFlags.InTypeAlias)}`
+  return `${symbol.flags & Class ? 'class' : symbol.flags & Interface ? 'interface' : 'type'} ${checker.typeToString(type, undefined, format)}`
+}
+
+function valueDeclaration(symbol: ts.Symbol, name: string, type: string): string {
+  const declaration = symbol.valueDeclaration
+  if (symbol.flags & Module && !(symbol.flags & Variable)) return `namespace ${name}`
+  const flags = declaration === undefined ? 0 : ts.getCombinedNodeFlags(declaration)
+  const keyword = flags & ts.NodeFlags.Const ? 'const ' : flags & ts.NodeFlags.Let ? 'let ' : ''
+  return `${keyword}${ownerOf(symbol)}${name}${symbol.flags & ts.SymbolFlags.Optional ? '?' : ''}: ${type}`
+}
+
+function ownerOf(symbol: ts.Symbol): string {
+  const owner = symbol.declarations?.[0]?.parent
+  const isNamed = owner !== undefined && (ts.isClassDeclaration(owner) || ts.isInterfaceDeclaration(owner))
+  return isNamed && owner.name !== undefined ? `${owner.name.text}.` : ''
+}

@@ -1,0 +1,67 @@
+// The pages of the site, and where their links lead. A file gets a page as soon as a link names it.
+import path from 'node:path'
+import { unescape } from 'node:querystring'
+import { home, introduction, type Language, originalOf, translationOf } from './addresses.ts'
+import { type Document, parse } from './markdown.ts'
+import type { Repository } from './repository.ts'
+
+export interface Target {
+  readonly file: string
+  /** Empty, or with its `#`. */
+  readonly hash: string
+  /** Set where a page links to its own other language. */
+  readonly language?: Language
+}
+
+export class Library {
+  readonly repository: Repository
+  /** It grows while pages are written. */
+  readonly files: Set<string>
+  readonly problems = new Set<string>()
+  readonly #documents = new Map<string, Document>()
+
+  constructor(repository: Repository) {
+    this.repository = repository
+    this.files = new Set([home, introduction, ...repository.pages()])
+  }
+
+  /** The English page, where there is none in this language. */
+  document(file: string, language: Language): Document {
+    const original = this.#parsed(file)
+    const translation = language === 'en' ? undefined : translationOf(file)
+    if (translation === undefined || this.repository.find(translation) === undefined) return original
+    return this.#parsed(translation, original)
+  }
+
+  /** Notes a problem where the link leads nowhere. A link with a `title` leads to the first line of a source that has it. */
+  follow(from: string, href: string, title?: string): Target | undefined {
+    const [relative = '', anchor] = href.split('#')
+    const beside = (file: string) =>
+      relative === '' ? file : path.posix.join(path.posix.dirname(file), unescape(relative))
+    const found = this.repository.find(beside(from)) ?? this.repository.find(beside(originalOf(from)))
+    if (found === undefined) {
+      this.problems.add(`${from}: the link ${href} leads to no file of the repository`)
+      return undefined
+    }
+    const file = originalOf(found)
+    this.files.add(file)
+    const hash = anchor === undefined ? this.#lineWith(file, title) : `#${anchor}`
+    if (found === from || file !== originalOf(from)) return { file, hash }
+    return { file, hash, language: found === file ? 'en' : 'zh-CN' }
+  }
+
+  #lineWith(file: string, title: string | undefined): string {
+    if (title === undefined || /(\.md|\/)$/.test(file)) return ''
+    const index = this.repository
+      .read(file)
+      .split('\n')
+      .findIndex((line) => line.includes(title))
+    return index < 0 ? '' : `#L${index + 1}`
+  }
+
+  #parsed(file: string, original?: Document): Document {
+    const document = this.#documents.get(file) ?? parse(file, this.repository.read(file), original)
+    this.#documents.set(file, document)
+    return document
+  }
+}
