@@ -1,6 +1,6 @@
 // The landing page. Its example is the README's, and its problems and pages come from the guide and the index.
 import { html, raw } from 'hono/html'
-import { guide, introduction } from './addresses.ts'
+import { gettingStarted, guide, introduction } from './addresses.ts'
 import { code } from './article.ts'
 import { isExample } from './code-block.ts'
 import type { Content, Html } from './layout.ts'
@@ -24,7 +24,7 @@ export function landing(place: Place): Content {
 <div>
 <h1><span>Althing</span> ${text.slogan}</h1>
 <p>${text.tagline}</p>
-<a class="button primary" href="${place.linkTo(introduction)}">${text.getStarted}</a>
+<a class="button primary" href="${place.linkTo(gettingStarted)}">${text.getStarted}</a>
 <a class="button" href="${place.linkTo(guide)}">${text.guide}</a>
 </div>
 ${example && html`<figure>${raw(code(place, example))}<figcaption>${text.hoverHint}</figcaption></figure>`}
