@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { afterAll, beforeAll, expect, inject, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { env, run } from './user-folder.ts'
 
@@ -13,6 +13,8 @@ const install = ['install', '--no-audit', '--no-fund', '--prefer-offline']
 let scratch: string
 /** Where the user has just installed the archive, and nothing else. */
 let first: string
+/** The process groups of services that have not ended. */
+const running = new Set<number>()
 
 beforeAll(async () => {
   scratch = scratchFolder('init')
@@ -21,7 +23,10 @@ beforeAll(async () => {
   // The prefix keeps npm from a project above the scratch folder.
   await run(first, 'npm', ...install, '--prefix', '.', inject('archive'))
 })
-afterAll(removeScratchFolders)
+afterAll(() => {
+  for (const group of running) process.kill(group, 'SIGKILL')
+  removeScratchFolders()
+})
 
 interface Written {
   readonly name: string
@@ -31,6 +36,9 @@ interface Written {
 async function init(...args: readonly string[]): Promise<Written> {
   return JSON.parse(await run(first, 'npx', '--no', '--', 'althing', 'init', ...args, '--json')) as Written
 }
+
+const filesIn = async (archive: string) => (await run(scratch, 'tar', '-tf', archive)).split('\n').sort()
+const filesOf = (folder: string, { althing }: Written) => filesIn(join(folder, althing.replace('file:', '')))
 
 /** `npm test` checks the types too. One seed is enough here: the last test runs all, on the same code. */
 async function installAndTest(folder: string, seeds = ['ALTHING_SEEDS=1']): Promise<void> {
@@ -50,13 +58,12 @@ async function start(folder: string, program: string, ...args: readonly string[]
   })
   const group = -(child.pid as number)
   let errors = ''
-  let hasEnded = false
+  running.add(group)
   child.stderr.on('data', (chunk: Buffer) => (errors += chunk.toString()))
   const ended = once(child, 'close').then(([code]) => {
-    hasEnded = true
+    running.delete(group)
     return { code, errors }
   })
-  onTestFinished(() => void (hasEnded || process.kill(group, 'SIGKILL')))
   for await (const line of createInterface(child.stdout)) {
     const url = /^Listening on (\S+)/.exec(line)?.[1]
     if (url === undefined) continue
@@ -77,7 +84,7 @@ async function serves(folder: string): Promise<void> {
   const body = JSON.stringify({ id: 'a', item: 'Äpfel/梨', quantity: 3 })
   const headers = { 'content-type': 'application/json' }
   expect((await fetch(`${byNpm.url}/orders`, { method: 'POST', headers, body })).status).toBe(202)
-  await expect.poll(() => sold(byNpm.url)).toBe(3)
+  await vi.waitUntil(async () => (await sold(byNpm.url)) === 3, { timeout: 300_000 })
   process.kill(byNpm.group, 'SIGINT')
   expect((await byNpm.ended).errors).toBe('')
 
@@ -87,7 +94,8 @@ async function serves(folder: string): Promise<void> {
   expect(await byNode.ended).toEqual({ code: 0, errors: '' })
 }
 
-test.each([
+// At the same time, because much of an install is waiting.
+test.concurrent.each([
   ['express', 'shop', 'shop'],
   ['fastify', '商店', 'service'],
   ['nest', 'My Café & Co', 'my-cafe-co'],
@@ -97,10 +105,30 @@ test.each([
   // It needs nothing of the place where it was made.
   const folder = join(scratch, folderName)
   renameSync(join(first, folderName), folder)
+  expect(await filesOf(folder, written)).toEqual(await filesIn(inject('archive')))
   await installAndTest(folder)
   await serves(folder)
   rmSync(folder, { recursive: true })
 })
+
+// The clone is built only if the archive was packed in it.
+test.runIf(process.env.ALTHING_TEST_ARCHIVE === undefined)(
+  'a checkout gives a service the same package',
+  async () => {
+    const command = join(inject('clone'), 'dist', 'src', 'cli', 'main.js')
+    const printed = await run(
+      scratch,
+      process.execPath,
+      command,
+      'init',
+      'c',
+      '--framework',
+      'hono',
+      '--json',
+    )
+    expect(await filesOf(join(scratch, 'c'), JSON.parse(printed))).toEqual(await filesIn(inject('archive')))
+  },
+)
 
 test('a service for hono in the folder of the install serves, and its simulation fails without the guard', async () => {
   const { dependencies } = JSON.parse(readFileSync(join(first, 'package.json'), 'utf8'))

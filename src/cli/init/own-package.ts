@@ -55,12 +55,19 @@ function copyWithoutScripts(copy: string): string {
   return copy
 }
 
-/** Through a shell, which Windows needs for npm. So no path is in the command. */
+/** Through a shell, which Windows needs for npm. So no path is in the command. The only script is a checkout's own build. */
 async function npmPack(cwd: string, destination: string): Promise<void> {
   const env = { ...process.env, npm_config_pack_destination: destination }
   try {
-    await promisify(exec)('npm pack --loglevel=error', { cwd, env, timeout: packTimeoutMs })
+    await promisify(exec)('npm pack --ignore-scripts=false --loglevel=error', {
+      cwd,
+      env,
+      timeout: packTimeoutMs,
+    })
   } catch (error) {
-    throw refusal('failed', `npm could not pack Althing for the service: ${errorText(error).trim()}`)
+    throw refusal(
+      'failed',
+      `npm could not pack Althing for the service: ${errorText(error).trim().replaceAll(/\s+/g, ' ')}`,
+    )
   }
 }

@@ -43,7 +43,8 @@ test('a refusal names all that is in the way: files, dead links, and a file in t
 
 test('a file is no folder for a service', () => {
   writeFileSync(join(path, 'shop'), '')
-  expect(() => new ServiceFolder(join(path, 'shop'), path)).toThrow('must be a folder')
+  for (const name of ['shop', 'shop/api'])
+    expect(() => new ServiceFolder(join(path, name), path)).toThrow('shop is a file')
 })
 
 test('the package.json that npm wrote for this package alone may be completed', () => {

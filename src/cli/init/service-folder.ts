@@ -1,6 +1,6 @@
 // The folder of a new service: what is in the way, and writing all files or none.
-import { lstatSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync, lstatSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { makeFolder } from '../../world/make-folder.ts'
 
@@ -12,10 +12,12 @@ export class ServiceFolder {
    */
   readonly installedFrom: string | undefined
 
-  /** Throws `invalid-argument` where `path` is a file. */
+  /** Throws `invalid-argument` where `path` is a file, or lies below one. */
   constructor(path: string, packageFolder: string) {
-    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false)
-      throw invalidArgument('FOLDER', path, 'a folder, or a new name')
+    let nearest = path
+    while (!existsSync(nearest) && nearest !== dirname(nearest)) nearest = dirname(nearest)
+    if (!statSync(nearest).isDirectory())
+      throw invalidArgument('FOLDER', path, `a folder or a new name, and ${basename(nearest)} is a file`)
     this.#path = path
     this.installedFrom = onlyDependency(path, packageFolder)
   }
