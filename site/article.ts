@@ -37,7 +37,7 @@ export function article(place: Place, document: Document): string {
       case 'table_close':
         return '</table></div>\n'
       case 'td_open':
-        return Buffer.byteLength(textOf(tokens[index + 1]?.children)) > 40
+        return Buffer.byteLength(textOf(tokens[index + 1]?.children)) > 30
           ? usual().replace('<td', '<td class="long"')
           : usual()
       case 'link_open':

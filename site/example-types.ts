@@ -71,8 +71,9 @@ function hoverOf(checker: ts.TypeChecker, node: ts.Identifier): Hover | undefine
   const symbol = option ?? (named.flags & Alias ? checker.getAliasedSymbol(named) : named)
   if (checker.isUnknownSymbol(symbol)) return undefined
   const call = callOf(node)
-  const type = option === undefined ? checker.getTypeAtLocation(node) : checker.getTypeOfSymbol(option)
-  const isImported = ts.isImportSpecifier(node.parent)
+  const isImported = ts.isImportSpecifier(node.parent) || ts.isImportClause(node.parent)
+  const isDeclared = option !== undefined || isImported || ts.isQualifiedName(node.parent)
+  const type = isDeclared ? checker.getTypeOfSymbol(symbol) : checker.getTypeAtLocation(node)
   const signature = call
     ? checker.getResolvedSignature(call)
     : isImported
@@ -122,8 +123,11 @@ function callOf(node: ts.Node): ts.CallExpression | ts.NewExpression | undefined
 
 function typeDeclaration(checker: ts.TypeChecker, symbol: ts.Symbol, name: string): string {
   const type = checker.getDeclaredTypeOfSymbol(symbol)
-  if (symbol.flags & TypeAlias)
-    return `type ${name} = ${checker.typeToString(type, undefined, format | ts.TypeFormatFlags.InTypeAlias)}`
+  if (symbol.flags & TypeAlias) {
+    const parameters = symbol.declarations?.find(ts.isTypeAliasDeclaration)?.typeParameters
+    const head = parameters ? `${name}<${parameters.map((each) => each.name.text).join(', ')}>` : name
+    return `type ${head} = ${checker.typeToString(type, undefined, format | ts.TypeFormatFlags.InTypeAlias)}`
+  }
   return `${symbol.flags & Class ? 'class' : symbol.flags & Interface ? 'interface' : 'type'} ${checker.typeToString(type, undefined, format)}`
 }
 

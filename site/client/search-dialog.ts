@@ -40,8 +40,8 @@ export class SearchDialog {
   }
 
   #onKey(event: KeyboardEvent): void {
-    // While Chinese is being typed, these keys choose its characters.
-    if (event.isComposing) return
+    // While Chinese is being typed, these keys choose its characters. Safari says so only by the key code.
+    if (event.isComposing || event.keyCode === 229) return
     if (event.key === 'Enter') findAll('a', this.#results)[this.#chosen]?.click()
     else if (event.key === 'ArrowDown') this.#choose(this.#chosen + 1)
     else if (event.key === 'ArrowUp') this.#choose(this.#chosen - 1)

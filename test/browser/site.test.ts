@@ -149,6 +149,9 @@ describe.each([390, 1280])('at %i pixels', (width) => {
     await page.waitForURL('**/errors.html#stale-token')
     await visit('zh-CN/')
     await search('信号量')
+    // This Enter only ends the typing of a Chinese word.
+    await page.getByRole('combobox').dispatchEvent('keydown', { key: 'Enter', isComposing: true })
+    expect(await page.getByRole('dialog').isVisible()).toBe(true)
     await page.getByRole('option').first().click()
     await page.waitForURL('**/zh-CN/blocks/semaphore.html')
   })
@@ -170,9 +173,9 @@ describe.each([390, 1280])('at %i pixels', (width) => {
     await page.waitForURL('**/zh-CN/blocks/lock.html#limits')
     expect(await page.locator('h2:target').innerText()).toBe('限制')
     expect(await page.locator('.notice').innerText()).toContain('由模型翻译')
-    await visit('zh-CN/repository/CHANGELOG.html')
+    await visit('zh-CN/repository/bench/')
     expect(await page.locator('.notice').innerText()).toContain('还没有中文翻译')
-    expect(await page.locator('article[lang=en] h1').innerText()).toBe('Changelog')
+    expect(await page.locator('article[lang=en] h1').count()).toBe(1)
   })
 
   test('a name shows its type to the mouse, a finger and the keyboard, and the copy has only the code', async () => {
