@@ -6,24 +6,34 @@ import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { filesBelow, inTree } from './tree.mjs'
 
+const { exports: ownExports, peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
+
 /** Started as processes or threads, by their path. */
 const started =
   /^(src\/(cli\/main|cli\/simulator\/sim-worker|testing\/simulate\/seed-worker|world\/thread-main|engines\/\w+\/renewal-thread)|apps\/agora\/src\/(worker|load))\.ts$/
 
 /** Packages that are optional, and those that come without their licence. */
 const staysOutside =
-  /^(node:|@aws-sdk\/|@grpc\/|@nats-io\/|@nestjs\/|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
+  /^(node:|@aws-sdk\/|@grpc\/|@nats-io\/|@nestjs\/|amqplib$|kafkajs\/|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
+
+const local = 'src/engines/local/local-store.ts'
+const cluster = 'src/engines/cluster/cluster-store.ts'
 
 /** A module goes to the first chunk whose root needs it: what nearly all need comes first. Those that none of these need are put together by who uses them. */
 const chunkRoots = [
   ['world', 'src/world/thread-main.ts'],
   ['althing', 'src/index.ts'],
   ['command', 'src/cli/main.ts'],
-  ['local', 'src/engines/local/local-store.ts'],
-  ['cluster', 'src/engines/cluster/cluster-store.ts'],
+  // What the embedded engine shares with the others. Without this chunk, their clients would load raft and the log on disk.
+  ['engine', local, [cluster, 'src/engines/redis/open-redis-store.ts', 'src/engines/etcd/etcd-store.ts']],
+  ['local', local],
+  ['cluster', cluster],
 ]
 
 const isEntry = (file) => file.endsWith('/index.ts') || started.test(file)
+
+/** A user's bundle in CommonJS has no `import.meta.url`. */
+const ownUrl = '(import.meta.url ?? `file://${__filename}`)'
 
 /** A module finds the files beside it from its own place: `import.meta.url` goes on to name that, wherever the module ends up. */
 const ownUrls = {
@@ -38,8 +48,26 @@ const ownUrls = {
   renderChunk: (code, { fileName }) =>
     code.replace(/__urlOf\("([^"]+)"\)/g, (_, place) => {
       const from = path.relative(path.dirname(fileName), place)
-      return place === fileName ? 'import.meta.url' : `new URL(${JSON.stringify(from)}, import.meta.url).href`
+      return place === fileName ? ownUrl : `new URL(${JSON.stringify(from)}, ${ownUrl}).href`
     }),
+}
+
+/** A package that a module requires at its first use is put in too, and still runs only then. */
+const lateRequires = {
+  name: 'late-requires',
+  transform: {
+    filter: { code: 'createRequire' },
+    handler: (code) => code.replaceAll("createRequire(import.meta.url)('", "require('"),
+  },
+}
+
+/** Users' bundlers refuse an import of a package that is not installed, unless it has a `catch`. */
+const optionalImports = {
+  name: 'optional-imports',
+  renderChunk: (code) =>
+    code.replace(/\bimport\("((?:@[\w-]+\/)?[\w-]+)[^"]*"\)/g, (whole, name) =>
+      name in peerDependencies ? `${whole}.catch((error) => Promise.reject(error))` : whole,
+    ),
 }
 
 /** The modules that `root` imports, and those that these import, but not what they load later. */
@@ -58,13 +86,15 @@ function neededBy(root, graph) {
 }
 
 /** One for each root, in their order: what a chunk imports must be in it or in one before it. */
-const groups = chunkRoots.map(([name, root], index) => {
+const groups = chunkRoots.map(([name, root, sharers = [root]], index) => {
   let needed
+  let shared
   return {
     debugName: name,
     name: (id, graph) => {
       needed ??= neededBy(root, graph)
-      return needed.has(id) ? name : null
+      shared ??= new Set(sharers.flatMap((each) => [...neededBy(each, graph)]))
+      return needed.has(id) && shared.has(id) ? name : null
     },
     priority: chunkRoots.length - index,
   }
@@ -83,7 +113,6 @@ function licencesOf(modules) {
 }
 
 /** The apps import this package by its name, as users do. */
-const { exports: ownExports } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
 const alias = Object.fromEntries(
   Object.entries(ownExports)
     .filter(([, { types }]) => types !== undefined)
@@ -97,7 +126,7 @@ const graph = await rolldown({
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
-  plugins: [ownUrls],
+  plugins: [lateRequires, ownUrls, optionalImports],
 })
 const { output } = await graph.write({
   dir: inTree('dist'),

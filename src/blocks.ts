@@ -14,14 +14,12 @@ import { electionRequirements, ElectionService } from './coordination/election/e
 import type { Guarantee, Requirements } from './coordination/guarantees.ts'
 import type { LeaseKeeper } from './coordination/leases/lease-keeper.ts'
 import { lockRequirements, LockService } from './coordination/locks/lock.ts'
-import type { BlockOperations } from './coordination/operation.ts'
 import { atomicRequirements, Atomics } from './coordination/primitives/atomics.ts'
 import { barrierRequirements, Barriers } from './coordination/primitives/barriers.ts'
 import { counterRequirements, Counters } from './coordination/primitives/counters.ts'
 import { Latches, latchRequirements } from './coordination/primitives/latches.ts'
 import { semaphoreRequirements, SemaphoreService } from './coordination/semaphores/semaphore.ts'
 import { Tree, treeRequirements } from './coordination/tree/tree.ts'
-import type { CreateWorkload } from './testing/recipe-simulation/workload.ts'
 import { fileRequirements, FileService } from './files/file-service.ts'
 import { idRequirements, IdService } from './ids/id-service.ts'
 import { callRequirements, CallService } from './resilience/calls/call-service.ts'
@@ -66,62 +64,44 @@ interface Block {
   readonly needs: Requirements
   /** At the first use. It is closed with the store. */
   create(parts: BlockParts): { close(): Promise<void> }
-  /** From these follow HTTP routes, commands and the console's client. */
-  operations?(): Promise<BlockOperations>
-  /** What users of it do in the simulator, by the names that `althing sim` takes. */
-  readonly simulated?: Readonly<Record<string, () => Promise<{ readonly createWorkload: CreateWorkload }>>>
 }
 
-/** Every block, by its name on {@link Althing}. */
+/**
+ * Every block, by its name on {@link Althing}. Every program imports this, and a bundler follows even late imports. So what only nodes, commands and the simulator need
+ * is listed elsewhere: in `declared-operations.ts` and `recipe-names.ts`.
+ */
 export const blocks = {
   /** Throws `missing-guarantee` where the engine lacks what locks need, unless that is accepted (`accept`); so do the others. */
   locks: {
     needs: lockRequirements,
     create: (parts) => new LockService(parts),
-    operations: () => import('./coordination/locks/lock-operations.ts'),
-    simulated: {
-      lock: () => import('./testing/recipe-simulation/workloads/lock.ts'),
-      'read-write-lock': () => import('./testing/recipe-simulation/workloads/read-write-lock.ts'),
-      'multi-lock': () => import('./testing/recipe-simulation/workloads/multi-lock.ts'),
-      leases: () => import('./testing/recipe-simulation/workloads/leases.ts'),
-    },
   },
   elections: {
     needs: electionRequirements,
     create: (parts) => new ElectionService(parts),
-    operations: () => import('./coordination/election/election-operations.ts'),
-    simulated: { election: () => import('./testing/recipe-simulation/workloads/election.ts') },
   },
   discovery: {
     needs: discoveryRequirements,
     create: (parts) => new Discovery(parts),
-    simulated: { discovery: () => import('./testing/recipe-simulation/workloads/discovery.ts') },
   },
   cron: {
     needs: cronRequirements,
     create: (parts) => new CronService({ ...parts, instance: parts.program }),
-    operations: () => import('./coordination/cron/cron-operations.ts'),
-    simulated: { cron: () => import('./testing/recipe-simulation/workloads/cron.ts') },
   },
   /** Throws `invalid-argument` too where the keys for secrets are not of their form (`configKeys`). */
   config: {
     needs: configRequirements,
     create: (parts) => new ConfigService({ ...parts, secrets: parts.secrets() }),
-    operations: () => import('./coordination/config/config-operations.ts'),
-    simulated: { config: () => import('./testing/recipe-simulation/workloads/config.ts') },
   },
   /** Snowflake and segment ids; needs `durable`, so on `memory:` only with that accepted. */
   ids: {
     needs: idRequirements,
     create: (parts) => new IdService({ ...parts, label: parts.program }),
-    simulated: { ids: () => import('./testing/recipe-simulation/workloads/ids.ts') },
   },
   /** Policies for calls that can fail. They work on any engine. */
   resilience: {
     needs: resilienceRequirements,
     create: (parts) => new ResilienceService({ ...parts, secrets: parts.secrets() }),
-    operations: () => import('./resilience/resilience-operations.ts'),
-    simulated: { resilience: () => import('./testing/recipe-simulation/workloads/resilience.ts') },
   },
   /** Calls to other services over HTTP. */
   calls: {
@@ -132,99 +112,67 @@ export const blocks = {
   bus: {
     needs: busRequirements,
     create: (parts) => new BusService(parts),
-    operations: () => import('./messaging/bus/bus-operations.ts'),
-    simulated: { bus: () => import('./testing/recipe-simulation/workloads/bus.ts') },
   },
   queues: {
     needs: queueRequirements,
     create: (parts) => new QueueService(parts),
-    operations: () => import('./messaging/queues/queue-operations.ts'),
-    simulated: { queue: () => import('./testing/recipe-simulation/workloads/queue.ts') },
   },
   /** Partitioned, replayable logs with consumer groups. */
   topics: {
     needs: topicRequirements,
     create: (parts) => new TopicService(parts),
-    simulated: {
-      log: () => import('./testing/recipe-simulation/workloads/log.ts'),
-      topics: () => import('./testing/recipe-simulation/workloads/topics.ts'),
-      events: () => import('./testing/recipe-simulation/workloads/events.ts'),
-      feeds: () => import('./testing/recipe-simulation/workloads/feeds.ts'),
-    },
-    operations: () => import('./messaging/topics/topic-operations.ts'),
   },
   /** Pipelines from topics to topics, with windows, joins and state. */
   streams: {
     needs: streamRequirements,
     create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
-    operations: () => import('./streams/stream-operations.ts'),
-    simulated: { streams: () => import('./testing/recipe-simulation/workloads/streams.ts') },
   },
   /** Stores that are divided over many groups of a cluster, and sessions for reading them. */
   shards: {
     needs: shardRequirements,
     create: (parts) => new ShardService(parts),
-    operations: () => import('./shards/shard-operations.ts'),
   },
   caches: {
     needs: cacheRequirements,
     create: (parts) => new CacheService(parts),
-    operations: () => import('./cache/cache-operations.ts'),
-    simulated: { cache: () => import('./testing/recipe-simulation/workloads/cache.ts') },
   },
   /** Sagas, commit protocols, idempotency keys, outbox and inbox; needs `durable`. */
   transactions: {
     needs: transactionRequirements,
     create: (parts) => new TransactionService(parts),
-    operations: () => import('./transactions/transaction-operations.ts'),
-    simulated: { transactions: () => import('./testing/recipe-simulation/workloads/transactions.ts') },
   },
   /** Directories and files of any size. Their bytes are kept in blobs. */
   files: {
     needs: fileRequirements,
     create: (parts) => new FileService(parts),
-    operations: () => import('./files/file-operations.ts'),
-    simulated: { files: () => import('./testing/recipe-simulation/workloads/files.ts') },
   },
   /** Tasks, services and map-reduce jobs on a pool of workers. */
   compute: {
     needs: computeRequirements,
     create: (parts) => new ComputeService(parts),
-    operations: () => import('./compute/compute-operations.ts'),
-    simulated: {
-      compute: () => import('./testing/recipe-simulation/workloads/compute.ts'),
-      'map-reduce': () => import('./testing/recipe-simulation/workloads/map-reduce.ts'),
-    },
   },
   /** WebSocket sessions that go on when their worker ends. */
   sessions: {
     needs: sessionRequirements,
     create: (parts) => new SessionService(parts),
-    operations: () => import('./traffic/sessions/session-operations.ts'),
-    simulated: { sessions: () => import('./testing/recipe-simulation/workloads/sessions.ts') },
   },
   semaphores: {
     needs: semaphoreRequirements,
     create: (parts) => new SemaphoreService(parts),
-    operations: () => import('./coordination/semaphores/semaphore-operations.ts'),
-    simulated: { semaphore: () => import('./testing/recipe-simulation/workloads/semaphore.ts') },
   },
   barriers: {
     needs: barrierRequirements,
     create: (parts) => new Barriers(parts),
-    simulated: { barriers: () => import('./testing/recipe-simulation/workloads/barriers.ts') },
   },
   latches: { needs: latchRequirements, create: (parts) => new Latches(parts) },
   counters: {
     needs: counterRequirements,
     create: (parts) => new Counters(parts),
-    simulated: { counters: () => import('./testing/recipe-simulation/workloads/counters.ts') },
   },
   atomics: { needs: atomicRequirements, create: (parts) => new Atomics(parts) },
   tree: {
     needs: treeRequirements,
     create: (parts) => new Tree(parts),
-    simulated: { tree: () => import('./testing/recipe-simulation/workloads/tree.ts') },
   },
 } satisfies Readonly<Record<string, Block>>
 

@@ -1,28 +1,40 @@
-import { blocks } from './blocks.ts'
+import type { BlockName } from './blocks.ts'
 import type { BlockOperations } from './coordination/operation.ts'
 
-interface Declaring {
-  operations?(): Promise<BlockOperations>
-}
-
 /** What can be asked for and is no block of a store. */
-export const others = {
-  alerts: { operations: () => import('./node/observe/alerts/alert-operations.ts') },
-  gateway: { operations: () => import('./node/gateway/gateway-operations.ts') },
-  traces: { operations: () => import('./node/observe/traces/trace-operations.ts') },
-  figures: { operations: () => import('./node/observe/figures/figure-operations.ts') },
-  logs: { operations: () => import('./node/observe/logs/log-operations.ts') },
-} satisfies Readonly<Record<string, Declaring>>
+type OtherName = 'alerts' | 'gateway' | 'traces' | 'figures' | 'logs'
+
+/** From these follow HTTP routes, commands and the console's client. */
+export const operationLoaders = {
+  locks: () => import('./coordination/locks/lock-operations.ts'),
+  elections: () => import('./coordination/election/election-operations.ts'),
+  cron: () => import('./coordination/cron/cron-operations.ts'),
+  config: () => import('./coordination/config/config-operations.ts'),
+  resilience: () => import('./resilience/resilience-operations.ts'),
+  bus: () => import('./messaging/bus/bus-operations.ts'),
+  queues: () => import('./messaging/queues/queue-operations.ts'),
+  topics: () => import('./messaging/topics/topic-operations.ts'),
+  streams: () => import('./streams/stream-operations.ts'),
+  shards: () => import('./shards/shard-operations.ts'),
+  caches: () => import('./cache/cache-operations.ts'),
+  transactions: () => import('./transactions/transaction-operations.ts'),
+  files: () => import('./files/file-operations.ts'),
+  compute: () => import('./compute/compute-operations.ts'),
+  sessions: () => import('./traffic/sessions/session-operations.ts'),
+  semaphores: () => import('./coordination/semaphores/semaphore-operations.ts'),
+  alerts: () => import('./node/observe/alerts/alert-operations.ts'),
+  gateway: () => import('./node/gateway/gateway-operations.ts'),
+  traces: () => import('./node/observe/traces/trace-operations.ts'),
+  figures: () => import('./node/observe/figures/figure-operations.ts'),
+  logs: () => import('./node/observe/logs/log-operations.ts'),
+} satisfies { readonly [Name in BlockName | OtherName]?: () => Promise<BlockOperations> }
 
 /** What the blocks declare, by their names; only that of block `called` where there is one of this name. */
 export async function declaredOperations(
   called?: string,
 ): Promise<readonly (readonly [name: string, operations: BlockOperations])[]> {
-  const declaring = { ...(blocks as Readonly<Record<string, Declaring>>), ...others }
-  const all = Object.entries(declaring).filter(([, { operations }]) => operations !== undefined)
+  const all = Object.entries<() => Promise<BlockOperations>>(operationLoaders)
   const meant = all.filter(([name]) => name === called)
-  const loaded = (meant.length > 0 ? meant : all).map(
-    async ([name, { operations }]) => [name, (await operations?.()) as BlockOperations] as const,
-  )
+  const loaded = (meant.length > 0 ? meant : all).map(async ([name, load]) => [name, await load()] as const)
   return await Promise.all(loaded)
 }

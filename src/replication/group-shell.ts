@@ -11,6 +11,7 @@ import type {
   Standing,
   SyncSet,
 } from '../protocols/machine.ts'
+import { makeRaft } from '../protocols/raft/make-raft.ts'
 import { decodeConfiguration } from '../protocols/raft/configuration.ts'
 import {
   type Configuration,
@@ -29,7 +30,6 @@ import { Applier } from './applier.ts'
 import { type ChangeCallback, ConfigurationChanges } from './configuration-changes.ts'
 import type { GroupModel } from './group-model.ts'
 import { GroupSnapshots } from './group-snapshots.ts'
-import { machineOf } from './machines.ts'
 import type { GroupTransport } from './transport/group-transport.ts'
 import { PersistQueue } from './persist-queue.ts'
 import { type ProposalCallback, Proposals } from './proposals.ts'
@@ -161,7 +161,7 @@ export class GroupShell {
     )
     this.#readers = new Readers(options.readersMax ?? 100_000, 2 * electionTimeoutMs)
     this.#changeView = options.changeView
-    this.#machine = (options.machine ?? machineOf())(
+    this.#machine = (options.machine ?? makeRaft)(
       { announceDelayMs, ...options.raft },
       { ...restored, initialConfiguration: options.configuration },
       world.random,

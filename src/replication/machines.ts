@@ -4,12 +4,12 @@ import type { GroupProtocol, MakeMachine } from '../protocols/machine.ts'
 import { MultiPaxos } from '../protocols/paxos/multi-paxos.ts'
 import { Pbft } from '../protocols/pbft/pbft.ts'
 import { makePrimaryBackup } from '../protocols/primary-backup/primary-backup.ts'
-import { Raft } from '../protocols/raft/raft.ts'
+import { makeRaft } from '../protocols/raft/make-raft.ts'
 import { makeZab } from '../protocols/zab/zab.ts'
 
 /** The protocols that replicate any model. The others share their state with a model of their own, whose copy brings the machine. */
 const machines: Readonly<Partial<Record<GroupProtocol | 'raft', MakeMachine>>> = {
-  raft: (...start) => new Raft(...start),
+  raft: makeRaft,
   paxos: (...start) => new MultiPaxos(...start),
   'primary-backup': makePrimaryBackup,
   chain: makeChain,

@@ -2,10 +2,10 @@ import { assert } from '../base/assert.ts'
 import type { AlthingError } from '../contracts/errors.ts'
 import { mayHaveLiars } from '../protocols/consensus.ts'
 import type { GroupProtocol, GroupView, MakeMachine, Standing } from '../protocols/machine.ts'
+import { makeRaft } from '../protocols/raft/make-raft.ts'
 import type { Configuration, LogPosition, NodeId, RaftStatus } from '../protocols/raft/types.ts'
 import type { ChangeCallback } from './configuration-changes.ts'
 import type { GroupModel } from './group-model.ts'
-import { machineOf } from './machines.ts'
 import { ContentDigest } from './snapshots/content-digest.ts'
 import type { GroupFiles } from './storage/group-files.ts'
 import type { OpenedGroup } from './storage/node-storage.ts'
@@ -67,11 +67,12 @@ export interface CopyStart {
   replicate(model: GroupModel, events: ReplicationEvents, machine?: MakeMachine): ReplicatedGroup
 }
 
-/** Opens a copy whose share of the storage is `opened`, with the protocol that it was made with. */
+/** Opens a copy whose share of the storage is `opened`, with the protocol that it was made with. Only nodes pass `machineOf`, so programs load no other protocol than raft. */
 export async function openCopy<Copy>(
   { storage, restored, files }: OpenedGroup,
   options: Omit<GroupShellOptions, 'model' | 'storage' | 'restored' | 'configuration' | 'machine'>,
   open: (start: CopyStart) => Promise<Copy>,
+  machineOf: (protocol?: GroupProtocol | 'raft') => MakeMachine = onlyRaft,
 ): Promise<Copy> {
   const file = restored.snapshot === undefined ? undefined : await storage.openSnapshot()
   assert(
@@ -104,6 +105,11 @@ export async function openCopy<Copy>(
   } finally {
     await file?.close()
   }
+}
+
+function onlyRaft(protocol: GroupProtocol | 'raft' = 'raft'): MakeMachine {
+  assert(protocol === 'raft', 'an embedded group runs on raft', { protocol })
+  return makeRaft
 }
 
 /** The copy hears of everything first. */

@@ -58,7 +58,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     ['express', 'fastify', 'hono', 'nest'].map((framework) => [framework, [...library, 'frameworks']]),
   ),
   cli: [...library, 'testing', 'node', 'bullmq', ''],
-  '': [...library, 'node', 'testing'],
+  '': [...library, 'node'],
 }
 
 export function folderOf(file: string): string {

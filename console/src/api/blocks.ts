@@ -1,16 +1,13 @@
 // The operations that the blocks declare, as functions: `blocks.cron.history({ name, limit: 20 })`.
 import type { ClientOf } from '../../../src/coordination/operation.ts'
-import type { blocks as list } from '../../../src/blocks.ts'
-import type { others } from '../../../src/declared-operations.ts'
+import type { operationLoaders } from '../../../src/declared-operations.ts'
 import type { Place } from '../../../src/node/http/operation-places.ts'
 import { call, callJson, type Patience } from './client.ts'
 
-type Declaring = typeof list & typeof others
+type Declaring = typeof operationLoaders
 
 type Blocks = {
-  readonly [Name in keyof Declaring]: Declaring[Name] extends {
-    operations: () => Promise<{ operations: infer Operations }>
-  }
+  readonly [Name in keyof Declaring]: Declaring[Name] extends () => Promise<{ operations: infer Operations }>
     ? ClientOf<Operations, Patience>
     : never
 }

@@ -301,11 +301,15 @@ export class LeaseKeeper {
   /** Without its thread the keeper is weaker, but keeps what it has. */
   #onThreadExit(thread: Renewer, error: Error | undefined): void {
     if (this.#isClosed || this.#renewer !== thread) return
+    const isMissing = (error as { readonly code?: unknown } | undefined)?.code === 'MODULE_NOT_FOUND'
     this.#world.logger.log(
       'warn',
       'the thread that renews leases ended; the event loop renews them from now on',
       {
         error: error === undefined ? 'none' : String(error),
+        ...(isMissing
+          ? { advice: 'if this program is bundled, mark althing as external (docs/package.md)' }
+          : {}),
       },
     )
     const renewer = this.#startLoopRenewer()

@@ -17,6 +17,7 @@ import {
 } from '../../replication/storage/node-storage.ts'
 import { type Member, PeerTransport } from '../../replication/transport/peer-transport.ts'
 import type { GroupObserver } from '../../replication/group-shell.ts'
+import { machineOf } from '../../replication/machines.ts'
 import { type CopyStart, openCopy } from '../../replication/replicated-group.ts'
 import type { GroupCopy, OpenCopy } from '../core/group-copy.ts'
 import { StoreHost, storeOf } from '../core/store-host.ts'
@@ -502,7 +503,7 @@ export class ClusterNode {
       snapshotAgeMs,
       keepEntries,
     }
-    const copy = await openCopy(opened, replication, (start) => open(start, id))
+    const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
     this.#duties?.showView(id, copy.group)
     this.#eligibility.apply(copy)
     if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)

@@ -3,7 +3,8 @@ import { AlthingError } from '../../contracts/errors.ts'
 import type { Compare, KeyValue, Operation } from '../../contracts/store.ts'
 import { encodeCommand } from '../../models/store/codec.ts'
 import type { StoreCommand } from '../../models/store/types.ts'
-import { type StoreHost, unwrapReply } from '../core/store-host.ts'
+import type { StoreHost } from '../core/store-host.ts'
+import { unwrapReply } from '../core/unwrap-reply.ts'
 
 /** A JSON value of the cluster's own keys. */
 export interface SystemEntry<T> {

@@ -12,7 +12,7 @@ import { readsOwnCopy } from '../../contracts/store.ts'
 import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
 import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
 import { validateMutation } from '../../models/store/validate.ts'
-import { unwrapReply } from './store-host.ts'
+import { unwrapReply } from './unwrap-reply.ts'
 
 /** The mutating half of a store, said as commands of the store model. How a command gets into the log is the engine's. */
 export abstract class CommandStore {

@@ -1,11 +1,4 @@
-import { assert } from '../../base/assert.ts'
-import {
-  AlthingError,
-  asAlthingError,
-  errorFromJson,
-  isAlthingError,
-  refusal,
-} from '../../contracts/errors.ts'
+import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { mayHaveLiars } from '../../protocols/consensus.ts'
 import type {
   LeaseGrant,
@@ -377,14 +370,4 @@ async function restore(world: World, model: StoreModel, snapshot: AsyncIterable<
   const always = (): boolean => true
   for await (const chunk of snapshot) await runInSlices(world, reader.add(chunk), always)
   await runInSlices(world, model.adopting(reader), always)
-}
-
-/** The reply of a command of the given type, or the error that the model refused it with. */
-export function unwrapReply<Type extends Extract<StoreReply, { ok: true }>['type']>(
-  reply: StoreReply,
-  type: Type,
-): Extract<StoreReply, { ok: true; type: Type }> {
-  if (!reply.ok) throw errorFromJson(reply.error)
-  assert(reply.type === type, 'a reply has the type of its command', { expected: type, type: reply.type })
-  return reply as Extract<StoreReply, { ok: true; type: Type }>
 }

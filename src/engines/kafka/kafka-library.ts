@@ -61,27 +61,25 @@ export interface KafkaLibrary {
   readonly decodeBatch: (decoder: Decoder) => Promise<DecodedBatch>
 }
 
-const modules: Readonly<Record<keyof KafkaLibrary, string>> = {
-  Broker: 'broker/index.js',
-  ConnectionPool: 'network/connectionPool.js',
-  Decoder: 'protocol/decoder.js',
-  socketFactory: 'network/socketFactory.js',
-  loggers: 'loggers/index.js',
-  apiKeys: 'protocol/requests/apiKeys.js',
-  protocol: 'protocol/requests/index.js',
-  errors: 'protocol/error.js',
-  fetchRequest: 'protocol/requests/fetch/v4/request.js',
-  decodeBatch: 'protocol/recordBatch/v0/decoder.js',
+/** Each by its full name, so that bundlers find it. They have no types. */
+const modules: Readonly<Record<keyof KafkaLibrary, () => Promise<{ readonly default: unknown }>>> = {
+  Broker: () => import('kafkajs/src/broker/index.js' as string),
+  ConnectionPool: () => import('kafkajs/src/network/connectionPool.js' as string),
+  Decoder: () => import('kafkajs/src/protocol/decoder.js' as string),
+  socketFactory: () => import('kafkajs/src/network/socketFactory.js' as string),
+  loggers: () => import('kafkajs/src/loggers/index.js' as string),
+  apiKeys: () => import('kafkajs/src/protocol/requests/apiKeys.js' as string),
+  protocol: () => import('kafkajs/src/protocol/requests/index.js' as string),
+  errors: () => import('kafkajs/src/protocol/error.js' as string),
+  fetchRequest: () => import('kafkajs/src/protocol/requests/fetch/v4/request.js' as string),
+  decodeBatch: () => import('kafkajs/src/protocol/recordBatch/v0/decoder.js' as string),
 }
 
 /** Rejects with `not-found` and how to install the package. */
 export async function loadKafkaLibrary(): Promise<KafkaLibrary> {
   return await loadOptionalPackage('kafkajs', '2.2.4', 'the engine of Kafka', async () => {
     const library: Record<string, unknown> = {}
-    for (const [name, file] of Object.entries(modules)) {
-      const specifier = `kafkajs/src/${file}`
-      library[name] = ((await import(/* @vite-ignore */ specifier)) as { readonly default: unknown }).default
-    }
+    for (const [name, load] of Object.entries(modules)) library[name] = (await load()).default
     return library as unknown as KafkaLibrary
   })
 }

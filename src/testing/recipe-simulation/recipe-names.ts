@@ -1,19 +1,38 @@
-import { blocks } from '../../blocks.ts'
 import type { CreateWorkload } from './workload.ts'
 
-type Blocks = typeof blocks
+/** What the users of each block do in the simulator. */
+const workloads = {
+  lock: () => import('./workloads/lock.ts'),
+  'read-write-lock': () => import('./workloads/read-write-lock.ts'),
+  'multi-lock': () => import('./workloads/multi-lock.ts'),
+  leases: () => import('./workloads/leases.ts'),
+  election: () => import('./workloads/election.ts'),
+  discovery: () => import('./workloads/discovery.ts'),
+  cron: () => import('./workloads/cron.ts'),
+  config: () => import('./workloads/config.ts'),
+  ids: () => import('./workloads/ids.ts'),
+  resilience: () => import('./workloads/resilience.ts'),
+  bus: () => import('./workloads/bus.ts'),
+  queue: () => import('./workloads/queue.ts'),
+  log: () => import('./workloads/log.ts'),
+  topics: () => import('./workloads/topics.ts'),
+  events: () => import('./workloads/events.ts'),
+  feeds: () => import('./workloads/feeds.ts'),
+  streams: () => import('./workloads/streams.ts'),
+  cache: () => import('./workloads/cache.ts'),
+  transactions: () => import('./workloads/transactions.ts'),
+  files: () => import('./workloads/files.ts'),
+  compute: () => import('./workloads/compute.ts'),
+  'map-reduce': () => import('./workloads/map-reduce.ts'),
+  sessions: () => import('./workloads/sessions.ts'),
+  semaphore: () => import('./workloads/semaphore.ts'),
+  barriers: () => import('./workloads/barriers.ts'),
+  counters: () => import('./workloads/counters.ts'),
+  tree: () => import('./workloads/tree.ts'),
+} satisfies Readonly<Record<string, () => Promise<{ readonly createWorkload: CreateWorkload }>>>
 
 /** What the simulator can have its users do, by the name that `althing sim` takes. */
-export type RecipeName = {
-  [Name in keyof Blocks]: Blocks[Name] extends { readonly simulated: infer Workloads }
-    ? keyof Workloads
-    : never
-}[keyof Blocks]
-
-const workloads = Object.assign(
-  {},
-  ...Object.values(blocks).map((block) => ('simulated' in block ? block.simulated : {})),
-) as Readonly<Record<RecipeName, () => Promise<{ readonly createWorkload: CreateWorkload }>>>
+export type RecipeName = keyof typeof workloads
 
 export const recipeNames = Object.keys(workloads) as readonly RecipeName[]
 

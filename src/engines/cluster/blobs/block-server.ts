@@ -29,6 +29,7 @@ import {
 import type { PieceFiles } from './piece-files.ts'
 import type { PieceUpkeep } from './piece-upkeep.ts'
 import { placeBlock } from './place-blocks.ts'
+import { staleFence } from './stale-fence.ts'
 
 export interface BlockServerOptions {
   readonly world: World
@@ -182,11 +183,4 @@ export class BlockServer {
       await files.giveUp(name)
     }
   }
-}
-
-export function staleFence({ name, token }: BlobFence, greatest: number): Error {
-  return refusal(
-    'stale-token',
-    `the token ${token} of ${name} is stale: ${greatest} has been given out since`,
-  )
 }

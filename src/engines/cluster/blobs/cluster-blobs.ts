@@ -40,7 +40,7 @@ import {
   type OpenRecord,
   type PartRecord,
 } from './block-record.ts'
-import { staleFence } from './block-server.ts'
+import { staleFence } from './stale-fence.ts'
 import type { WriteCall } from './block-writer.ts'
 import { ClusterBlockAdmin } from './cluster-block-admin.ts'
 import { infoOf, listBlobs } from './list-blobs.ts'

@@ -5,7 +5,7 @@ import type { Compare, Operation, Store, TxnReply } from '../../../contracts/sto
 import { abandonedAfterMs, endOfWrite } from './abandoned-writes.ts'
 import { jsonOf } from './block-catalog.ts'
 import { blobKeys, type BlockList, type BlockRecord, type OpenRecord } from './block-record.ts'
-import { staleFence } from './block-server.ts'
+import { staleFence } from './stale-fence.ts'
 import { BlockWriter, type WriteCall } from './block-writer.ts'
 
 export interface Written {

@@ -47,7 +47,7 @@ import {
 import { defaultTimeoutMs, withDeadline } from '../../core/deadline.ts'
 import { closedError, CommandStore } from '../../core/command-store.ts'
 import { allLeases, type LeasePage } from '../../core/lease-pages.ts'
-import { unwrapReply } from '../../core/store-host.ts'
+import { unwrapReply } from '../../core/unwrap-reply.ts'
 import { problemOfWatch } from '../../core/watch-validation.ts'
 import type { ShardLink } from '../shards/shard-link.ts'
 import { callCluster } from './call.ts'
