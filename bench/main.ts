@@ -28,6 +28,7 @@ import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
 import { benchScale } from './areas/scale.ts'
 import { benchShards } from './areas/shards.ts'
+import { benchStartUp } from './areas/start-up.ts'
 import { benchStore } from './areas/store.ts'
 import { benchStreamSize } from './areas/stream-size.ts'
 import { benchStreams } from './areas/streams.ts'
@@ -82,6 +83,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'ids') return benchIds(options, print)
   if (area === 'resilience') return benchResilience(options, print)
   if (area === 'retry-storm') return benchRetryStorm(print)
+  if (area === 'start-up') return benchStartUp(options, print)
   if (area === 'ring') return benchRing(options, print)
   return peerAreas[area](ourCluster, peers[peer], options, print)
 }

@@ -38,6 +38,7 @@ export const areas = [
   'erasure',
   'files',
   'files-size',
+  'start-up',
 ] as const
 export type Area = (typeof areas)[number]
 
@@ -125,6 +126,7 @@ Areas
   chord               lookups of 1,000 Chord nodes in the simulator, 0 to 50 % of them failed
   membership          failure detection in the simulator: time, messages, wrong failures with slow members
   gateway             requests and WebSocket echoes per CPU second, beside nginx, HAProxy and four proxies for Node.js
+  start-up            time to import and be ready, memory and installed size, beside BullMQ and etcd3
   config-push         a configuration written: time until 1 and 1,000 readers have it (ours only)
 
 Options
@@ -138,7 +140,7 @@ Options
                      and of get in area engines and of lock (default 1,16,64), and of shards (one number, default 256);
                      all else is measured with 64
   --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2)
-  --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area failover: kills, default 5)
+  --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area start-up 15; area failover: kills, default 5)
   --minutes N        length of election-stability (default 2)
   --busy-loops N     of election-stability (default one for each core; 0 where other work keeps the cores busy)
   --only SIDE        ours or peer
@@ -169,6 +171,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'protocols') return { clients: '1,64', seconds: '3', rounds: '3' }
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
+  if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'
   return { clients, seconds: '3', rounds: area === 'failover' ? '5' : '3' }
