@@ -17,6 +17,9 @@ const privateMembers = /^(\s+)#private;$/gm
 /** What is loaded late is not for users, and its types may need packages that they do not have. */
 const lateImports = /typeof import\("[^"]+"\)/g
 
+/** Beside each entry point, for CommonJS. Node.js can `require` an ES module, but TypeScript knows that only from 5.8 on, and never with `node16`. */
+const forRequire = `// @ts-ignore Node.js 20.19 and later can require an ES module.\nexport * from './index.js'\n`
+
 /** @returns {Map<string, string>} the text of each declaration that an entry point needs, by its path in `dist` */
 function reachable() {
   const { exports } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
@@ -30,7 +33,10 @@ function reachable() {
     for (const [, to] of code.matchAll(relativeImport)) add(path.join(path.dirname(file), `${to}.d.ts`))
   }
   for (const { types } of Object.values(exports)) {
-    if (types !== undefined) add(path.relative('dist', types), '/// <reference types="node" />\n')
+    if (types === undefined) continue
+    const entry = path.relative('dist', types)
+    add(entry, '/// <reference types="node" />\n')
+    found.set(entry.replace(/ts$/, 'cts'), forRequire)
   }
   return found
 }

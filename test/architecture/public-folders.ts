@@ -1,7 +1,7 @@
 import { readText } from './source-tree.ts'
 
 interface Manifest {
-  readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>
+  readonly exports: Readonly<Record<string, string | Readonly<Record<string, unknown>>>>
 }
 
 export function manifestExports(): Manifest['exports'] {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { TestProject } from 'vitest/node'
-import { freshClone, run } from './user-folder.ts'
+import { freshClone, run, userFolder } from './user-folder.ts'
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -12,6 +12,8 @@ declare module 'vitest' {
     clone: string
     /** The path of the packed package. */
     archive: string
+    /** A project that has installed the archive and nothing else. Files share it: each works in a folder of its own inside. */
+    project: string
   }
 }
 
@@ -26,8 +28,10 @@ export async function setup(project: TestProject): Promise<() => void> {
   try {
     const clone = await freshClone(join(scratch, 'clone'))
     const given = process.env.ALTHING_TEST_ARCHIVE
+    const archive = given === undefined ? await pack(clone, scratch) : resolve(given)
     project.provide('clone', clone)
-    project.provide('archive', given === undefined ? await pack(clone, scratch) : resolve(given))
+    project.provide('archive', archive)
+    project.provide('project', await userFolder(join(scratch, 'project'), archive))
     return remove
   } catch (error) {
     remove()

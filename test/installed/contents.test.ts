@@ -1,0 +1,60 @@
+// What the archive holds, and what an install adds. Raise a bound only for something that users need.
+import { readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, inject, test } from 'vitest'
+import { run } from './user-folder.ts'
+
+const allowed = [
+  /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md)$/,
+  /^dist\/chunks\/([\w-]+\.js|licenses\.txt)$/,
+  /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.js|(main|-worker|-thread)\.js)$/,
+  /^dist\/(console|lab|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
+  /^dist\/apps\/agora\/(src\/(worker|load)\.js|corpus\/[\w-]+\.txt)$/,
+  /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
+  /^docs\/examples\/[\w/-]+\.(ts|json|yml)$/,
+]
+
+const megabytes = 1_000_000
+const installed = (...parts: readonly string[]) => join(inject('project'), 'node_modules', ...parts)
+
+async function packedFiles(): Promise<string[]> {
+  const listed = await run(inject('project'), 'tar', '-tf', inject('archive'))
+  return listed.split('\n').map((file) => file.slice('package/'.length))
+}
+
+test('it holds only files of the expected kinds, and some of each', async () => {
+  const files = await packedFiles()
+  expect(files.filter((file) => !allowed.some((pattern) => pattern.test(file)))).toEqual([])
+  expect(files.filter((file) => /\.test(-support)?\.d\.ts$/.test(file))).toEqual([])
+  expect(allowed.filter((pattern) => !files.some((file) => pattern.test(file)))).toEqual([])
+})
+
+test('it stays within its size', async () => {
+  const sizes = (await packedFiles()).map((file) => statSync(installed('althing', file)).size)
+  expect(statSync(inject('archive')).size).toBeLessThan(3.6 * megabytes)
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(12.5 * megabytes)
+})
+
+test('no file names the machine that packed it', async () => {
+  const naming = (await packedFiles()).filter((file) =>
+    readFileSync(installed('althing', file)).includes(inject('clone')),
+  )
+  expect(naming).toEqual([])
+})
+
+test('an install adds only these packages', () => {
+  const { packages } = JSON.parse(readFileSync(installed('.package-lock.json'), 'utf8')) as {
+    packages: object
+  }
+  const names = Object.keys(packages).map((path) => path.slice('node_modules/'.length))
+  expect(names.filter((name) => !name.startsWith('@msgpackr-extract/')).toSorted()).toEqual([
+    '@bufbuild/protobuf',
+    '@cfworker/json-schema',
+    '@types/node',
+    'althing',
+    'detect-libc',
+    'msgpackr-extract',
+    'node-gyp-build-optional-packages',
+    'undici-types',
+  ])
+})
