@@ -10,6 +10,7 @@ const allowed = [
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.js|(main|-worker|-thread)\.js)$/,
   /^dist\/(console|lab|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
   /^dist\/apps\/agora\/(src\/(worker|load)\.js|corpus\/[\w-]+\.txt)$/,
+  /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
   /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
   /^docs\/examples\/[\w/-]+\.(ts|json|yml)$/,
 ]
