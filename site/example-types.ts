@@ -72,7 +72,10 @@ function hoverOf(checker: ts.TypeChecker, node: ts.Identifier): Hover | undefine
   if (checker.isUnknownSymbol(symbol)) return undefined
   const call = callOf(node)
   const isImported = ts.isImportSpecifier(node.parent) || ts.isImportClause(node.parent)
-  const isDeclared = option !== undefined || isImported || ts.isQualifiedName(node.parent)
+  // Elsewhere the place knows more than the declaration: a check may have narrowed the type.
+  const isKey =
+    option !== undefined || (ts.isBindingElement(node.parent) && node.parent.propertyName === node)
+  const isDeclared = isKey || isImported || ts.isQualifiedName(node.parent)
   const type = isDeclared ? checker.getTypeOfSymbol(symbol) : checker.getTypeAtLocation(node)
   const signature = call
     ? checker.getResolvedSignature(call)

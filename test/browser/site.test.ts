@@ -67,6 +67,11 @@ describe('the built files', () => {
       .flatMap((file) => valuesOf(read(file), /aria-label="(?:Example|示例)[^"]*"><code>([^]*?)<\/code>/g))
     expect(examples.length).toBeGreaterThanOrEqual(2 * built.examples)
     expect(examples.filter((example) => !example.includes('class="typed'))).toEqual([])
+    const tips = valuesOf(
+      read('blocks/gateway.html').replaceAll(/<\/?span.*?>/g, ''),
+      /<template><pre>(.*?)</g,
+    )
+    expect(tips).toContain('Althing.raw: Store')
   })
 
   test('every link and anchor leads somewhere, and nothing is loaded from another host', () => {
