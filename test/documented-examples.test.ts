@@ -107,6 +107,9 @@ const several: Readonly<Record<string, readonly string[]>> = {
   middleware: ['middleware-express', 'middleware-fastify', 'middleware-hono', 'middleware-nest'],
 }
 
+/** These serve until they are stopped. test/processes/frameworks.test.ts runs them. */
+const services = ['express', 'fastify', 'hono', 'nest']
+
 /** Without the old names of pages, which only lead on to the new ones. */
 const pages = readdirSync(path.join(root, 'docs/blocks'))
   .map((file) => file.replace(/\.md$/, ''))
@@ -122,7 +125,7 @@ function programs(page: string): string[] {
 test('what a page shows as a program is the file of docs/examples that is run here', () => {
   const shown = pages.filter((page) => programs(page).length > 0)
   const files = (page: string): readonly string[] => several[page] ?? [page]
-  expect(shown.flatMap(files).toSorted()).toEqual(Object.keys(printed).toSorted())
+  expect(shown.flatMap(files).toSorted()).toEqual([...Object.keys(printed), ...services].toSorted())
   for (const page of shown)
     expect([page, ...programs(page)]).toEqual([
       page,

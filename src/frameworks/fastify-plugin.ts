@@ -12,16 +12,19 @@ export type FastifyMiddleware = Drainable &
 export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage }>(
   options: MiddlewareOptions<Native>,
 ): FastifyMiddleware {
-  const guard = new RequestGuard(options)
+  return fastifyMiddlewareOf(new RequestGuard(options), (request) => request as Native)
+}
+
+/** `nativeOf`: what the user's functions get of a request. */
+export function fastifyMiddlewareOf<Native>(
+  guard: RequestGuard<Native>,
+  nativeOf: (request: { readonly raw: IncomingMessage }) => Native,
+): FastifyMiddleware {
   const visits = new WeakMap<FastifyRequest, Visit<Native>>()
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
-    const send = ({ status, headers, body }: WebReply): void => {
-      if (reply.sent || reply.raw.headersSent) return
-      for (const name of bodyFields) reply.removeHeader(name)
-      reply.code(status).headers(headers).send(body)
-    }
-    const admission = await guard.enter(webRequestOf(request.raw), request as Native)
+    const send = (instead: WebReply): void => sendReply(reply, instead)
+    const admission = await guard.enter(webRequestOf(request.raw), nativeOf(request))
     if (!(admission instanceof Visit)) {
       send(admission)
       return
@@ -54,4 +57,19 @@ export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage
   // Fastify would otherwise apply the hooks to the routes inside the plugin, of which there are none.
   const marks = { [Symbol.for('skip-override')]: true, [Symbol.for('fastify.display-name')]: 'althing' }
   return Object.assign(plugin, marks)
+}
+
+/** Of Fastify's reply. */
+export interface FastifyAnswer {
+  readonly sent: boolean
+  readonly raw: { readonly headersSent: boolean }
+  removeHeader(name: string): unknown
+  code(status: number): { headers(values: WebReply['headers']): { send(body: Uint8Array): unknown } }
+}
+
+/** Unless an answer has begun. */
+export function sendReply(reply: FastifyAnswer, { status, headers, body }: WebReply): void {
+  if (reply.sent || reply.raw.headersSent) return
+  for (const name of bodyFields) reply.removeHeader(name)
+  reply.code(status).headers(headers).send(body)
 }

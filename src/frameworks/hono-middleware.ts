@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { createDeferred } from '../base/deferred.ts'
+import type { Althing } from '../node/althing.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebReply, type WebRequest } from './visit.ts'
 
@@ -15,10 +16,20 @@ export interface HonoContext {
   header(name: string, value?: string, options?: { append?: boolean }): void
 }
 
+/** `new Hono<AlthingEnv>()` gives `context.var.althing` its type. */
+export interface AlthingEnv {
+  Variables: { althing: Althing }
+}
+
+interface HonoVariables {
+  get?(name: string): unknown
+  set?(name: string, value: unknown): void
+}
+
 export type HonoMiddleware = Drainable &
   ((context: HonoContext, next: () => Promise<void>) => Promise<Response | undefined>)
 
-/** Throws `invalid-argument`. */
+/** Also sets `context.var.althing`. Throws `invalid-argument`. */
 export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
   options: MiddlewareOptions<Native>,
 ): HonoMiddleware {
@@ -28,6 +39,8 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     context: HonoContext,
     next: () => Promise<void>,
   ): Promise<Response | undefined> => {
+    const variables = context as HonoVariables
+    if (variables.get?.('althing') === undefined) variables.set?.('althing', options.althing)
     const admission = await guard.enter(webRequestOf(context), context as Native)
     if (!(admission instanceof Visit)) return responseOf(context, admission)
     const { signal } = context.req.raw
@@ -67,7 +80,7 @@ export function webRequestOf({ req, env }: HonoContext): WebRequest {
 }
 
 /** With the fields that earlier middleware has set, as for CORS. */
-function responseOf(context: HonoContext, { status, headers, body }: WebReply): Response {
+export function responseOf(context: HonoContext, { status, headers, body }: WebReply): Response {
   // Hono lets the fields of the context win over those of the response.
   for (const name of [...bodyFields, ...Object.keys(headers)]) context.header(name, undefined)
   const earlier = Object.fromEntries(context.res?.headers ?? [])

@@ -12,8 +12,12 @@ export type NodeMiddleware<Native extends IncomingMessage = IncomingMessage> = {
 export function createNodeMiddleware<Native extends IncomingMessage = IncomingMessage>(
   options: MiddlewareOptions<Native>,
 ): NodeMiddleware<Native> {
-  const guard = new RequestGuard(options)
+  return nodeMiddlewareOf(new RequestGuard(options))
+}
 
+export function nodeMiddlewareOf<Native extends IncomingMessage>(
+  guard: RequestGuard<Native>,
+): NodeMiddleware<Native> {
   async function handle(
     request: Native,
     response: ServerResponse,

@@ -23,6 +23,11 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   readonly trustedProxies?: readonly string[]
 }
 
+export const middlewareOptionNames = ['althing', 'limit', 'health', 'trustedProxies', 'deadline', 'retries']
+
+/** How long an app that is closed waits for its requests or jobs. */
+export const drainMs = 30_000
+
 export interface Drainable {
   /** From now on `/readyz` says no. Resolves when no request is being handled any more, or after this time (default '30s'). */
   drain(within?: Duration): Promise<void>
@@ -39,7 +44,7 @@ export class RequestGuard<Native> {
 
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
-    assertKnownOptions(options, ['althing', 'limit', 'health', 'trustedProxies', 'deadline', 'retries'])
+    assertKnownOptions(options, middlewareOptionNames)
     const { althing, limit, health, trustedProxies = [] } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
     const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true
@@ -69,7 +74,7 @@ export class RequestGuard<Native> {
     return { drain: (within) => this.#drain(within) }
   }
 
-  async #drain(within: Duration = '30s'): Promise<void> {
+  async #drain(within: Duration = drainMs): Promise<void> {
     const withinMs = durationArgument('within', within)
     this.#isDraining = true
     if (this.#visits.size === 0) return

@@ -1,0 +1,94 @@
+import { errorText } from '../../base/error-text.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
+import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { AcquireOptions, Lock } from '../../coordination/locks/lock-types.ts'
+import { leaseTtlMs } from '../../coordination/names.ts'
+import type { Althing } from '../../node/althing.ts'
+import { currentScope } from '../../resilience/call-scope.ts'
+import { errorReply, type WebReply } from '../visit.ts'
+
+/** `waitTimeout` is `'10s'` by default; a request that has waited so long gets 409. */
+export type LockRules = Pick<AcquireOptions, 'mode' | 'ttl' | 'waitTimeout'>
+
+/** `Native`: the request as the framework has it. */
+export interface RouteLockOptions<Native> extends LockRules {
+  /** From `open()`. */
+  readonly althing: Pick<Althing, 'world' | 'locks'>
+  /** The lock that a request needs, such as `orders/42`. */
+  readonly name: string | ((request: Native) => string | Promise<string>)
+}
+
+export interface LockFailure {
+  readonly status: number
+  /** Fit for clients. */
+  readonly error: AlthingError
+}
+
+/** Throws `invalid-argument`. */
+export function checkLockRules(name: unknown, { mode, ttl, waitTimeout }: LockRules): void {
+  if (typeof name !== 'function' && (typeof name !== 'string' || name === ''))
+    throw invalidArgument('name', name, 'a text, or a function that gives one')
+  if (mode !== undefined && mode !== 'read' && mode !== 'write')
+    throw invalidArgument('mode', mode, "'read' or 'write'")
+  if (ttl !== undefined) leaseTtlMs('ttl', ttl)
+  if (waitTimeout !== undefined) durationArgument('waitTimeout', waitTimeout)
+}
+
+/** A lock around a handler, for all frameworks. It is held until the handler has ended, even if the client has left or has its 504. */
+export class RouteLock<Native> {
+  readonly #options: RouteLockOptions<Native>
+
+  /** Throws `invalid-argument` or `missing-guarantee`. */
+  constructor(options: RouteLockOptions<Native>) {
+    assertKnownOptions(options, ['althing', 'name', 'mode', 'ttl', 'waitTimeout'])
+    const { althing, name } = options
+    if (althing?.locks === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    checkLockRules(name, options)
+    this.#options = options
+  }
+
+  /** Rejects only with errors of the user's functions. */
+  async run<T>(
+    native: Native,
+    handle: (lock: Lock) => T | Promise<T>,
+  ): Promise<{ readonly value: T } | LockFailure> {
+    const { althing, name: nameOf, waitTimeout = '10s', ...rules } = this.#options
+    const name: unknown = typeof nameOf === 'string' ? nameOf : await nameOf(native)
+    if (typeof name !== 'string') throw invalidArgument('the result of name', typeof name, 'a text')
+    let state = 'waiting' as 'waiting' | 'handling' | 'handled'
+    try {
+      const options = { ...rules, waitTimeout, signal: currentScope()?.signal }
+      return await althing.locks.with(name, options, async (lock) => {
+        state = 'handling'
+        const value = await handle(lock)
+        state = 'handled'
+        return { value }
+      })
+    } catch (error) {
+      if (state === 'handling') throw error
+      const failure = state === 'waiting' ? notAcquired(asAlthingError(error)) : lost()
+      if (failure.status === 503)
+        althing.world.logger.log('warn', failure.error.message, { lock: name, error: errorText(error) })
+      return failure
+    }
+  }
+}
+
+/** The lock's own errors name its holder and the servers, which are not for clients. */
+function notAcquired({ code, details }: AlthingError): LockFailure {
+  if (code === 'invalid-argument') return { status: 400, error: refusal(code, 'this is no name for a lock') }
+  if (code === 'aborted') return { status: 504, error: refusal('timeout', 'the wait for a lock was ended') }
+  if (code === 'overloaded' || details?.['waitTimeoutMs'] !== undefined)
+    return { status: 409, error: refusal('timeout', 'another request holds the lock') }
+  return { status: 503, error: refusal('unavailable', 'the lock cannot be acquired now') }
+}
+
+function lost(): LockFailure {
+  const message = 'the lock was lost while the request was handled'
+  return { status: 503, error: new AlthingError('lost', message, { outcome: 'unknown' }) }
+}
+
+export function lockReply({ status, error }: LockFailure): WebReply {
+  return errorReply(status, error, status === 409 ? { 'retry-after': '1' } : {})
+}

@@ -1,0 +1,80 @@
+// These wrap the method itself, so they work on providers and job handlers as well as on routes.
+import { HttpException, Inject } from '@nestjs/common'
+import type { Cache, WrapOptions } from '../../cache/cache-types.ts'
+import { keyOfArguments } from '../../cache/cache-keys.ts'
+import { refusal } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { checkLockRules, type LockRules, RouteLock } from '../locks/route-lock.ts'
+import { metadata } from './metadata.ts'
+import type { NestRoot } from './nest-root.ts'
+import { cacheToken, queueToken, rootToken } from './tokens.ts'
+
+/** The method must return a promise: it will, once it is wrapped. */
+export type AsyncMethodDecorator = <Method extends (...given: never[]) => Promise<unknown>>(
+  target: object,
+  key: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => void
+
+/** Injects a queue of `AlthingModule.forFeature`. */
+export function InjectQueue(name: string): PropertyDecorator & ParameterDecorator {
+  return Inject(queueToken(name))
+}
+
+/** Injects a cache of `AlthingModule.forFeature`. */
+export function InjectCache(name: string): PropertyDecorator & ParameterDecorator {
+  return Inject(cacheToken(name))
+}
+
+/** Runs the method under a lock. A function for the name gets the method's arguments. Without the lock, it throws an `HttpException`: 409 if another holds it. */
+export function Locked<Given extends readonly unknown[]>(
+  name: string | ((...given: Given) => string | Promise<string>),
+  rules: LockRules = {},
+): AsyncMethodDecorator {
+  assertKnownOptions(rules, ['mode', 'ttl', 'waitTimeout'])
+  checkLockRules(name, rules)
+  const nameOf = typeof name === 'string' ? name : (given: Given) => name(...given)
+  return wrapping<NestRoot, Given>(rootToken, async ({ althing }, given, call) => {
+    const end = await new RouteLock({ ...rules, althing, name: nameOf }).run(given, call)
+    if ('value' in end) return end.value
+    const failure = new HttpException({ error: end.error.toJSON() }, end.status, { cause: end.error })
+    throw Object.assign(failure, { message: end.error.message })
+  })
+}
+
+/** Keeps the method's results in a cache of `AlthingModule.forFeature`. The default key is the method's name with its arguments. */
+export function Cached<Given extends readonly unknown[]>(
+  cache: string,
+  options: WrapOptions<Given> = {},
+): AsyncMethodDecorator {
+  assertKnownOptions(options, ['key', 'ttl', 'tags'])
+  const { key, ...keep } = options
+  return wrapping<Cache<unknown>, Given>(
+    cacheToken(cache),
+    async (values, given, call, method) =>
+      await values.getOrLoad(key?.(...given) ?? `${method}${keyOfArguments(...given)}`, call, keep),
+  )
+}
+
+/** Has NestJS inject `token` into the class, and puts `around` in the place of the method. */
+function wrapping<Injected, Given extends readonly unknown[]>(
+  token: string,
+  around: (injected: Injected, given: Given, call: () => unknown, method: string) => Promise<unknown>,
+): AsyncMethodDecorator {
+  return (target, key, descriptor: PropertyDescriptor) => {
+    const property = Symbol.for(token)
+    Inject(token)(target, property)
+    const original = descriptor.value as (...given: Given) => unknown
+    async function wrapped(this: object, ...given: Given): Promise<unknown> {
+      const method = `${this.constructor.name}.${String(key)}`
+      const injected = Reflect.get(this, property) as Injected | undefined
+      if (injected === undefined)
+        throw refusal('invalid-argument', `${method} needs the ${token}: let NestJS create its class`)
+      return await around(injected, given, () => Reflect.apply(original, this, given), method)
+    }
+    // Decorators below this one, such as `@Get`, have marked the function.
+    for (const each of metadata().getOwnMetadataKeys(original))
+      metadata().defineMetadata(each, metadata().getMetadata(each, original), wrapped)
+    descriptor.value = Object.defineProperty(wrapped, 'name', { value: original.name })
+  }
+}

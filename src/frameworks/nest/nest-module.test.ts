@@ -1,0 +1,257 @@
+import 'reflect-metadata'
+import {
+  Controller,
+  Get,
+  Inject,
+  Injectable,
+  Module,
+  type ModuleMetadata,
+  Param,
+  Post,
+  Scope,
+} from '@nestjs/common'
+import { NestFactory, REQUEST } from '@nestjs/core'
+import { ExpressAdapter } from '@nestjs/platform-express'
+import { FastifyAdapter } from '@nestjs/platform-fastify'
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { Althing, open, shutdown } from 'althing'
+import type { Cache } from 'althing/cache'
+import type { Delivery, Queue } from 'althing/messaging'
+import {
+  AlthingModule,
+  Cached,
+  Cron,
+  currentScope,
+  Idempotent,
+  InjectCache,
+  InjectQueue,
+  Locked,
+  Process,
+  queueToken,
+  RateLimit,
+} from 'althing/nest'
+import { createDeferred } from '../../base/deferred.ts'
+
+let althing: Althing
+const quiet = { logger: false, abortOnError: false } as const
+
+beforeEach(async () => {
+  althing = await open('memory:', { accept: ['durable'] })
+  return () => althing.close()
+})
+
+function moduleOf({ imports = [AlthingModule.forRoot({ althing })], ...rest }: ModuleMetadata) {
+  const features = AlthingModule.forFeature({ queues: { mails: {} }, caches: { names: {} } })
+  @Module({ imports: [...imports, features], ...rest })
+  class App {}
+  return App
+}
+
+async function contextOf(metadata: ModuleMetadata) {
+  const app = await NestFactory.createApplicationContext(moduleOf(metadata), quiet)
+  onTestFinished(() => app.close())
+  return { app, mails: app.get<Queue>(queueToken('mails')) }
+}
+
+@Controller()
+class Routes {
+  @InjectCache('names') readonly names!: Cache<unknown>
+  calls = 0
+
+  // Above `@Get`, it has to keep the marks of the route.
+  @Cached('names', { key: (id: string) => id })
+  @Get('names/:id')
+  async name(@Param('id') id: string) {
+    return `${id} ${++this.calls}`
+  }
+
+  @Get('locked/:id')
+  @Locked((id: string) => `of ${id}`, { waitTimeout: 0 })
+  async locked(@Param('id') id: string) {
+    return id
+  }
+
+  @Get('limited')
+  @RateLimit({ calls: 1, every: '1h' })
+  limited() {}
+
+  @Post('once')
+  @Idempotent({ caller: () => 'ada' })
+  once() {
+    return { call: ++this.calls, hasScope: currentScope() !== undefined }
+  }
+}
+
+describe.each([
+  ['Express', () => new ExpressAdapter()],
+  ['Fastify', () => new FastifyAdapter()],
+])('on the platform %s', (_, adapter) => {
+  test('routes are cached, locked, limited and idempotent', async () => {
+    const imports = [AlthingModule.forRoot({ althing, health: {}, limit: { calls: 100, every: '1m' } })]
+    const options = { ...quiet, forceCloseConnections: true }
+    const app = await NestFactory.create(moduleOf({ imports, controllers: [Routes] }), adapter(), options)
+    onTestFinished(() => app.close())
+    await app.listen(0, '127.0.0.1')
+    const url = await app.getUrl()
+    const get = (path: string): Promise<Response> => fetch(`${url}/${path}`)
+    const text = async (path: string): Promise<string> => await (await get(path)).text()
+
+    expect(await text('readyz')).toBe('ok\n')
+    expect([await text('names/a'), await text('names/a'), await text('names/b')]).toEqual([
+      'a 1',
+      'a 1',
+      'b 2',
+    ])
+    await app.get(Routes).names.delete('a')
+    expect(await text('names/a')).toBe('a 3')
+
+    await althing.locks.acquire('of a')
+    expect([(await get('locked/a')).status, await text('locked/b')]).toEqual([409, 'b'])
+
+    expect((await get('limited')).status).toBe(200)
+    const { status, headers } = await get('limited')
+    expect([status, headers.has('retry-after')]).toEqual([429, true])
+    expect(headers.get('ratelimit-policy')).toBe('"default";q=100;w=60, "Routes.limited";q=1;w=3600')
+
+    const request = {
+      method: 'POST',
+      headers: { 'idempotency-key': '1', 'content-type': 'application/json' },
+      body: '{}',
+    }
+    for (const replayed of [null, 'true']) {
+      const answer = await fetch(`${url}/once`, request)
+      expect([answer.headers.get('idempotent-replayed'), await answer.json()]).toEqual([
+        replayed,
+        { call: 4, hasScope: true },
+      ])
+    }
+  })
+})
+
+test('forRootAsync takes options from other modules, and closes Althing with the app', async () => {
+  @Module({ providers: [{ provide: 'opened', useValue: althing }], exports: ['opened'] })
+  class Settings {}
+  const useFactory = async (opened: Althing) => ({ althing: opened })
+  const { app } = await contextOf({
+    imports: [AlthingModule.forRootAsync({ imports: [Settings], inject: ['opened'], useFactory })],
+  })
+  expect(app.get(Althing)).toBe(althing)
+  await app.close()
+  await expect(althing.store.get('a')).rejects.toMatchObject({ code: 'closed' })
+})
+
+// nestjs/bull 2030: workers began before other modules were ready. 2069: a job could not add jobs during a shutdown.
+test.each(['shutdown', 'app.close()'])(
+  'jobs run between the start and the end of the app, with %s',
+  async (way) => {
+    const order: string[] = []
+    const [began, ending] = [createDeferred<void>(), createDeferred<void>()]
+    const later = () => new Promise((resolve) => setTimeout(resolve, 50))
+    @Injectable()
+    class Mailer {
+      @InjectQueue('mails') readonly mails!: Queue
+
+      async onModuleInit() {
+        await this.mails.add('first')
+        await later()
+        order.push('init')
+      }
+
+      @Process('mails')
+      async send() {
+        order.push('began')
+        began.resolve()
+        await ending.promise.then(later)
+        await this.mails.add('next')
+        order.push('done')
+      }
+
+      onModuleDestroy() {
+        if (way === 'shutdown') order.push('closed')
+      }
+
+      onApplicationShutdown() {
+        if (way !== 'shutdown') order.push('closed')
+      }
+    }
+    const { app } = await contextOf({ providers: [Mailer, { provide: 'alias', useExisting: Mailer }] })
+    await began.promise
+    const ended = way === 'shutdown' ? shutdown({ althing, close: [app], signals: [] })() : app.close()
+    ending.resolve()
+    await ended
+    expect(order).toEqual(['init', 'began', 'done', 'closed'])
+  },
+)
+
+// nestjs/bull 2332: such a worker outlived its app.
+test('a request-scoped provider is made for each job, and stops with the app', async () => {
+  @Injectable({ scope: Scope.REQUEST })
+  class Mailer {
+    @Inject(REQUEST) readonly job!: Delivery
+    calls = 0
+
+    @Process('mails')
+    @Locked('mails')
+    async send() {
+      return [this.job.data, ++this.calls]
+    }
+  }
+  const { app, mails } = await contextOf({ providers: [Mailer] })
+  for (const data of ['a', 'b']) expect(await (await mails.add(data)).result()).toEqual([data, 1])
+  await app.close()
+  mails.process(() => 'another')
+  expect(await (await mails.add('c')).result()).toBe('another')
+})
+
+test('runs schedules, but not with `workers: false`', async () => {
+  @Injectable()
+  class Reports {
+    readonly text = 'sent'
+
+    @Cron({ name: 'report', schedule: '@yearly' })
+    send() {
+      return this.text
+    }
+  }
+  await contextOf({ imports: [AlthingModule.forRoot({ althing, workers: false })], providers: [Reports] })
+  expect(await althing.cron.list()).toEqual([])
+  await contextOf({ providers: [Reports] })
+  await althing.cron.runNow('report')
+  await expect.poll(() => althing.cron.history('report')).toMatchObject([{ result: '"sent"' }])
+})
+
+test('methods that share a cache do not share results', async () => {
+  @Injectable()
+  class Names {
+    @Cached('names')
+    async first(id: number) {
+      return `first ${id}`
+    }
+
+    @Cached('names')
+    async last(id: number) {
+      return `last ${id}`
+    }
+  }
+  const names = (await contextOf({ providers: [Names] })).app.get(Names)
+  expect([await names.first(1), await names.last(1), await names.last(2)]).toEqual([
+    'first 1',
+    'last 1',
+    'last 2',
+  ])
+  await expect(new Names().first(1)).rejects.toThrow('let NestJS create its class')
+})
+
+test('says what is wrong at the start', async () => {
+  @Injectable()
+  class Mailer {
+    @Process('mail')
+    send() {}
+  }
+  const start = (metadata: ModuleMetadata) => NestFactory.createApplicationContext(moduleOf(metadata), quiet)
+  await expect(start({ providers: [Mailer] })).rejects.toThrow("@Process('mail') needs its queue")
+  const imports = [AlthingModule.forRoot({ althing }), AlthingModule.forFeature({ queues: { mails: {} } })]
+  await expect(start({ imports })).rejects.toThrow('named twice')
+  expect(() => AlthingModule.forFeature({ queues: ['mails'] as never })).toThrow('queues')
+  expect(() => Cron({ name: 'a', schedule: 'daily' })).toThrow('schedule')
+})

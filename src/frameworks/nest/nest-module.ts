@@ -1,0 +1,109 @@
+import { HttpAdapterHost, ModuleRef, ModulesContainer } from '@nestjs/core'
+import type { CacheOptions } from '../../cache/cache-types.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { QueueOptions } from '../../messaging/queues/queue.ts'
+import { Althing } from '../../node/althing.ts'
+import { type AlthingModuleOptions, NestRoot } from './nest-root.ts'
+import { NestWorkers } from './nest-workers.ts'
+import { cacheToken, queueToken, rootToken } from './tokens.ts'
+
+/** A `DynamicModule` of NestJS. */
+export interface NestModule {
+  module: typeof AlthingModule
+  global: boolean
+  imports?: never[]
+  providers: (
+    | { provide: typeof Althing; useValue: unknown }
+    | { provide: string; inject: never[]; useFactory: (host: never) => unknown }
+  )[]
+  exports: (typeof Althing)[]
+}
+
+export interface AlthingModuleAsyncOptions {
+  readonly imports?: readonly unknown[]
+  /** The providers that `useFactory` gets. */
+  readonly inject?: readonly unknown[]
+  /** Opens Althing. The module closes it with the app. */
+  readonly useFactory: (...injected: never[]) => AlthingModuleOptions | Promise<AlthingModuleOptions>
+}
+
+/** Queues and caches by name, each with the options of its `open`. */
+export interface AlthingFeatures {
+  readonly queues?: Readonly<Record<string, QueueOptions<unknown>>>
+  readonly caches?: Readonly<Record<string, CacheOptions<unknown>>>
+}
+
+type Provider = NestModule['providers'][number]
+
+/** Puts the middleware before all routes, lets every provider inject `Althing`, and runs the methods that have `@Process` or `@Cron`. */
+// oxlint-disable-next-line no-extraneous-class -- the form that NestJS knows
+export class AlthingModule {
+  /** You close `althing`. Throws `invalid-argument`. */
+  static forRoot(options: AlthingModuleOptions): NestModule {
+    const guard = NestRoot.guardOf(options)
+    return rootModule(provider(rootToken, [], () => new NestRoot(options, guard, false)))
+  }
+
+  /** For options that come from other providers. Throws `invalid-argument`. */
+  static forRootAsync(options: AlthingModuleAsyncOptions): NestModule {
+    assertKnownOptions(options, ['imports', 'inject', 'useFactory'])
+    const { imports = [], inject = [], useFactory } = options
+    if (typeof useFactory !== 'function') throw invalidArgument('useFactory', useFactory, 'a function')
+    const root = provider(rootToken, inject, async (...given) => {
+      const made = await useFactory(...given)
+      return new NestRoot(made, NestRoot.guardOf(made), true)
+    })
+    return { ...rootModule(root), imports: [...imports] as never[] }
+  }
+
+  /** Opens queues and caches for the whole app. Name each once. Throws `invalid-argument`. */
+  static forFeature(features: AlthingFeatures): NestModule {
+    assertKnownOptions(features, ['queues', 'caches'])
+    const providers = [
+      ...entriesOf('queues', features.queues).map(([name, options]) =>
+        feature(queueToken(name), (althing) => althing.queues.open(name, options)),
+      ),
+      ...entriesOf('caches', features.caches).map(([name, options]) =>
+        feature(cacheToken(name), (althing) => althing.caches.open(name, options)),
+      ),
+    ]
+    return { module: AlthingModule, global: true, providers, exports: providers as never[] }
+  }
+}
+
+function rootModule(root: Provider): NestModule {
+  const lifecycle = (made: NestRoot, host: HttpAdapterHost, modules: ModulesContainer, ref: ModuleRef) =>
+    made.attach(host, new NestWorkers(made.althing, modules, ref))
+  return {
+    module: AlthingModule,
+    global: true,
+    providers: [
+      root,
+      provider(Althing, [rootToken], ({ althing }: NestRoot) => althing),
+      provider('althing/middleware', [rootToken, HttpAdapterHost, ModulesContainer, ModuleRef], lifecycle),
+    ],
+    exports: [Althing, rootToken as never],
+  }
+}
+
+function feature(token: string, open: (althing: Althing) => unknown): Provider {
+  return provider(token, [rootToken], (root: NestRoot) => {
+    root.declare(token)
+    return open(root.althing)
+  })
+}
+
+function provider(
+  provide: unknown,
+  inject: readonly unknown[],
+  useFactory: (...given: never[]) => unknown,
+): Provider {
+  return { provide: provide as string, inject: [...inject] as never[], useFactory }
+}
+
+function entriesOf<T>(field: string, named: Readonly<Record<string, T>> = {}): [string, T][] {
+  if (typeof named !== 'object' || named === null || Array.isArray(named))
+    throw invalidArgument(field, named, 'options by name, such as `{ mails: {} }`')
+  return Object.entries(named)
+}

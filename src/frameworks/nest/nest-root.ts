@@ -1,0 +1,81 @@
+import type { IncomingMessage } from 'node:http'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { Althing } from '../../node/althing.ts'
+import { fastifyMiddlewareOf } from '../fastify-plugin.ts'
+import { nodeMiddlewareOf } from '../node-middleware.ts'
+import { drainMs, middlewareOptionNames, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
+
+export interface AlthingModuleOptions extends MiddlewareOptions<IncomingMessage> {
+  /** False: this instance runs no methods with `@Process` or `@Cron`. Default true. */
+  readonly workers?: boolean
+}
+
+/** Of `HttpAdapterHost`. */
+interface AdapterHost {
+  readonly httpAdapter?: { getType(): string; getInstance(): unknown; use(middleware: unknown): unknown }
+  readonly init$?: { subscribe(listener: () => void): unknown }
+}
+
+interface Workers {
+  start(): Promise<void>
+  stop(withinMs: number): Promise<void>
+}
+
+/** What Althing has in one app of NestJS. */
+export class NestRoot {
+  readonly althing: Althing
+  readonly trustedProxies: readonly string[]
+  readonly #guard: RequestGuard<IncomingMessage>
+  readonly #hasWorkers: boolean
+  readonly #isOwner: boolean
+  readonly #declared = new Set<string>()
+
+  /** Throws `invalid-argument`. */
+  static guardOf(options: AlthingModuleOptions): RequestGuard<IncomingMessage> {
+    assertKnownOptions(options, [...middlewareOptionNames, 'workers'])
+    const { workers = true, ...middleware } = options
+    if (typeof workers !== 'boolean') throw invalidArgument('workers', workers, 'true or false')
+    return new RequestGuard(middleware)
+  }
+
+  /** `isOwner`: it closes `althing` with the app. */
+  constructor(options: AlthingModuleOptions, guard: RequestGuard<IncomingMessage>, isOwner: boolean) {
+    this.#guard = guard
+    this.althing = options.althing as Althing
+    this.trustedProxies = options.trustedProxies ?? []
+    this.#hasWorkers = options.workers ?? true
+    this.#isOwner = isOwner
+  }
+
+  /** Twice would be two sets of options for one name. */
+  declare(token: string): void {
+    if (this.#declared.has(token))
+      throw refusal('invalid-argument', `the ${token} is named twice: once is enough for all modules`)
+    this.#declared.add(token)
+  }
+
+  /** Puts the middleware in place, and returns the hooks that NestJS calls. */
+  attach(host: AdapterHost, workers: Workers): object {
+    // A worker has no HTTP server, and a testing module gets one later. NestJS 10 has no `init$`.
+    if (host.httpAdapter) this.#use(host)
+    else host.init$?.subscribe(() => this.#use(host))
+    return {
+      // After every `onModuleInit`, so handlers find their connections open.
+      onApplicationBootstrap: () => (this.#hasWorkers ? workers.start() : undefined),
+      beforeApplicationShutdown: async () => {
+        // `shutdown` has given requests and jobs their time already.
+        const withinMs = this.althing.isLeaving ? 0 : drainMs
+        await this.#guard.drainable.drain(withinMs)
+        await workers.stop(withinMs)
+      },
+      onApplicationShutdown: () => (this.#isOwner ? this.althing.close() : undefined),
+    }
+  }
+
+  #use({ httpAdapter }: AdapterHost): void {
+    if (httpAdapter?.getType() !== 'fastify') return void httpAdapter?.use(nodeMiddlewareOf(this.#guard))
+    // As plain middleware it would not know the route, and lose the scope while the body is read.
+    fastifyMiddlewareOf(this.#guard, ({ raw }) => raw)(httpAdapter.getInstance(), {}, () => {})
+  }
+}

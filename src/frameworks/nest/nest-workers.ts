@@ -1,0 +1,137 @@
+import { ContextIdFactory } from '@nestjs/core'
+import { refusal } from '../../contracts/errors.ts'
+import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { settledWithin } from '../../contracts/waiting.ts'
+import { cronDefinition } from '../../coordination/cron/cron-definition.ts'
+import type { ScheduleOptions } from '../../coordination/cron/cron-types.ts'
+import type { ProcessOptions, Queue } from '../../messaging/queues/queue.ts'
+import type { Althing } from '../../node/althing.ts'
+import { metadata } from './metadata.ts'
+import { queueToken } from './tokens.ts'
+
+export type CronOptions = Omit<ScheduleOptions, 'run' | 'signal'>
+
+type Duty = { readonly method: string | symbol } & (
+  | { readonly queue: string; readonly options: ProcessOptions }
+  | { readonly cron: CronOptions }
+)
+
+/** Of `InstanceWrapper`. */
+interface Wrapper {
+  readonly token: unknown
+  readonly instance: unknown
+  isDependencyTreeStatic(): boolean
+}
+
+/** Of `ModulesContainer`. */
+type Modules = ReadonlyMap<
+  string,
+  Readonly<Record<'providers' | 'controllers', ReadonlyMap<unknown, Wrapper>>>
+>
+
+/** Of `ModuleRef`. */
+interface Injector {
+  get(token: never, options: { strict: false }): unknown
+  resolve(token: never, context: { id: number }, options: { strict: false }): Promise<unknown>
+  registerRequestByContextId(request: unknown, context: { id: number }): void
+}
+
+const dutiesKey = 'althing/duties'
+
+/** The method handles the jobs of a queue of `AlthingModule.forFeature`, from the start of the app to its end. */
+export function Process(queue: string, options: ProcessOptions = {}): MethodDecorator {
+  assertKnownOptions(options, ['concurrency', 'timeout'])
+  return (target, method) => addDuty(target, { method, queue, options })
+}
+
+/** The method runs on a schedule, on one of all instances. Throws `invalid-argument`. */
+export function Cron(options: CronOptions): MethodDecorator {
+  cronDefinition({ ...options, run: () => {} })
+  return (target, method) => addDuty(target, { method, cron: options })
+}
+
+/** A subclass that decorates a method anew replaces the duties that it inherits for it. */
+function addDuty(target: object, duty: Duty): void {
+  const inherited = dutiesOf(Object.getPrototypeOf(target))
+  const kept = dutiesOf(target).filter((each) => each.method !== duty.method || !inherited.includes(each))
+  metadata().defineMetadata(dutiesKey, [...kept, duty], target)
+}
+
+function dutiesOf(instance: unknown): readonly Duty[] {
+  if (typeof instance !== 'object' || instance === null) return []
+  return (metadata().getMetadata(dutiesKey, instance) as readonly Duty[] | undefined) ?? []
+}
+
+/** Runs the decorated methods of an app. */
+export class NestWorkers {
+  readonly #althing: Althing
+  readonly #modules: Modules
+  readonly #injector: Injector
+  readonly #running: { drain(): Promise<void>; close(): unknown }[] = []
+
+  constructor(althing: Althing, modules: Modules, injector: Injector) {
+    this.#althing = althing
+    this.#modules = modules
+    this.#injector = injector
+  }
+
+  async start(): Promise<void> {
+    const wrappers = [...this.#modules.values()].flatMap(({ providers, controllers }) => [
+      ...providers.values(),
+      ...controllers.values(),
+    ])
+    // `useExisting` lists one instance twice.
+    const distinct = new Map(wrappers.map((wrapper) => [wrapper.instance, wrapper]))
+    try {
+      for (const wrapper of distinct.values())
+        for (const duty of dutiesOf(wrapper.instance)) await this.#start(wrapper, duty)
+    } catch (error) {
+      // An app that failed to start must take no jobs.
+      await this.stop(0)
+      throw error
+    }
+  }
+
+  /** Work that takes longer is interrupted. */
+  async stop(withinMs: number): Promise<void> {
+    const running = this.#running.splice(0)
+    if (running.length === 0) return
+    await settledWithin(
+      this.#althing.world,
+      Promise.allSettled(running.map((each) => each.drain())),
+      withinMs,
+    )
+    await Promise.allSettled(running.map(async (each) => await each.close()))
+  }
+
+  async #start(wrapper: Wrapper, duty: Duty): Promise<void> {
+    const run = async (given: unknown): Promise<unknown> => {
+      const instance = (await this.#instanceFor(wrapper, given)) as object
+      return Reflect.apply(Reflect.get(instance, duty.method), instance, [given])
+    }
+    if ('queue' in duty) {
+      this.#running.push(this.#queue(duty.queue).process(run, duty.options))
+      return
+    }
+    const schedule = await this.#althing.cron.schedule({ ...duty.cron, run })
+    this.#running.push({ drain: () => schedule.stop(), close() {} })
+  }
+
+  /** A request-scoped provider is made anew for each job or run, which is its `REQUEST`. */
+  #instanceFor(wrapper: Wrapper, request: unknown): unknown {
+    if (wrapper.isDependencyTreeStatic()) return wrapper.instance
+    const context = ContextIdFactory.create()
+    this.#injector.registerRequestByContextId(request, context)
+    return this.#injector.resolve(wrapper.token as never, context, { strict: false })
+  }
+
+  #queue(name: string): Queue {
+    const token = queueToken(name)
+    if ([...this.#modules.values()].some(({ providers }) => providers.has(token)))
+      return this.#injector.get(token as never, { strict: false }) as Queue
+    throw refusal(
+      'invalid-argument',
+      `@Process('${name}') needs its queue: import AlthingModule.forFeature({ queues: { '${name}': {} } })`,
+    )
+  }
+}

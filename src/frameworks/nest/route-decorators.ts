@@ -1,0 +1,79 @@
+// Interceptors, since guards, which know the caller, run before them.
+import type { IncomingMessage } from 'node:http'
+import { HttpException, Inject, UseInterceptors } from '@nestjs/common'
+import { IpNetworks } from '../../traffic/clients/ip-address.ts'
+import type { IdempotencyOptions } from '../idempotency/idempotent-requests.ts'
+import { createNestIdempotency, type ParsedRequest } from '../idempotency/node-idempotency.ts'
+import { webRequestOf } from '../node-middleware.ts'
+import { RequestLimit, type RequestLimitRules } from '../request-limit.ts'
+import { Visit } from '../visit.ts'
+import type { NestRoot } from './nest-root.ts'
+import { rootToken } from './tokens.ts'
+
+type Interceptor = ReturnType<typeof createNestIdempotency>
+
+/** Of Express or Fastify. */
+interface Answer {
+  getHeader(name: string): unknown
+  header(name: string, value: string): unknown
+}
+
+/** For a route or a controller: a request with an `Idempotency-Key` is handled once. */
+export function Idempotent<Native extends ParsedRequest = ParsedRequest>(
+  options: Omit<IdempotencyOptions<Native>, 'althing'>,
+): MethodDecorator & ClassDecorator {
+  return intercepting(({ althing }) => createNestIdempotency({ ...options, althing }))
+}
+
+/** For a route or a controller: a limit of its own, besides that of the module. */
+export function RateLimit<Native = ParsedRequest>(
+  rules: RequestLimitRules<Native>,
+): MethodDecorator & ClassDecorator {
+  return intercepting(({ althing, trustedProxies }, place) => {
+    const name = rules.name ?? place.replace(/[^\w.]/g, '_').slice(-64)
+    const limit = new RequestLimit(althing.resilience, { ...rules, name }, new IpNetworks(trustedProxies))
+    return {
+      async intercept(context, next) {
+        if (context.getType() !== 'http') return next.handle()
+        const http = context.switchToHttp()
+        const request = http.getRequest() as IncomingMessage & { readonly raw?: IncomingMessage }
+        const visit = new Visit(
+          althing.world,
+          webRequestOf(request.raw ?? request),
+          request as Native,
+          () => {},
+        )
+        const refused = await limit.enter(visit)
+        const answer = http.getResponse() as Answer
+        for (const [field, value] of Object.entries(visit.headers)) {
+          const before = answer.getHeader(field)
+          answer.header(field, before === undefined ? value : `${String(before)}, ${value}`)
+        }
+        if (refused === undefined) return next.handle()
+        throw new HttpException(JSON.parse(Buffer.from(refused.body).toString()), refused.status)
+      },
+    }
+  })
+}
+
+/** `place` is `Orders.create`, or `Orders` for a whole controller. */
+function intercepting(
+  create: (root: NestRoot, place: string) => Interceptor,
+): MethodDecorator & ClassDecorator {
+  return (target: object, key?: string | symbol, descriptor?: PropertyDescriptor): void => {
+    const place = typeof target === 'function' ? target.name : `${target.constructor.name}.${String(key)}`
+    class AlthingInterceptor {
+      readonly #interceptor: Interceptor
+
+      constructor(root: NestRoot) {
+        this.#interceptor = create(root, place)
+      }
+
+      intercept(...given: Parameters<Interceptor['intercept']>): unknown {
+        return this.#interceptor.intercept(...given)
+      }
+    }
+    Inject(rootToken)(AlthingInterceptor, undefined, 0)
+    UseInterceptors(AlthingInterceptor)(target, key as string, descriptor as PropertyDescriptor)
+  }
+}
