@@ -30,11 +30,17 @@ export class AddressBook {
 
   /** The members, and those that have called and may be members of a configuration not yet here. */
   get reachable(): readonly Member[] {
-    return [...this.#members, ...[...this.#strangers].map(([id, address]) => ({ id, address }))]
+    const present = this.#members.filter((member) => !this.#isSucceeded(member))
+    return [...present, ...[...this.#strangers].map(([id, address]) => ({ id, address }))]
+  }
+
+  /** Its replacement has its address. A call for the dead member would reach the new one, and push out the connection that is meant for it. */
+  #isSucceeded({ id, address }: Member): boolean {
+    return this.#members.some((other) => other.id > id && other.address === address)
   }
 
   addressOf(id: NodeId): string | undefined {
-    return this.reachable.find((member) => member.id === id)?.address
+    return this.#members.find((member) => member.id === id)?.address ?? this.#strangers.get(id)
   }
 
   get addresses(): Readonly<Record<NodeId, string>> {

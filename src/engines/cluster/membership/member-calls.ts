@@ -294,10 +294,11 @@ export class MemberCalls {
     for (const capability of capabilities) requireCapability(this.#options.protocol.name, capability, action)
   }
 
+  /** A member may have its own address, or that of the one whom it replaces. */
   #assertFree(address: string, except: NodeId): void {
     const { book, membership } = this.#options
     const others = [
-      ...book.members,
+      ...book.members.filter(({ id }) => membership.records.get(id)?.replacedBy !== except),
       ...[...membership.records.values()].filter(({ state }) => state === 'invited' || state === 'joined'),
     ]
     const holder = others.find((other) => other.address === address && other.id !== except)

@@ -1,0 +1,37 @@
+import { readdir, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { readBackupFile } from './verify-command.ts'
+
+/** Only files with such names are ever deleted. They sort by age. */
+const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z\.bak(\.partial)?$/
+
+/** The file for a backup in a folder that keeps several. */
+export function keptFileIn(folder: string, wallMs: number): string {
+  return join(folder, `althing-${new Date(wallMs).toISOString().replaceAll(/[-:]/g, '')}.bak`)
+}
+
+/**
+ * Reads the new backup back, then deletes older ones beside it until `count` are left, and what killed runs have left behind. If the new one is
+ * damaged, only that is deleted. Resolves with the deleted files.
+ */
+export async function keepNewest(file: string, count: number): Promise<readonly string[]> {
+  try {
+    await readBackupFile(file)
+  } catch (error) {
+    // Otherwise it would count as a backup in the next run.
+    await rm(file, { force: true })
+    throw error
+  }
+  const folder = dirname(file)
+  const surplus = surplusOf(await readdir(folder), basename(file), count).map((name) => join(folder, name))
+  for (const each of surplus) await rm(each, { force: true })
+  return surplus
+}
+
+/** The new one always stays, even if the clock was set back. */
+export function surplusOf(names: readonly string[], newName: string, count: number): readonly string[] {
+  const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
+  const whole = others.filter((name) => name.endsWith('.bak'))
+  const torn = others.filter((name) => name.endsWith('.partial') && name < newName)
+  return [...whole.slice(0, Math.max(0, whole.length - (count - 1))), ...torn]
+}
