@@ -2,35 +2,50 @@ import type { Command } from 'commander'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { Member } from '../../replication/transport/peer-transport.ts'
 import { wholeNumber } from '../arguments.ts'
-import { addCommand, required } from '../command-form.ts'
+import { addCommand, type Typed } from '../command-form.ts'
+import { ownPlace, type Place } from './own-place.ts'
 import { keysForm, keysFrom, protocolForm } from './protocol-arguments.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'
+
+const placeForm = {
+  '--id <number>': "this node's number; or give --advertise",
+  '--advertise <address>':
+    'instead of --id: its address in --members. A folder with data then keeps its own number and cluster',
+  '--join-file <file>':
+    'with --advertise: if this file holds a token of `member add` or `member replace`, an empty folder joins with it',
+  '--members <list>':
+    'members of a new cluster: 1=127.0.0.1:7401,2=127.0.0.1:7402,3=127.0.0.1:7403 (ignored once the folder has data)',
+  '--listen <address>': 'address to listen on (default: the one in --members)',
+  '--cluster <name>': ['name of the cluster, the same on every node', 'althing'],
+  ...protocolForm,
+} as const
 
 /** `althing node`: one member of a cluster, until SIGTERM or SIGINT. */
 export function registerNodeCommand(program: Command): void {
   addCommand(program, 'node', {
     about: 'run one node of a cluster',
     isLocal: true,
-    takes: {
-      '--id <number>': ["this node's number", required],
-      '--members <list>':
-        'members of a new cluster: 1=127.0.0.1:7401,2=127.0.0.1:7402,3=127.0.0.1:7403 (ignored once the folder has data)',
-      '--listen <address>': 'address to listen on (default: the one in --members)',
-      '--cluster <name>': ['name of the cluster, the same on every node', 'althing'],
-      ...protocolForm,
-      ...keysForm,
-      ...nodeForm,
-    },
-    run: ({ id, members, listen, cluster, protocol, ...options }) =>
-      runNodeServer(options, {
-        id: wholeNumber('--id', id),
-        clusterId: cluster,
-        members: members === undefined ? [] : parseMembers(members),
-        listen,
-        protocol,
+    takes: { ...placeForm, ...keysForm, ...nodeForm },
+    run: async (options) =>
+      await runNodeServer(options, {
+        ...(await placeFrom(options)),
+        listen: options.listen,
         keys: keysFrom(options),
       }),
   })
+}
+
+async function placeFrom(given: Typed<typeof placeForm> & { readonly data: string }): Promise<Place> {
+  const { id, advertise, joinFile, cluster, protocol, data } = given
+  const members = given.members === undefined ? [] : parseMembers(given.members)
+  if (advertise !== undefined) {
+    if (id !== undefined) throw invalidArgument('--id', id, 'left out if you give --advertise')
+    return await ownPlace({ advertise, joinFile, cluster, protocol, data, members })
+  }
+  if (id === undefined) throw invalidArgument('--id', id, "this node's number, unless you give --advertise")
+  if (joinFile !== undefined)
+    throw invalidArgument('--join-file', joinFile, 'given with --advertise, not --id')
+  return { id: wholeNumber('--id', id), clusterId: cluster, members, protocol }
 }
 
 /** `1=host:port,2=host:port` */

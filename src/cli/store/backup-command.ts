@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
 import { formatBytes } from '../../contracts/byte-size.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
 import type { Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { writeBackupFile } from '../../engines/cluster/backup/backup-file.ts'
@@ -18,6 +19,7 @@ import { askMembers } from '../cluster/ask-members.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { type BackupSource, type PartitionSource, planBackup, planPartition } from './backup-plan.ts'
 import { formatLacking, formatLostBlocks, formatMissing, formatTaken } from './format-backup.ts'
+import { keepNewest, keptFileIn } from './kept-backups.ts'
 import { print, write } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { addressesOf, commandWorld, targetUrl } from '../target.ts'
@@ -31,6 +33,8 @@ const takes = {
     once,
   ],
   '--all': 'every group',
+  '--keep <count>':
+    'FILE is a folder: add a backup named by its time, verify it, and delete all but the newest COUNT',
   '--node <id>': 'read from this member (default: a ready follower)',
   '--without-access': 'leave out users, roles and tokens',
   '--without-messages': 'save the settings and offsets of topics, but not their messages',
@@ -48,8 +52,18 @@ export function registerBackupCommand(program: Command): void {
   registerVerifyCommand(command)
 }
 
-async function backup({ file, ...options }: Typed<typeof takes>): Promise<void> {
+async function backup(options: Typed<typeof takes>): Promise<void> {
   const world = commandWorld()
+  const count = wholeNumber('--keep', options.keep)
+  if (count === undefined) return await backupInto(world, options)
+  if (options.file === '-') throw invalidArgument('file', '-', 'a folder if you give --keep')
+  const file = keptFileIn(options.file, world.clock.wallMs())
+  await backupInto(world, { ...options, file })
+  const deleted = await keepNewest(file, count)
+  if (options.json !== true) for (const each of deleted) await write(`Deleted ${each}\n`)
+}
+
+async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<void> {
   const url = await targetUrl(world, options)
   const node = wholeNumber('--node', options.node)
   const sources = planBackup(await offersOf(world, url), {

@@ -26,6 +26,7 @@ import { wholeNumber } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
 import { formatLacking, formatLostBlocks, formatMissing, formatRestored } from './format-backup.ts'
 import { parseMembers } from '../cluster/node-command.ts'
+import { memberAt } from '../cluster/own-place.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
 import { bytesOfFile } from './verify-command.ts'
@@ -38,6 +39,8 @@ const takes = {
   '--protocol <name>': ['its consensus protocol, whatever the old one ran', 'raft', consensusProtocols],
   '--cluster-id <id>': 'its full id, if you create folders on several machines',
   '--id <number>': 'create only the folder of this member; needs --cluster-id',
+  '--advertise <address>':
+    'instead of --id: restore the member with this address into --data itself, for `althing node --advertise`',
   '--group <number>': 'restore this group of the backup as the store of the new cluster',
   '--bump-revision <number>': ['raise the revision by this number', String(bumpRevisionDefault)],
   '--blobs-elsewhere': 'the bytes of files are not in the backup, and the old store will not use them',
@@ -85,7 +88,11 @@ async function restoreFile({ file, ...options }: RestoreOptions, name: string): 
     group: wholeNumber('--group', options.group),
     blobsElsewhere: options.blobsElsewhere === true,
   })
-  const folders = chosen.map(({ id }) => ({ id, folder: join(options.data, `node-${id}`) }))
+  const { data, advertise, protocol } = options
+  const folders = chosen.map(({ id }) => ({
+    id,
+    folder: advertise === undefined ? join(data, `node-${id}`) : data,
+  }))
   for (const { folder } of folders) requireNew(folder)
   for (const { id, folder } of folders)
     await withSlowProgress(timers, `Making ${folder}`, options.json !== true, () =>
@@ -101,30 +108,29 @@ async function restoreFile({ file, ...options }: RestoreOptions, name: string): 
   const blocks = backup.blocks?.saved
   await print(
     options.json,
-    { clusterId, protocol: options.protocol, groups, nodes: folders, missing, shards, blocks },
+    { clusterId, protocol, groups, nodes: folders, missing, shards, blocks },
     formatMissing(missing) +
       formatLacking(shards) +
       formatLostBlocks(blocks) +
-      formatRestored({
-        clusterId,
-        protocol: options.protocol,
-        members: options.members,
-        nodes: folders,
-        tls,
-      }),
+      (advertise === undefined
+        ? formatRestored({ clusterId, protocol, members: options.members, nodes: folders, tls })
+        : `Restored ${advertise} of the new cluster ${clusterId} in ${data}.\n`),
   )
 }
 
 function membersToMake(
   members: readonly Member[],
-  { id, clusterId }: Pick<RestoreOptions, 'id' | 'clusterId'>,
+  { id, advertise, clusterId }: Pick<RestoreOptions, 'id' | 'advertise' | 'clusterId'>,
 ): readonly Member[] {
-  if (id === undefined) return members
+  if (id === undefined && advertise === undefined) return members
+  if (id !== undefined && advertise !== undefined)
+    throw invalidArgument('--id', id, 'left out if you give --advertise')
   if (clusterId === undefined)
     throw new AlthingError(
       'invalid-argument',
-      '--id needs --cluster-id: the id must be the same on every machine',
+      `${id === undefined ? '--advertise' : '--id'} needs --cluster-id: the id must be the same on every machine`,
     )
+  if (advertise !== undefined) return [memberAt(members, advertise)]
   const number = wholeNumber('--id', id)
   const member = members.find((each) => each.id === number)
   if (member === undefined) throw invalidArgument('--id', number, 'one of --members')
@@ -138,6 +144,7 @@ function requireNew(folder: string): void {
   throw new AlthingError('conflict', problem, { outcome: 'none' })
 }
 
+/** The store gets its name when it is whole, so no node ever starts from half a backup. */
 async function makeFolder(
   folder: string,
   identity: { readonly clusterId: string; readonly nodeId: number },
@@ -145,14 +152,17 @@ async function makeFolder(
   readAgain: () => AsyncIterable<BackupPart>,
 ): Promise<void> {
   const world = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('warn') })
-  const storage = await openNodeStorage(world, storeDirectory, { identity })
-  const files = new PieceFiles(world, storeDirectory)
+  const partial = `${storeDirectory}.partial`
+  await rm(join(folder, partial), { recursive: true, force: true })
+  const storage = await openNodeStorage(world, partial, { identity })
+  const files = new PieceFiles(world, partial)
   try {
-    // First, so that a folder with a store has all its blocks.
     await restoreBlocks(files, identity.nodeId, plan.blocks, readAgain)
     await restoreNode(storage, identity.nodeId, plan, readAgain)
   } finally {
     await files.close()
     await storage.close()
   }
+  await world.disk.rename(partial, storeDirectory)
+  await world.disk.syncDirectory('')
 }

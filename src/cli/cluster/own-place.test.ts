@@ -1,0 +1,64 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { encodeJoinToken } from '../../engines/cluster/membership/join-token.ts'
+import { storeDirectory } from '../../node/data-folder.ts'
+import { writeIdentity } from '../../replication/wal/identity.ts'
+import { createNodeWorld } from '../../world/node-world.ts'
+import { parseMembers } from './node-command.ts'
+import { ownPlace, type Place } from './own-place.ts'
+
+const members = parseMembers('1=a:7400,2=b:7400,3=c:7400')
+let data: string
+let joinFile: string
+
+beforeEach(() => {
+  data = mkdtempSync(join(tmpdir(), 'althing-place-'))
+  joinFile = join(data, 'join.token')
+})
+afterEach(() => rmSync(data, { recursive: true }))
+
+const placeOf = (advertise: string): Promise<Place> =>
+  ownPlace({ advertise, members, cluster: 'shop', data, joinFile })
+
+const invite = (id: number): void =>
+  writeFileSync(
+    joinFile,
+    `${encodeJoinToken({ clusterId: 'shop-2', id, secret: 'f'.repeat(32), members })}\n`,
+  )
+
+async function keep(clusterId: string, nodeId: number): Promise<void> {
+  mkdirSync(join(data, storeDirectory))
+  await writeIdentity(createNodeWorld({ dataFolder: data }).disk, storeDirectory, { clusterId, nodeId })
+}
+
+test('an empty folder founds the cluster, but only at the address of a founder', async () => {
+  expect(await placeOf('b:7400')).toEqual({ id: 2, clusterId: 'shop', members })
+  await expect(placeOf('d:7400')).rejects.toThrow(/--advertise is "d:7400".*a:7400, b:7400, c:7400/)
+})
+
+test('an empty folder joins with a token, and again if it stopped before it was admitted', async () => {
+  invite(4)
+  const joining = { id: 4, clusterId: 'shop-2', join: { secret: 'f'.repeat(32) } }
+  expect(await placeOf('c:7400')).toMatchObject(joining)
+  await keep('shop-2', 4)
+  expect(await placeOf('c:7400')).toMatchObject(joining)
+})
+
+test("a folder keeps its number and cluster, whatever the flags or another node's token say", async () => {
+  await keep('shop-2', 4)
+  invite(5)
+  expect(await placeOf('c:7400')).toEqual({
+    id: 4,
+    clusterId: 'shop-2',
+    members: parseMembers('1=a:7400,2=b:7400,4=c:7400'),
+  })
+})
+
+test('a damaged or unreadable token never founds a cluster', async () => {
+  writeFileSync(joinFile, 'althing-join-1...')
+  await expect(placeOf('c:7400')).rejects.toMatchObject({ code: 'invalid-argument' })
+  joinFile = data
+  await expect(placeOf('c:7400')).rejects.toThrow(/--join-file/)
+})
