@@ -39,6 +39,9 @@ export const programs = [
   },
   { command: 'javac', debianPackage: 'default-jdk-headless', for: 'the program that drives Curator' },
   { command: 'weed', condaPackage: 'seaweedfs', for: 'S3, as an engine of blobs' },
+  { command: 'helm', condaPackage: 'kubernetes-helm', for: 'the Helm chart' },
+  { command: 'docker-compose', condaPackage: 'docker-compose', for: 'the Compose file' },
+  { command: 'busybox', debianPackage: 'busybox', for: "the shell and the probes of the node's image" },
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
 
