@@ -127,7 +127,7 @@ async function replacesLostNode(cluster: Cluster): Promise<void> {
   expect(await cluster.start(last).event({ event: 'listening' })).toMatchObject({ id: 4 })
   await cluster.ready()
   await eventually('the new node votes', async () =>
-    /^4 .* voter /m.test(await cluster.shell('althing member list')),
+    /^ *4 .* (voter|leader) /m.test(await cluster.shell('althing member list')),
   )
   rmSync(stage.local(last, deployment.joinFile))
   await cluster.restart(last)

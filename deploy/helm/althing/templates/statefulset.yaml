@@ -14,7 +14,7 @@ spec:
   # No node is ready without a quorum, so the first must not be waited for.
   podManagementPolicy: Parallel
   # One pod at a time. The next stops when this one has been ready for ten seconds.
-  updateStrategy: { type: RollingUpdate }
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
   minReadySeconds: 10
   selector:
     matchLabels:
