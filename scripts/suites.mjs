@@ -35,8 +35,8 @@ const all = [
     quick: only(
       'conformance',
       ['local', 'cluster', 'etcd', 'nats', 'postgres', 'redis'],
-      'all but the store contract on each engine',
-      ['--maxWorkers=4'],
+      'all but the store contract on each engine, and its slowest case',
+      ['--maxWorkers=4', '-t', '^(?!.*a consumer that does not read)'],
     ),
   },
   {
@@ -48,9 +48,9 @@ const all = [
     name: 'simulation',
     args: ['--project', 'simulation', ...twoAtATime],
     holds: below('test/simulation', '.test.ts'),
-    quick: only('simulation', ['recipes'], 'all but one pass over each block', [
+    quick: only('simulation', ['recipes'], 'all but one pass over each block on the embedded engine', [
       '-t',
-      'keeps what it promises',
+      'keeps what it promises.* engine .?local',
     ]),
   },
   {
@@ -71,6 +71,9 @@ const all = [
     quick: only('browser', ['sign-in'], 'all but signing in'),
   },
 ]
+
+/** The programs of servers.mjs that the quick run uses. It installs no others. */
+export const quickPrograms = ['etcd', 'nats-server', 'postgres', 'redis-server', 'chromium']
 
 /** Those that have a test. */
 export function suites() {

@@ -9,7 +9,7 @@ import { enginesLine, notTestedLines } from './not-tested.mjs'
 import { build, install } from './prepare.mjs'
 import { capture, during, line, seconds } from './run.mjs'
 import { programs, provide } from './servers.mjs'
-import { suites, unitOfRuntime, wholeRun } from './suites.mjs'
+import { quickPrograms, suites, unitOfRuntime, wholeRun } from './suites.mjs'
 import { inTree } from './tree.mjs'
 
 const isQuick = process.env.CI !== 'true'
@@ -130,7 +130,7 @@ async function everything() {
   for (const each of checks.filter(({ needsBuild }) => !needsBuild)) await check(each.name, each.run)
   if (!(await preparation('build', build))) return
   for (const each of checks.filter(({ needsBuild }) => needsBuild)) await check(each.name, each.run)
-  const missing = await provide(programs)
+  const missing = await provide(programs.filter(({ command }) => !isQuick || quickPrograms.includes(command)))
   notTested.push(
     ...missing.map(
       (each) =>
