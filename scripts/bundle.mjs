@@ -147,6 +147,11 @@ await build({
   output: { file: inTree(`dist/${executor}.js`), format: 'esm' },
 })
 
+// CommonJS gets the same modules, through a file whose format matches its type declarations.
+for (const { require } of Object.values(ownExports))
+  if (require !== undefined)
+    writeFileSync(inTree(require.default), "module.exports = require('./index.js')\n")
+
 const written = new Set(output.map(({ fileName }) => path.join('dist', fileName)))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))

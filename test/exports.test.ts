@@ -20,7 +20,7 @@ describe('the exports of the package', () => {
       const folder = subpath === '.' ? 'src' : `src/${subpath.slice('./'.length)}`
       expect(existsSync(path.join(root, folder, 'index.ts')), `${folder}/index.ts exists`).toBe(true)
       expect(Object.entries(target)).toEqual([
-        ['require', { types: `./dist/${folder}/index.d.cts` }],
+        ['require', { types: `./dist/${folder}/index.d.cts`, default: `./dist/${folder}/index.cjs` }],
         ['types', `./dist/${folder}/index.d.ts`],
         ['default', `./dist/${folder}/index.js`],
       ])

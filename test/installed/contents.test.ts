@@ -7,10 +7,11 @@ import { run } from './user-folder.ts'
 const allowed = [
   /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md)$/,
   /^dist\/chunks\/([\w-]+\.js|licenses\.txt)$/,
-  /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.js|(main|-worker|-thread)\.js)$/,
+  /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.c?js|(main|-worker|-thread)\.js)$/,
   /^dist\/(console|lab|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
   /^dist\/apps\/agora\/(src\/(worker|load)\.js|corpus\/[\w-]+\.txt)$/,
   /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
+  /^deploy\/(Dockerfile|\.dockerignore|compose\.yaml|systemd\/(node\.env|[\w-]+\.(service|timer))|helm\/[\w/.-]+\.(yaml|json|tpl|txt))$/,
   /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
   /^docs\/examples\/[\w/-]+\.(ts|json|yml)$/,
 ]

@@ -59,18 +59,11 @@ test.each([
 })
 
 test('Are the Types Wrong finds nothing', async () => {
-  // It does not know that Node.js can require an ES module. The next test shows that it can.
-  const known = ['--ignore-rules', 'cjs-resolves-to-esm', 'false-cjs']
   // It takes long for each. All have the same form (exports.test.ts), and the compiles above cover them.
   const some = ['--entrypoints', '.', 'nest', 'protocols/clocks']
-  await run(
-    inject('project'),
-    tool('.bin/attw'),
-    inject('archive'),
-    '--no-definitely-typed',
-    ...some,
-    ...known,
-  ).catch(failing)
+  await run(inject('project'), tool('.bin/attw'), inject('archive'), '--no-definitely-typed', ...some).catch(
+    failing,
+  )
 })
 
 test('require and import give the same module, for every entry point', async () => {
