@@ -95,7 +95,7 @@ function hoverOf(checker: ts.TypeChecker, node: ts.Identifier): Hover | undefine
     start: node.getStart(),
     end: node.end,
     kind: isType ? 'type' : signature ? 'call' : 'value',
-    documentation: paragraph.replaceAll(/\{@link (.+?) ?\}/g, '`$1`'),
+    documentation: paragraph.replaceAll(/\{@link (.+?) ?\}/g, '`$1`').replace(/:$/, '.'),
     signature: signature
       ? `${call && ts.isNewExpression(call) ? 'new ' : ownerOf(symbol)}${node.text}${checker.signatureToString(signature, undefined, format)}`
       : isType

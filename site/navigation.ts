@@ -44,7 +44,9 @@ function groupsOf(library: Library, index: Document, language: Language): Group[
         listed.add(file)
         // Only the first link of a row names its page. The others are words of a sentence.
         const isName = (position === 0 && text.includes(link.text)) || !file.endsWith('.md')
-        return [{ file, label: isName ? link.text : library.document(file, language).title }]
+        const page = isName ? undefined : library.document(file, language)
+        const lacksTranslation = index.file !== contents && page?.file === file
+        return [{ file, label: page === undefined || lacksTranslation ? link.text : page.title }]
       }),
     ),
   }))
