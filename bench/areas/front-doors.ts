@@ -19,6 +19,9 @@ type Print = (text: string) => void
 const realServers = { etcd, zookeeper: zooKeeper }
 /** For each operation and side, in lengths of one measurement. Three JVMs take long to compile their code. */
 const warmUps: Readonly<Record<Door, number>> = { etcd: 2, zookeeper: 4 }
+/** A compiler warms up by calls, not by seconds. So a side repeats its warm-up until it has served this many, and the slower one is not the colder one. */
+const warmUpOperations: Readonly<Record<Door, number>> = { etcd: 60_000, zookeeper: 1 }
+const warmUpsMax = 8
 const warmUpClients = 64
 
 /** The same client against our front doors and against the real servers. One pair of clusters runs at a time. The headline is the worst ratio. */
@@ -80,7 +83,7 @@ async function measureDoor(
   const figures: Figure[] = []
   for (const operation of operations) {
     for (const cluster of clusters.values())
-      await doorRounds[door](cluster, { operation, clients: warmUpClients, seconds: warmUps[door] * seconds })
+      await warmUp(door, cluster, { operation, clients: warmUpClients, seconds: warmUps[door] * seconds })
     for (const clients of counts) {
       const load = { operation, clients, seconds }
       const measured: Record<Side, DoorRound[]> = { ours: [], peer: [] }
@@ -93,6 +96,11 @@ async function measureDoor(
     }
   }
   return figures
+}
+
+async function warmUp(door: Door, cluster: DoorCluster, load: DoorLoad): Promise<void> {
+  for (let times = 0, served = 0; times < warmUpsMax && served < warmUpOperations[door]; times++)
+    served += (await doorRounds[door](cluster, load)).operationsPerSecond * load.seconds
 }
 
 function figuresOf(

@@ -44,7 +44,7 @@ export async function runH2load(load: NativeLoad): Promise<NativeReport> {
     const args = argumentsOf(load, load.body === undefined ? undefined : body)
     const timeout = (load.seconds + load.warmupSeconds + 30) * 1_000
     const { stdout } = await promisify(execFile)('h2load', args, { timeout, killSignal: 'SIGKILL' })
-    return reportFrom(stdout, load.replyBytes)
+    return reportFrom(stdout, load.replyBytes, load.clients)
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -68,16 +68,20 @@ function argumentsOf(load: NativeLoad, bodyFile: string | undefined): string[] {
 }
 
 /** Reads h2load's closing lines; throws with its output when any request failed, or none was made. */
-export function reportFrom(output: string, replyBytes = 0): NativeReport {
+export function reportFrom(output: string, replyBytes = 0, clients = 0): NativeReport {
   const rate = /finished in .*?, ([\d.]+) req\/s/.exec(output)?.[1]
   const [, succeeded, failed] = /(\d+) succeeded, (\d+) failed/.exec(output) ?? []
   const [, mean, unit] = /time for request:\s+\S+\s+\S+\s+([\d.]+)(us|ms|s)\b/.exec(output) ?? []
   const statuses = /status codes: (\d+) 2xx, 0 3xx, 0 4xx, 0 5xx/.exec(output)?.[1]
   const bodyBytes = Number(/\((\d+)\) data/.exec(output)?.[1] ?? 0)
-  // Replies that are under way when the warm-up ends count with their status or body, but not as requests.
+  // Replies that are under way when the warm-up ends count with their status or body, but not as requests. Or they count as requests, and their
+  // status has come before.
   const hasBodies = bodyBytes >= 0.98 * Number(succeeded) * replyBytes
   const isClean =
-    hasBodies && Number(succeeded) > 0 && Number(failed) === 0 && Number(statuses) >= Number(succeeded)
+    hasBodies &&
+    Number(succeeded) > 0 &&
+    Number(failed) === 0 &&
+    Number(statuses) + clients >= Number(succeeded)
   if (rate === undefined || mean === undefined || !isClean)
     throw new Error(`h2load did not give a clean result:\n${output}`)
   const factor = unit === 'us' ? 0.001 : unit === 'ms' ? 1 : 1_000
