@@ -162,7 +162,6 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
-    tracer?.stop()
     await doors?.close()
     await telemetry?.close()
     await services?.close()
@@ -170,6 +169,8 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
     throw error
   }
   node.operators.register({ 'node.health': async () => found() as unknown as Plain })
+  // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
+  tracer?.start()
   metrics.operations.start(world.clock)
   return new RunningNodeServer({ node, world, vitals, http, doors, services, telemetry, tracer, metrics })
 }
@@ -199,15 +200,13 @@ function originOf({ id }: NodeServerOptions): Origin {
 
 /** Of the HTTP API: a node's part in the store costs too little time for spans. */
 function tracerOf(options: NodeServerOptions, world: World, telemetry: NodeTelemetry): Tracer {
-  const tracer = new Tracer({
+  return new Tracer({
     world,
     ...originOf(options),
     share: sampledShare,
     keep: (spans) => void telemetry.add(spans),
     chosen: (traceId) => telemetry.choose(traceId),
   })
-  tracer.start()
-  return tracer
 }
 
 function serveServices(options: NodeServerOptions, node: ClusterNode, world: World): Promise<NodeServices> {
