@@ -116,6 +116,15 @@ describe('watches', () => {
     expect(seen.at(-1)?.header?.revision).toBe(newest)
   })
 
+  test('that resume are confirmed with the revision before their start', async () => {
+    const startRevision = await put('resumed')
+    await put('resumed')
+    const stream = client.stream(methods.watch)
+    stream.send({ create: { key: 'resumed', startRevision } })
+    expect(await stream.next()).toMatchObject({ created: true, header: { revision: startRevision - 1 } })
+    expect((await stream.next()).events[0]?.kv?.modRevision).toBe(startRevision)
+  })
+
   test('from a compacted revision are cancelled, and do not list the range', async () => {
     const startRevision = await put('old')
     const revision = await put('old')

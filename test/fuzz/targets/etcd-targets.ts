@@ -5,6 +5,7 @@ import { frame, MessageReader } from '../../../src/node/front-doors/etcd/grpc/fr
 import { GrpcError } from '../../../src/node/front-doors/etcd/grpc/grpc-error.ts'
 import { checkTxn } from '../../../src/node/front-doors/etcd/txn-checks.ts'
 import { type FuzzTarget, normalized, PropertyViolation, refusal } from '../fuzz-target.ts'
+import { http2Target } from './http2-target.ts'
 
 const messageBytesMax = 300
 const value = Buffer.from('value')
@@ -80,6 +81,7 @@ export function etcdTargets(): FuzzTarget[] {
     ],
   }
   return [
+    http2Target(),
     framingTarget(),
     requestTarget('etcd-txn', txnRequest, txn, checkTxn),
     requestTarget('etcd-watch', watchRequest, { create: { key: 'a', filters: [0, 1], watchId: 2n ** 60n } }),

@@ -2,7 +2,6 @@ import { createServer, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { settledWithin } from '../../../contracts/waiting.ts'
 import type { Doorway } from '../doorway.ts'
-import { mendAuthority } from './grpc/mend-authority.ts'
 import { etcdVersion, isFull } from './maintenance-service.ts'
 
 export interface ProbeAnswer {
@@ -13,7 +12,7 @@ export interface ProbeAnswer {
 
 /** A client of HTTP/2 begins with `PRI`, which is no method of HTTP/1.1. */
 const prefaceStart = 'PRI'
-/** For the opening of a connection of HTTP/2, and for the whole of a probe. */
+/** For the first bytes of a connection, and for the whole of a probe. */
 const openingMsMax = 10_000
 const quorumWithinMs = 3_000
 
@@ -43,10 +42,8 @@ export class HttpProbes {
       if (start.length < prefaceStart.length) return void socket.destroy()
       socket.unshift(start)
       if (start.toString('latin1') !== prefaceStart) return void this.#http.emit('connection', socket)
-      mendAuthority(world, socket, () => {
-        deadline.cancel()
-        http2()
-      })
+      deadline.cancel()
+      http2()
     }
     socket.on('readable', look)
   }

@@ -1,8 +1,9 @@
-import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { CallerOrigin } from '../../../../access/access-control.ts'
 import type { Timer, World } from '../../../../contracts/world.ts'
 import { frame, MessageReader, statusText, timeoutMsOf } from './framing.ts'
 import { type GrpcCode, GrpcError, grpcCodes } from './grpc-error.ts'
+import { encodeHeaders } from './http2/hpack.ts'
+import type { Http2Stream, StreamListener } from './http2/http2-stream.ts'
 
 /** What the calls of one server share. */
 export interface CallHost {
@@ -12,21 +13,20 @@ export interface CallHost {
   roomBytes: number
 }
 
-const responseHeaders = { ':status': 200, 'content-type': 'application/grpc', 'grpc-accept-encoding': 'gzip' }
-const okTrailers = { 'grpc-status': '0' }
-const withTrailers = { waitForTrailers: true, sendDate: false }
-const withoutBody = { endStream: true, sendDate: false }
+const responseHeaders = encodeHeaders({
+  ':status': '200',
+  'content-type': 'application/grpc',
+  'grpc-accept-encoding': 'gzip',
+})
+const okTrailers = encodeHeaders({ 'grpc-status': '0' })
 /** A timer holds no more than 2^31 ms. A client that waits longer cancels by itself. */
 const timedMsMax = 2 ** 31 - 1
 
-function ignore(): void {}
-
 /** One call, in bytes: messages in, messages out, and a status at the end. */
-export class GrpcCall {
+export class GrpcCall implements StreamListener {
   readonly origin: CallerOrigin
   readonly #host: CallHost
-  readonly #stream: ServerHttp2Stream
-  readonly #headers: IncomingHttpHeaders
+  readonly #stream: Http2Stream
   readonly #reader: MessageReader
   #deadlineMs: number | undefined
   #timer: Timer | undefined
@@ -39,19 +39,12 @@ export class GrpcCall {
   #isEnded = false
   #outcome: GrpcCode | 'ok' = 'canceled'
 
-  constructor(host: CallHost, stream: ServerHttp2Stream, headers: IncomingHttpHeaders, origin: CallerOrigin) {
+  constructor(host: CallHost, stream: Http2Stream, origin: CallerOrigin) {
     this.origin = origin
     this.#host = host
     this.#stream = stream
-    this.#headers = headers
     this.#reader = new MessageReader(host.messageBytesMax, this.metadata('grpc-encoding'))
-    stream.on('error', ignore)
-    stream.on('close', () => this.#release())
-    stream.on('data', (chunk: Buffer) => this.#take(chunk))
-    stream.on('end', () => {
-      this.#isInputOver = true
-      this.#wake?.()
-    })
+    stream.listener = this
   }
 
   /** Fires when the call is over: answered, cancelled, past its deadline, or cut off. */
@@ -78,8 +71,7 @@ export class GrpcCall {
   }
 
   metadata(name: string): string | undefined {
-    const value = this.#headers[name]
-    return Array.isArray(value) ? value[0] : value
+    return this.#stream.headers.get(name)
   }
 
   /** Starts the time that the client allows. Throws a `GrpcError`. */
@@ -117,22 +109,18 @@ export class GrpcCall {
 
   /** Resolves when the client has room for more, or the call is over. A sender that waits for it holds no more than one message. */
   send(message: Uint8Array): Promise<void> | undefined {
-    if (!this.#isOpen()) return undefined
+    if (this.#isEnded) return undefined
     this.begin()
     if (this.#stream.write(frame(message))) return undefined
     this.#drained ??= new Promise((resolve) => {
       this.#releaseSenders = resolve
-      this.#stream.once('drain', () => {
-        this.#drained = undefined
-        resolve()
-      })
     })
     return this.#drained
   }
 
   /** Sends the headers, if they have not gone yet. */
   begin(): void {
-    if (this.#isOpen() && !this.#stream.headersSent) this.#stream.respond(responseHeaders, withTrailers)
+    if (!this.#isEnded && !this.#stream.hasResponded) this.#stream.respond(responseHeaders)
   }
 
   /** Ends the call well, after `last`. Does nothing once the call is over. */
@@ -142,39 +130,13 @@ export class GrpcCall {
 
   /** Does nothing once the call is over. */
   fail({ code, message }: GrpcError): void {
-    this.#end(code, { 'grpc-status': String(grpcCodes[code]), 'grpc-message': statusText(message) })
+    this.#end(
+      code,
+      encodeHeaders({ 'grpc-status': String(grpcCodes[code]), 'grpc-message': statusText(message) }),
+    )
   }
 
-  #end(outcome: GrpcCode | 'ok', trailers: OutgoingHttpHeaders, last?: Uint8Array): void {
-    const stream = this.#stream
-    if (!this.#isOpen()) return
-    this.#outcome = outcome
-    if (last === undefined && !stream.headersSent) {
-      stream.respond({ ...responseHeaders, ...trailers }, withoutBody)
-      this.#stopInput()
-    } else {
-      this.begin()
-      stream.on('wantTrailers', () => {
-        stream.sendTrailers(trailers)
-        this.#stopInput()
-      })
-      stream.end(last === undefined ? undefined : frame(last))
-    }
-    this.#release()
-  }
-
-  /** A client that has not ended its side would keep the stream, and with it a connection that is closing. */
-  #stopInput(): void {
-    if (this.#isInputOver) return
-    this.#stream.resume()
-    this.#host.world.timers.immediate(() => this.#stream.close())
-  }
-
-  #isOpen(): boolean {
-    return !this.#isEnded && !this.#stream.closed && !this.#stream.destroyed
-  }
-
-  #take(chunk: Buffer): void {
+  received(chunk: Buffer): void {
     if (this.#isEnded) return
     this.#reader.add(chunk)
     this.#charge(this.#reader.heldBytes)
@@ -183,6 +145,34 @@ export class GrpcCall {
     else if (this.#wake !== undefined) this.#wake()
     // Nobody asks for more: HTTP/2's flow control holds the client back.
     else this.#stream.pause()
+  }
+
+  inputEnded(): void {
+    this.#isInputOver = true
+    this.#wake?.()
+  }
+
+  drained(): void {
+    this.#drained = undefined
+    this.#releaseSenders?.()
+  }
+
+  closed(): void {
+    this.#release()
+  }
+
+  #end(outcome: GrpcCode | 'ok', trailers: Buffer, last?: Uint8Array): void {
+    const stream = this.#stream
+    if (this.#isEnded) return
+    this.#outcome = outcome
+    if (last === undefined && !stream.hasResponded)
+      stream.respond(Buffer.concat([responseHeaders, trailers]), true)
+    else {
+      this.begin()
+      if (last !== undefined) stream.write(frame(last))
+      stream.end(trailers)
+    }
+    this.#release()
   }
 
   #charge(bytes: number): void {

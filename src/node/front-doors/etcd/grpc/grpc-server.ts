@@ -1,16 +1,12 @@
-import {
-  createServer,
-  type Http2Server,
-  type IncomingHttpHeaders,
-  type ServerHttp2Session,
-  type ServerHttp2Stream,
-} from 'node:http2'
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { CallerOrigin } from '../../../../access/access-control.ts'
 import { settledWithin } from '../../../../contracts/waiting.ts'
-import type { Timer, World } from '../../../../contracts/world.ts'
+import type { World } from '../../../../contracts/world.ts'
 import { type CallHost, GrpcCall } from './grpc-call.ts'
 import { GrpcError } from './grpc-error.ts'
+import { encodeHeaders } from './http2/hpack.ts'
+import { Http2Connection } from './http2/http2-connection.ts'
+import type { Http2Stream } from './http2/http2-stream.ts'
 
 export interface GrpcRoute {
   /** `/package.Service/Method`. */
@@ -41,19 +37,18 @@ export interface GrpcServerOptions {
 const mebibyte = 1024 * 1024
 const callsPerConnectionMax = 10_000
 const unreadBytesMax = 256 * mebibyte
-/** Past this many megabytes of unsent replies, a connection gets no new calls. */
-const connectionMegabytesMax = 256
-/** A connection that has not answered one ping by the time of the next is cut. */
-const pingEveryMs = 30_000
+/** Past this many bytes of unsent replies, a connection gets no new calls. */
+const unsentBytesMax = 256 * mebibyte
 const closeWithinMs = 3_000
+
+function ignore(): void {}
 
 /** gRPC over HTTP/2, on connections that are accepted and secured elsewhere. */
 export class GrpcServer {
   readonly #options: GrpcServerOptions
   readonly #host: CallHost
   readonly #routes: ReadonlyMap<string, GrpcRoute>
-  readonly #http2: Http2Server
-  readonly #sessions = new Set<ServerHttp2Session>()
+  readonly #connections = new Map<Duplex, Http2Connection>()
   readonly #endless = new Set<GrpcCall>()
   #closed: Promise<void> | undefined
 
@@ -61,22 +56,26 @@ export class GrpcServer {
     this.#options = options
     this.#host = { world: options.world, messageBytesMax: options.messageBytesMax, roomBytes: unreadBytesMax }
     this.#routes = new Map(options.routes.map((route) => [route.path, route]))
-    this.#http2 = createServer({
-      maxSessionMemory: connectionMegabytesMax,
-      settings: { maxConcurrentStreams: callsPerConnectionMax, initialWindowSize: mebibyte / 4 },
-    })
   }
 
-  accept(socket: Socket, origin: CallerOrigin): void {
-    if (this.#closed !== undefined) {
+  accept(socket: Duplex, origin: CallerOrigin): void {
+    if (this.#closed !== undefined || socket.destroyed) {
       socket.destroy()
       return
     }
-    // The session is made during `emit`, or never: not for a client that has asked TLS for another protocol.
-    const adopt = (session: ServerHttp2Session): void => this.#adopt(session, origin)
-    this.#http2.once('session', adopt)
-    this.#http2.emit('connection', socket)
-    this.#http2.off('session', adopt)
+    const connection = new Http2Connection(socket, {
+      world: this.#options.world,
+      streamsMax: callsPerConnectionMax,
+      unsentBytesMax,
+      serve: (stream, done) => {
+        const { headers } = stream
+        const isCall =
+          headers.get(':method') === 'POST' && headers.get('content-type')?.startsWith('application/grpc')
+        void (isCall ? this.#serve(stream, origin, done) : this.#servePlain(stream).finally(done))
+      },
+    })
+    this.#connections.set(socket, connection)
+    socket.on('close', () => this.#connections.delete(socket))
   }
 
   /** Tells clients to go elsewhere, and lets the calls under way finish. Idempotent. */
@@ -86,62 +85,46 @@ export class GrpcServer {
   }
 
   async #drain(): Promise<void> {
-    const sessions = [...this.#sessions]
-    const closed = sessions.map((session) => new Promise((resolve) => session.once('close', resolve)))
-    for (const session of sessions) session.close()
+    const sockets = [...this.#connections.keys()]
+    const closed = sockets.map((socket) => new Promise((resolve) => socket.once('close', resolve)))
+    for (const connection of this.#connections.values()) connection.close()
     for (const call of this.#endless) call.fail(this.#options.closing)
     await settledWithin(this.#options.world, Promise.all(closed), closeWithinMs)
-    for (const session of this.#sessions) session.destroy()
+    for (const connection of this.#connections.values()) connection.destroy()
   }
 
-  #adopt(session: ServerHttp2Session, origin: CallerOrigin): void {
-    const { timers } = this.#options.world
-    let isAnswered = true
-    const ping = (): void => {
-      if (!isAnswered || session.destroyed) {
-        session.destroy()
-        return
+  async #servePlain(stream: Http2Stream): Promise<void> {
+    const isWhole = await new Promise((resolve) => {
+      stream.listener = {
+        received: ignore,
+        drained: ignore,
+        inputEnded: () => resolve(true),
+        closed: () => resolve(false),
       }
-      isAnswered = false
-      session.ping((error) => {
-        isAnswered = error === null
-      })
-      timer = timers.after(pingEveryMs, ping)
-    }
-    let timer: Timer = timers.after(pingEveryMs, ping)
-    this.#sessions.add(session)
-    session.on('error', () => session.destroy())
-    session.on('close', () => {
-      timer.cancel()
-      this.#sessions.delete(session)
     })
-    session.on('stream', (stream, headers) => void this.#serve(stream, headers, origin))
-    session.once('remoteSettings', () => {
-      if (!session.destroyed) session.setLocalWindowSize(4 * mebibyte)
-    })
+    if (!isWhole) return
+    const method = stream.headers.get(':method')
+    const { status = 415, body = '' } =
+      (await this.#options.answerPlain?.(method, stream.headers.get(':path'))) ?? {}
+    stream.respond(encodeHeaders({ ':status': String(status), 'content-type': 'application/json' }))
+    if (body !== '' && method !== 'HEAD') stream.write(Buffer.from(body))
+    stream.end()
   }
 
-  async #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, origin: CallerOrigin): Promise<void> {
-    if (headers[':method'] !== 'POST' || !headers['content-type']?.startsWith('application/grpc')) {
-      stream.on('error', () => stream.destroy())
-      const { status = 415, body } =
-        (await this.#options.answerPlain?.(headers[':method'], headers[':path'])) ?? {}
-      if (stream.closed || stream.destroyed) return
-      stream.respond({ ':status': status, 'content-type': 'application/json' })
-      if (stream.writable) stream.end(body)
-      return
-    }
-    const call = new GrpcCall(this.#host, stream, headers, origin)
-    const route = this.#routes.get(headers[':path'] ?? '')
+  async #serve(stream: Http2Stream, origin: CallerOrigin, done: () => void): Promise<void> {
+    const call = new GrpcCall(this.#host, stream, origin)
+    const path = stream.headers.get(':path') ?? ''
+    const route = this.#routes.get(path)
     const startedMs = this.#options.world.clock.monotonicMs()
     try {
-      if (route === undefined) throw new GrpcError('unimplemented', `unknown method ${headers[':path']}`)
+      if (route === undefined) throw new GrpcError('unimplemented', `unknown method ${path}`)
       call.keepDeadline()
       if (route.isEndless) this.#endless.add(call)
       call.finish(await route.serve(call))
     } catch (error) {
       if (!call.isEnded) call.fail(this.#options.statusOf(error))
     } finally {
+      done()
       if (route?.isEndless) this.#endless.delete(call)
       if (route !== undefined) this.#options.answered(route.path, call.outcome, startedMs)
     }

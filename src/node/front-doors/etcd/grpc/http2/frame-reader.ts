@@ -1,0 +1,139 @@
+import {
+  type Frame,
+  frameFlags,
+  frameHeadBytes,
+  frameTypes,
+  Http2Error,
+  payloadBytesMax,
+  preface,
+  unpadded,
+  windowBytesMax,
+} from './frames.ts'
+
+const headerBlockBytesMax = 64 * 1024
+const headerBlockFramesMax = 64
+const priorityBytes = 5
+const nothing: Buffer = Buffer.alloc(0)
+
+interface FrameForm {
+  /** Absent: it may be about a stream or the connection. */
+  readonly hasStream?: boolean
+  readonly fits?: (bytes: number, flags: number) => boolean
+}
+
+const forms: Readonly<Record<number, FrameForm>> = {
+  [frameTypes.data]: { hasStream: true },
+  [frameTypes.headers]: { hasStream: true },
+  [frameTypes.priority]: { hasStream: true, fits: (bytes) => bytes === priorityBytes },
+  [frameTypes.reset]: { hasStream: true, fits: (bytes) => bytes === 4 },
+  [frameTypes.settings]: {
+    hasStream: false,
+    fits: (bytes, flags) => ((flags & frameFlags.ack) === 0 ? bytes % 6 === 0 : bytes === 0),
+  },
+  [frameTypes.ping]: { hasStream: false, fits: (bytes) => bytes === 8 },
+  [frameTypes.goAway]: { hasStream: false, fits: (bytes) => bytes >= 8 },
+  [frameTypes.windowUpdate]: { fits: (bytes) => bytes === 4 },
+}
+
+/** Cuts a client's bytes into well-formed frames. HEADERS comes out with its CONTINUATIONs joined, and without padding and priority. */
+export class FrameReader {
+  #bytes = nothing
+  #at = 0
+  #hasPreface = false
+  #unfinished: { readonly first: Frame; readonly parts: Buffer[]; bytes: number } | undefined
+
+  /** Call `next` until it has no more before adding again: then less than one frame is held. */
+  add(chunk: Buffer): void {
+    this.#bytes = this.#bytes.length === 0 ? chunk : Buffer.concat([this.#bytes, chunk])
+  }
+
+  /** Throws an `Http2Error`. */
+  next(): Frame | undefined {
+    for (let frame = this.#cut(); frame !== undefined; frame = this.#cut()) {
+      const whole = this.#join(frame)
+      if (whole !== undefined) return whole
+    }
+    this.#bytes = this.#at === this.#bytes.length ? nothing : this.#bytes.subarray(this.#at)
+    this.#at = 0
+    return undefined
+  }
+
+  #cut(): Frame | undefined {
+    if (!this.#hasPreface && !this.#readPreface()) return undefined
+    const bytes = this.#bytes
+    const at = this.#at
+    if (bytes.length - at < frameHeadBytes) return undefined
+    const first = bytes.readUInt32BE(at)
+    const length = first >>> 8
+    if (length > payloadBytesMax)
+      throw new Http2Error('frameSize', `a frame has ${length} bytes, but may have ${payloadBytesMax}`)
+    const end = at + frameHeadBytes + length
+    if (end > bytes.length) return undefined
+    this.#at = end
+    return checked({
+      type: first & 0xff,
+      flags: bytes.readUInt8(at + 4),
+      streamId: bytes.readUInt32BE(at + 5) & windowBytesMax,
+      payload: bytes.subarray(at + frameHeadBytes, end),
+    })
+  }
+
+  #readPreface(): boolean {
+    const start = this.#bytes.subarray(0, preface.length)
+    if (!start.equals(preface.subarray(0, start.length)))
+      throw new Http2Error('protocol', 'the connection does not begin with the preface of HTTP/2')
+    if (start.length < preface.length) return false
+    this.#at = preface.length
+    this.#hasPreface = true
+    return true
+  }
+
+  #join(frame: Frame): Frame | undefined {
+    const { type, flags, streamId, payload } = frame
+    const isLast = (flags & frameFlags.endHeaders) !== 0
+    const block = this.#unfinished
+    if (block === undefined) {
+      if (type === frameTypes.continuation) throw new Http2Error('protocol', 'CONTINUATION continues nothing')
+      if (type !== frameTypes.headers) return frame
+      const first = { type, flags, streamId, payload: fragmentOf(frame) }
+      if (isLast) return first
+      this.#unfinished = { first, parts: [first.payload], bytes: first.payload.length }
+      return undefined
+    }
+    if (type !== frameTypes.continuation || streamId !== block.first.streamId)
+      throw new Http2Error('protocol', 'another frame interrupts a block of headers')
+    block.bytes += payload.length
+    if (block.parts.push(payload) > headerBlockFramesMax || block.bytes > headerBlockBytesMax) {
+      const text = `a block of headers has over ${headerBlockBytesMax} bytes or ${headerBlockFramesMax} frames`
+      throw new Http2Error('enhanceYourCalm', text)
+    }
+    if (!isLast) return undefined
+    this.#unfinished = undefined
+    return { ...block.first, payload: Buffer.concat(block.parts) }
+  }
+}
+
+function checked(frame: Frame): Frame {
+  const { type, flags, streamId, payload } = frame
+  const form = forms[type]
+  if (form?.hasStream === (streamId === 0))
+    throw new Http2Error('protocol', `a frame of type ${type} may not be on stream ${streamId}`)
+  if (form?.fits?.(payload.length, flags) === false)
+    throw new Http2Error('frameSize', `a frame of type ${type} may not have ${payload.length} bytes`)
+  if (type === frameTypes.pushPromise) throw new Http2Error('protocol', 'a client may not push')
+  if (type === frameTypes.priority) checkPriority(streamId, payload)
+  return frame
+}
+
+function fragmentOf(frame: Frame): Buffer {
+  const payload = unpadded(frame)
+  if ((frame.flags & frameFlags.priority) === 0) return payload
+  if (payload.length < priorityBytes) throw new Http2Error('frameSize', 'HEADERS lacks its priority')
+  checkPriority(frame.streamId, payload)
+  return payload.subarray(priorityBytes)
+}
+
+function checkPriority(streamId: number, priority: Buffer): void {
+  if ((priority.readUInt32BE(0) & windowBytesMax) === streamId)
+    throw new Http2Error('protocol', `stream ${streamId} depends on itself`)
+}

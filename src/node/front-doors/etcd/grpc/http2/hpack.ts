@@ -1,0 +1,152 @@
+import { Http2Error } from './frames.ts'
+import { fromHuffman } from './huffman.ts'
+
+/* HPACK (RFC 7541). Requests are read with all of it. Replies use no table, so their bytes are the same on every connection. */
+
+export interface Field {
+  readonly name: string
+  readonly value: string
+  /** HTTP/2 allows its characters. A field from the table is not looked at again. */
+  readonly isValid: boolean
+}
+
+/** The default, which this server never changes. */
+const tableBytesMax = 4_096
+const fieldOverheadBytes = 32
+/** No index or length needs more, and so sums stay exact. */
+const integerShiftMax = 21
+const validName = /^:?[a-z0-9!#$%&'*+.^_`|~-]+$/
+const invalidInValue = /[\0\r\n]/
+
+/** Appendix A, from index 1. */
+const staticTable: readonly Field[] = `
+  :authority :method=GET :method=POST :path=/ :path=/index.html :scheme=http :scheme=https :status=200 :status=204 :status=206 :status=304
+  :status=400 :status=404 :status=500 accept-charset accept-encoding=gzip,_deflate accept-language accept-ranges accept
+  access-control-allow-origin age allow authorization cache-control content-disposition content-encoding content-language content-length
+  content-location content-range content-type cookie date etag expect expires from host if-match if-modified-since if-none-match if-range
+  if-unmodified-since last-modified link location max-forwards proxy-authenticate proxy-authorization range referer refresh retry-after server
+  set-cookie strict-transport-security transfer-encoding user-agent vary via www-authenticate`
+  .trim()
+  .split(/\s+/)
+  .map((entry) => {
+    const [name = '', value = ''] = entry.split('=')
+    return fieldOf(name, value.replace('_', ' '))
+  })
+
+/** Reads the header blocks of one connection, in their order. */
+export class HeaderDecoder {
+  readonly #listBytesMax: number
+  /** The newest is last. */
+  readonly #table: Field[] = []
+  #tableBytes = 0
+  #tableBytesMax = tableBytesMax
+  #block: Buffer = Buffer.alloc(0)
+  #at = 0
+
+  constructor(listBytesMax: number) {
+    this.#listBytesMax = listBytesMax
+  }
+
+  /** `undefined`: the list is too large. It is still read to its end, so the table stays like the client's. Throws an `Http2Error`. */
+  decode(block: Buffer): Field[] | undefined {
+    this.#block = block
+    this.#at = 0
+    while (((block[this.#at] ?? 0) & 0xe0) === 0x20) this.#resize(this.#integer(0x1f))
+    const fields: Field[] = []
+    let bytes = 0
+    while (this.#at < block.length) {
+      const field = this.#field(block[this.#at] as number)
+      bytes += bytesOf(field)
+      if (bytes <= this.#listBytesMax) fields.push(field)
+    }
+    return bytes <= this.#listBytesMax ? fields : undefined
+  }
+
+  #field(first: number): Field {
+    if (first >= 0x80) return this.#lookUp(this.#integer(0x7f))
+    const isKept = first >= 0x40
+    if (!isKept && first >= 0x20) throw new Http2Error('compression', 'the table is resized after a field')
+    const index = this.#integer(isKept ? 0x3f : 0x0f)
+    const field = fieldOf(index === 0 ? this.#text() : this.#lookUp(index).name, this.#text())
+    if (isKept) {
+      this.#table.push(field)
+      this.#tableBytes += bytesOf(field)
+      this.#evict()
+    }
+    return field
+  }
+
+  #lookUp(index: number): Field {
+    const age = index - staticTable.length
+    const field = age > 0 ? this.#table[this.#table.length - age] : staticTable[index - 1]
+    if (field === undefined) throw new Http2Error('compression', `the table has no field ${index}`)
+    return field
+  }
+
+  #resize(bytes: number): void {
+    if (bytes > tableBytesMax)
+      throw new Http2Error(
+        'compression',
+        `the table is resized to ${bytes} bytes, but may have ${tableBytesMax}`,
+      )
+    this.#tableBytesMax = bytes
+    this.#evict()
+  }
+
+  #evict(): void {
+    while (this.#tableBytes > this.#tableBytesMax) this.#tableBytes -= bytesOf(this.#table.shift() as Field)
+  }
+
+  #integer(mask: number): number {
+    let value = this.#byte() & mask
+    if (value < mask) return value
+    for (let shift = 0; shift <= integerShiftMax; shift += 7) {
+      const byte = this.#byte()
+      value += (byte & 0x7f) << shift
+      if (byte < 0x80) return value
+    }
+    throw new Http2Error('compression', 'a number in a block of headers is too long')
+  }
+
+  #byte(): number {
+    const byte = this.#block[this.#at++]
+    if (byte === undefined) throw cutShort()
+    return byte
+  }
+
+  #text(): string {
+    const block = this.#block
+    const isHuffman = (block[this.#at] ?? 0) >= 0x80
+    const length = this.#integer(0x7f)
+    const start = this.#at
+    this.#at += length
+    if (this.#at > block.length) throw cutShort()
+    return isHuffman ? fromHuffman(block, start, this.#at) : block.toString('latin1', start, this.#at)
+  }
+}
+
+/** A block of headers whose names and values are ASCII. */
+export function encodeHeaders(fields: Readonly<Record<string, string>>): Buffer {
+  const encoded = Object.entries(fields).map(([name, value]) => `\0${literal(name)}${literal(value)}`)
+  return Buffer.from(encoded.join(''), 'latin1')
+}
+
+function literal(text: string): string {
+  if (text.length < 0x7f) return String.fromCharCode(text.length) + text
+  const length = [0x7f]
+  let rest = text.length - 0x7f
+  for (; rest >= 0x80; rest >>= 7) length.push(0x80 | (rest & 0x7f))
+  return String.fromCharCode(...length, rest) + text
+}
+
+function fieldOf(name: string, value: string): Field {
+  return { name, value, isValid: validName.test(name) && !invalidInValue.test(value) }
+}
+
+function bytesOf({ name, value }: Field): number {
+  return name.length + value.length + fieldOverheadBytes
+}
+
+function cutShort(): Http2Error {
+  return new Http2Error('compression', 'a block of headers is cut short')
+}
