@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { frameTypes, payloadBytesMax, words } from '../../../src/node/front-doors/etcd/grpc/http2/frames.ts'
 import { encodeHeaders } from '../../../src/node/front-doors/etcd/grpc/http2/hpack.ts'
 import type { Http2Stream } from '../../../src/node/front-doors/etcd/grpc/http2/http2-stream.ts'
@@ -47,7 +48,9 @@ function converse(input: Buffer, chunkBytes: number): { requests: string; client
 
 /** The frames of a client after its greeting: they are served, or refused with a code of HTTP/2. */
 export function http2Target(): FuzzTarget {
-  const run = (input: Buffer): string => {
+  const run = async (input: Buffer): Promise<string> => {
+    // The sockets of the last input are held until their events have run.
+    await setImmediate()
     const { requests, client } = converse(input, input.length)
     // A stream may have closed between two chunks, and that changes how a late frame is refused.
     const cut = converse(input, 7)
