@@ -61,6 +61,7 @@ const slow = [
   'src/{cli,node/http}/files/**',
   'src/node/observe/**',
   'src/node/shutdown/**',
+  'src/frameworks/{locks,nest}/**',
   'src/node/zookeeper-source/zookeeper-migration.test.ts',
   'src/node/gateway-server.test.ts',
   'src/node/front-doors/**',
