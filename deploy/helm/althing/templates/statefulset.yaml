@@ -67,6 +67,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/althing }
             - { name: join, mountPath: /etc/althing/join, readOnly: true }
+            - { name: security, mountPath: /etc/althing/security, readOnly: true }
       {{- end }}
       containers:
         - name: node
