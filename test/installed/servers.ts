@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { inject, onTestFinished } from 'vitest'
+import { freePorts } from '../../src/node/free-ports.ts'
 import { folderWith } from './programs.ts'
 
 /** `althing dev` of the installed package. */
@@ -19,7 +20,8 @@ export class DevNode {
 
   static async start(): Promise<DevNode> {
     const command = join(inject('project'), 'node_modules/.bin/althing')
-    const child = spawn(command, ['dev', '--json'], {
+    const [port, httpPort] = await freePorts(2)
+    const child = spawn(command, ['dev', '--json', '--port', `${port}`, '--http-port', `${httpPort}`], {
       cwd: folderWith({}),
       stdio: ['ignore', 'pipe', 'inherit'],
     })
