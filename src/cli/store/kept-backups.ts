@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { utcText } from '../../base/time-text.ts'
 import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */
@@ -7,7 +8,8 @@ const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z\.bak(\.partial)?$/
 
 /** The file for a backup in a folder that keeps several. */
 export function keptFileIn(folder: string, wallMs: number): string {
-  return join(folder, `althing-${new Date(wallMs).toISOString().replaceAll(/[-:]/g, '')}.bak`)
+  const second = utcText(wallMs).replace(' ', 'T').replaceAll(/[-:]/g, '')
+  return join(folder, `althing-${second}.${String(Math.floor(wallMs) % 1_000).padStart(3, '0')}Z.bak`)
 }
 
 /**
