@@ -23,7 +23,7 @@ export const checks = [
 
 /** What runs in the browser has projects of its own. */
 async function checkTypes() {
-  const projects = ['.', 'console', 'apps/agora/page', 'site/client'].filter((folder) =>
+  const projects = ['.', 'console', 'apps/agora/page', 'site', 'site/client'].filter((folder) =>
     existsSync(inTree(folder, 'tsconfig.json')),
   )
   let output = ''
