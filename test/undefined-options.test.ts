@@ -1,11 +1,15 @@
+import 'reflect-metadata'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import path from 'node:path'
+import { Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { Hono } from 'hono'
 import ts from 'typescript-5'
 import { describe, expect, test } from 'vitest'
 import { SessionSocket } from '../src/client/session-socket.ts'
 import { SessionService } from '../src/traffic/sessions/session-service.ts'
-import { AlthingError, open, openBlobs } from 'althing'
+import { AlthingError, open, openBlobs, shutdown } from 'althing'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
 import { Queue, QueueEvents, Worker } from 'althing/bullmq'
 import {
@@ -30,7 +34,8 @@ import { createMiddleware } from 'althing/express'
 import { createSessionStore } from 'althing/fastify'
 import { ComputeService } from 'althing/compute'
 import { FileService } from 'althing/files'
-import { createIdempotency } from 'althing/hono'
+import { createIdempotency, withLock } from 'althing/hono'
+import { AlthingModule, Cron } from 'althing/nest'
 import { openShardedStore, ShardService } from 'althing/shards'
 import { aggregates, StreamService } from 'althing/streams'
 import { TransactionService } from 'althing/transactions'
@@ -478,6 +483,28 @@ describe('an option that is `undefined` counts as not given, by', () => {
     const sessions = createSessionStore({ althing, ...none('SessionStoreOptions') })
     await new Promise((resolve) => sessions.set('a', { one: 1 }, resolve))
     expect(await new Promise((resolve) => sessions.length((_, length) => resolve(length)))).toBe(1)
+  })
+
+  test('a lock around a route, and shutdown', async () => {
+    const althing = await open('memory:')
+    const locked = withLock({ althing, name: 'a', ...none('RouteLockOptions') }, (context) =>
+      context.text('in'),
+    )
+    expect(await (await new Hono().get('/', locked).request('/')).text()).toBe('in')
+    expect(await shutdown({ althing, ...none('ShutdownOptions') })()).toEqual({ problems: [] })
+  })
+
+  test('the module for NestJS', async () => {
+    const althing = await open('memory:', { accept: ['durable'] })
+    const useFactory = () => ({ althing, ...none('AlthingModuleOptions') })
+    @Module({ imports: [AlthingModule.forRootAsync({ useFactory, ...none('AlthingModuleAsyncOptions') })] })
+    class App {
+      @Cron({ name: 'a', ...none('CronOptions'), every: '1h' })
+      report() {}
+    }
+    const app = await NestFactory.createApplicationContext(App, { logger: false, abortOnError: false })
+    expect(await althing.cron.list()).toMatchObject([{ name: 'a' }])
+    await app.close()
   })
 
   test('sessions and their client', async () => {
