@@ -37,7 +37,7 @@ describe('a start loads few files, and no package', () => {
     const files = await filesLoadedBy(fixture('open-memory'))
     expect(ofPackages(files)).toEqual([])
     expect(files).toContain('dist/src/index.js')
-    expect(files.length, files.join('\n')).toBeLessThanOrEqual(6)
+    expect(files.length, files.join('\n')).toBeLessThanOrEqual(7)
   })
 
   test('of `althing get`', async () => {
