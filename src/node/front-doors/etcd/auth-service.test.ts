@@ -209,8 +209,9 @@ test.skipIf(!hasOpenssl)(
         readFileSync(file),
       )
       const credentials = { rootCertificate: rootCertificate as Buffer, certChain, privateKey }
-      const grpcOptions = { 'grpc.ssl_target_name_override': 'localhost' }
-      const client = new Etcd3({ hosts: own.address('etcd'), credentials, auth, grpcOptions })
+      // grpc-js gives the host to TLS as the server's name, and Node.js 26 refuses an IP address there.
+      const hosts = own.address('etcd').replace('127.0.0.1', 'localhost')
+      const client = new Etcd3({ hosts, credentials, auth })
       onTestFinished(() => client.close())
       return client
     }
