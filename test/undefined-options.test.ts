@@ -487,9 +487,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
 
   test('a lock around a route, and shutdown', async () => {
     const althing = await open('memory:')
-    const locked = withLock({ althing, name: 'a', ...none('RouteLockOptions') }, (context) =>
-      context.text('in'),
-    )
+    const locked = withLock({ althing, name: 'a', ...none('RouteLockOptions') }, () => new Response('in'))
     expect(await (await new Hono().get('/', locked).request('/')).text()).toBe('in')
     expect(await shutdown({ althing, ...none('ShutdownOptions') })()).toEqual({ problems: [] })
   })
