@@ -1,0 +1,82 @@
+import type { Duration } from '../base/duration.ts'
+
+/** What a method sees of its actor. It is valid until the method ends. */
+export interface Actor<State extends object, Memory = undefined> {
+  readonly id: string
+  /** Grows whenever the actor moves to another host. Send it along with effects outside the store. */
+  readonly token: number
+  /** The stored parts, with this call's changes. Treat the values as frozen: only {@link Actor.set} stores anything. */
+  readonly state: Readonly<State>
+  /** Lives while the actor is awake. It is not stored, and not rolled back. */
+  readonly memory: Memory
+  /** Replaces one part; `undefined` deletes it. All changes of a call are stored together, or none if it throws. */
+  set<Part extends keyof State>(part: Part, value: State[Part]): void
+  /** Calls an actor of the same kind once this call's changes are stored: once, even if a host dies. Nobody gets the result. */
+  tell(id: string, method: string, input?: unknown): void
+}
+
+/** Input and result are JSON. An actor runs one method at a time. */
+// biome-ignore lint/suspicious/noExplicitAny: each method declares its own input, which `unknown` would not allow.
+export type ActorMethod<State extends object, Memory> = (self: Actor<State, Memory>, input: any) => unknown
+
+export type ActorMethods<State extends object, Memory> = Readonly<Record<string, ActorMethod<State, Memory>>>
+
+export interface ActorsOptions<State extends object, Memory, Methods extends ActorMethods<State, Memory>> {
+  /** Names every part, with its value while nothing is stored. Each part is one key, so a change writes only its part. */
+  readonly state: State
+  readonly methods: Methods
+  /** Runs when an actor wakes, before its first method. The result is its `memory`. */
+  readonly wake?: (self: Pick<Actor<State>, 'id' | 'state' | 'token'>) => Memory | Promise<Memory>
+  /** Runs when an actor leaves this process, for any reason. */
+  readonly sleep?: (self: Pick<Actor<State, Memory>, 'id' | 'state' | 'memory'>) => void
+  /** A part lies at `PREFIX PART/ID` as JSON, where others may read and watch it. Default `/actors/NAME/`. */
+  readonly prefix?: string
+  /** Actors move between hosts in this many groups. Fixed at the first use of a name. Default 64. */
+  readonly partitions?: number
+}
+
+export interface ActorHostOptions {
+  /** Where other processes reach this host. Default `127.0.0.1:0`. */
+  readonly listen?: string
+  /** The address that others dial, if it is not the one in `listen`. */
+  readonly advertise?: string
+  /** The actors of a dead host wake elsewhere within about this time. Default '5s'. */
+  readonly ttl?: Duration
+  /** An actor without a call for so long goes to sleep. Default '1m'. */
+  readonly idle?: Duration
+  /** Beyond this number, the actors that were used least recently go to sleep. Default 100,000. */
+  readonly awakeMax?: number
+  readonly signal?: AbortSignal
+}
+
+export interface ActorCallOptions {
+  /** A repeated call with the same key, within a minute, gets the first result and changes nothing. Default: one for each call. */
+  readonly key?: string
+  /** The call is tried again for so long, while its actor moves. Default 15,000. */
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal
+}
+
+/** This process's share of the actors of one name. */
+export interface ActorHost extends AsyncDisposable {
+  readonly address: string
+  readonly awake: number
+  readonly partitions: number
+  /** Finishes the calls under way, and hands all actors to the other hosts. Idempotent. */
+  close(): Promise<void>
+}
+
+/** All actors of one name. Every id names an actor, which needs no memory while it sleeps. */
+export interface Actors<Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>> {
+  readonly name: string
+  /** Resolves once all that the method changed or saw is stored. Rejects with what the method threw. */
+  call<Name extends keyof Methods & string>(
+    id: string,
+    method: Name,
+    input?: Parameters<Methods[Name]>[1],
+    options?: ActorCallOptions,
+  ): Promise<Awaited<ReturnType<Methods[Name]>>>
+  /** Runs a share of the actors in this process. Without it, this process only calls. */
+  host(options?: ActorHostOptions): Promise<ActorHost>
+  close(): Promise<void>
+}
