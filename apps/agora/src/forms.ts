@@ -10,6 +10,10 @@ export const handleForm = z
   .max(limits.handleLengthMax)
   .regex(/^[a-z0-9][a-z0-9_-]*$/, 'only a-z, 0-9, - and _, the first a letter or digit')
 
+export const postIdForm = z
+  .string()
+  .regex(/^[a-z0-9][a-z0-9_-]{1,31}\/\d{1,15}$/, 'the id of a post: handle/number')
+
 export const profileForm = z.strictObject({
   name: z.string().trim().min(1).max(limits.nameLengthMax),
   bio: z.string().trim().max(limits.bioLengthMax),
@@ -29,10 +33,7 @@ export const postForm = z.strictObject({
   /** A post with a key that the author's kept posts have already is not made again. */
   retryKey: z.string().min(1).max(limits.retryKeyLengthMax).optional(),
   /** Id of another post. */
-  replyTo: z
-    .string()
-    .regex(/^[a-z0-9][a-z0-9_-]{1,31}\/\d{1,15}$/, 'the id of a post: handle/number')
-    .optional(),
+  replyTo: postIdForm.optional(),
 })
 
 export const timelineForm = z.strictObject({

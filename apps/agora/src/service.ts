@@ -1,0 +1,49 @@
+import type { Althing } from './althing.ts'
+import type { Findings } from './findings.ts'
+import type { Operation } from './operations.ts'
+import type { PublicTimeline } from './public-timeline.ts'
+import type { Post, Profile } from './records.ts'
+
+/** The agents, wherever their actors live. Each call rejects with `not-found` if there is no such agent or post. */
+export interface Agents {
+  profile(handle: string): Promise<Profile>
+  following(handle: string): Promise<readonly string[]>
+  /** Newest first. */
+  postsOf(handle: string): Promise<readonly Post[]>
+  /** Own and followed posts, newest first, read from the store. */
+  timeline(handle: string, limit: number): Promise<readonly Post[]>
+  read(postId: string): Promise<Post & { readonly claps: number }>
+}
+
+export interface Clap {
+  readonly post: string
+  readonly by: string
+  /** Of the post, with this one. */
+  readonly claps: number
+}
+
+/** What a worker gives each service. */
+export interface ServiceContext {
+  readonly althing: Althing
+  readonly workerId: string
+  readonly agents: Agents
+  /** What the analysis of posts has found. */
+  readonly findings: Findings
+  /** The newest posts of everybody and of each tag, without those of muted agents. */
+  readonly publicTimeline: PublicTimeline
+  /** Every post of all workers, in the topic's order. Recent ones come first, with `isNew` false. Be quick. */
+  onPost(listener: (post: Post, isNew: boolean) => void): void
+  /** Every clap that this worker took, once it is stored. A retry with the same key comes again. Be quick. */
+  onClap(listener: (clap: Clap) => void): void
+  readonly logError: (error: unknown) => void
+  /** Aborts when the worker stops, after its last request and before {@link Service.close}. */
+  readonly signal: AbortSignal
+}
+
+export interface Service {
+  readonly operations: readonly Operation[]
+  close?(): Promise<void>
+}
+
+/** Returns at once, so that a worker starts even while the store is away. Slow work goes on in the background. */
+export type StartService = (context: ServiceContext) => Service
