@@ -75,7 +75,7 @@ export interface Broadcast {
   send(message: Uint8Array, options?: CallOptions): Promise<void>
   /**
    * Resolves when all that is sent from now on will be heard, with what ends it. A broken connection is made anew, and what was sent meanwhile is missed: the log says so. `hear` must not
-   * throw.
+   * throw. A cluster of NATS servers learns of a listener a moment later, so the first messages sent through another server may be missed.
    */
   listen(hear: (message: Uint8Array) => void, options?: CallOptions): Promise<() => void>
 }

@@ -27,6 +27,20 @@ function send(scene: Scene, store: Store, content: Uint8Array | string): Promise
   return broadcastOf(store).send(Buffer.concat([bytesOf(scene.prefix), bytes]))
 }
 
+/** Servers of a cluster tell each other of a new listener a moment after it has begun. Resolves once `sender` reaches `store`. */
+async function reached(scene: Scene, sender: Store, store: Store): Promise<void> {
+  const probe = `probe of ${scene.prefix}`
+  let isHeard = false
+  const stop = await broadcastOf(store).listen((message) => {
+    isHeard ||= Buffer.from(message).toString() === probe
+  })
+  scene.atEnd(stop)
+  await scene.eventually('the other client hears this one', async () => {
+    await broadcastOf(sender).send(bytesOf(probe))
+    return isHeard
+  })
+}
+
 const needing = (play: CaseDefinition['play'], ...needs: NonNullable<CaseDefinition['needs']>) => ({
   needs: ['broadcast', ...needs] as const,
   play,
@@ -36,7 +50,11 @@ export const broadcastCases: Cases = {
   'a message reaches all who listen, the sender too, once each and in order': needing(async (scene) => {
     const { store } = scene
     const listeners = [await listening(scene, store), await listening(scene, store)]
-    if (scene.has('clients')) listeners.push(await listening(scene, await scene.open()))
+    if (scene.has('clients')) {
+      const other = await scene.open()
+      listeners.push(await listening(scene, other))
+      await reached(scene, store, other)
+    }
     const sent = Array.from({ length: 20 }, (_, i) => `message ${i >> 1}`)
     await Promise.all(sent.map((text) => send(scene, store, text)))
     for (const { texts } of listeners) {
