@@ -58,7 +58,14 @@ export class BinaryWriter {
   byteString(value: ByteString): void {
     this.uint(value.length)
     this.#reserve(value.length)
-    this.#length += this.#buffer.write(value, this.#length, 'latin1')
+    if (value.length > copiedInLoopMax) {
+      this.#length += this.#buffer.write(value, this.#length, 'latin1')
+      return
+    }
+    const buffer = this.#buffer
+    const start = this.#length
+    for (let i = 0; i < value.length; i++) buffer[start + i] = value.charCodeAt(i)
+    this.#length = start + value.length
   }
 
   text(value: string): void {
@@ -78,6 +85,18 @@ export class BinaryWriter {
     this.#reserve(value.byteLength)
     this.#buffer.set(value, this.#length)
     this.#length += value.byteLength
+  }
+
+  /** Leaves room for a length of four bytes, and returns its place for {@link BinaryWriter.endFrame}. */
+  beginFrame(): number {
+    this.#reserve(4)
+    this.#length += 4
+    return this.#length - 4
+  }
+
+  /** Fills in the length of what was written since, in little endian. */
+  endFrame(place: number): void {
+    this.#buffer.writeUInt32LE(this.#length - place - 4, place)
   }
 
   /** What was written; the writer must not be used any more. */

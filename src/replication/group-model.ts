@@ -9,6 +9,8 @@ export interface GroupModel {
   apply(entry: CommittedCommand, hint: unknown): unknown
   /** The state as it is now, frozen. */
   snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+  /** About how large the state is. A large one is written less often, and more slowly. */
+  stateBytes?(): number
   /**
    * For a model whose snapshots refer to files of its own: gets from the leader what that one's snapshot refers to. The snapshot becomes this member's only when this has resolved.
    * After a rejection the leader sends it again.

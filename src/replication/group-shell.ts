@@ -79,7 +79,7 @@ export interface GroupShellOptions {
   /** Absent in a group of one. */
   readonly transport?: GroupTransport
   readonly observer?: GroupObserver
-  /** A snapshot is taken once this many entries, or bytes of entries, are applied since the last (defaults 100 000 and 64 MiB) ... */
+  /** A snapshot is taken once this many entries, or bytes of entries, are applied since the last (defaults 100 000 and 64 MiB, and up to four times as many for a large state) ... */
   readonly snapshotEntries?: number
   readonly snapshotBytes?: number
   /** ... or so long after the first entry that the last one has not (default 24 hours): what was deleted does not stay on the disk, and a start has little to do. */
@@ -368,6 +368,7 @@ export class GroupShell {
       newest: options.restored.snapshot,
       entriesMax: options.snapshotEntries ?? 100_000,
       bytesMax: options.snapshotBytes ?? 64 * 1024 * 1024,
+      isFixed: options.snapshotEntries !== undefined || options.snapshotBytes !== undefined,
       ageMsMax: options.snapshotAgeMs ?? 24 * 60 * 60_000,
       keepEntries: this.#keepEntries,
       describe: () => this.#describeState(),
@@ -587,7 +588,7 @@ export class GroupShell {
 
   /** Only this group's entries keep old segments of the node's log. */
   #freeLog(): void {
-    if (!this.#isServing) return
+    if (!this.#isServing || this.#snapshots.mayKeepSegment()) return
     if (this.#machine.vouchesFor !== undefined) return this.#snapshots.takeSoon(0)
     this.takeSnapshot(0).catch((cause: unknown) => {
       const reason = errorText(cause)

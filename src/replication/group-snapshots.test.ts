@@ -121,6 +121,60 @@ describe('a snapshot', () => {
   })
 })
 
+describe('a snapshot of a large state', () => {
+  const large = (mebibytes: number, more = {}) => ({
+    ageMsMax: 50_000,
+    model: {
+      apply: () => undefined,
+      snapshot: () => Array.from({ length: 100 }, () => Buffer.from('chunk')),
+      stateBytes: () => mebibytes * 1024 * 1024,
+      restore: () => undefined,
+    },
+    ...more,
+  })
+
+  test.each([
+    ['128 MiB', 3, large(128)],
+    ['256 MiB', 6, large(256)],
+    ['2 GiB', 12, large(2_048)],
+    ['2 GiB, with a length that the user chose,', 3, large(2_048, { isFixed: true })],
+  ])('of %s is due after %i entries', async (_, index, more) => {
+    await withSnapshots(async ({ apply, saved, sleep }) => {
+      while (saved.length === 0) {
+        apply()
+        await sleep(10)
+      }
+      expect(saved).toMatchObject([{ index }])
+    }, more)
+  })
+
+  test('makes way for writes, until somebody waits for it', async () => {
+    await withSnapshots(async ({ apply, saved, sleep, snapshots, nowMs }) => {
+      for (let i = 0; i < 7; i++) apply()
+      await sleep(500)
+      expect(saved).toEqual([])
+      await snapshots.take(0)
+      expect(saved).toMatchObject([{ index: 6 }, { index: 7 }])
+      expect(nowMs()).toBeLessThan(600)
+    }, large(256))
+  })
+
+  test('hurries once the log has grown too much meanwhile', async () => {
+    await withSnapshots(async ({ apply, saved, sleep }) => {
+      for (let i = 0; i < 6 + 101; i++) apply()
+      await sleep(100)
+      expect(saved).toMatchObject([{ index: 6 }])
+    }, large(256))
+  })
+
+  test('lets the log keep a few more segments, but not for ever', async () => {
+    await withSnapshots(async ({ snapshots }) => {
+      expect([1, 2, 3, 4].map(() => snapshots.mayKeepSegment())).toEqual([true, true, true, false])
+    }, large(2_048))
+    await withSnapshots(async ({ snapshots }) => expect(snapshots.mayKeepSegment()).toBe(false), large(128))
+  })
+})
+
 describe('snapshots that the members agree on', () => {
   test('are only asked for when they are due, and again while none comes', async () => {
     let wishes = 0

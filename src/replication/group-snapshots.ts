@@ -14,6 +14,8 @@ export interface GroupSnapshotsOptions {
   readonly newest: SnapshotMeta | undefined
   readonly entriesMax: number
   readonly bytesMax: number
+  /** The user chose these two: they do not grow with the state. */
+  readonly isFixed?: boolean
   /** Longest time for which an applied entry is in the log alone. */
   readonly ageMsMax: number
   readonly keepEntries: number
@@ -38,6 +40,15 @@ const agreedMax = 8
 /** Entries that are kept for slow followers stay in memory: fewer are kept where they are large. */
 const keepBytesMax = 16 * 1024 * 1024
 
+/**
+ * A snapshot takes time in proportion to the state. So beyond this size the log between two grows with it (Ongaro's thesis, 5.1.2), but only up to
+ * `stretchMax` times: the log is in memory too, and a start replays it.
+ */
+const largeStateBytes = 128 * 1024 * 1024
+const stretchMax = 4
+/** After each chunk of a large state. All members write theirs at about the same time, and calls must not wait for the processor or the disk meanwhile. */
+const chunkPauseMs = 10
+
 /** When a group takes snapshots of its model: as its log grows and ages, and when it is told to. One at a time. */
 export class GroupSnapshots {
   readonly #options: GroupSnapshotsOptions
@@ -49,6 +60,10 @@ export class GroupSnapshots {
   readonly #agreed: Frozen[] = []
   /** For the next one that is agreed on. */
   #keepEntries: number
+  /** Segments of the log that were kept for a large state, since its last snapshot began. */
+  #segmentsKept = 0
+  /** Somebody waits for the snapshot that is being saved. */
+  #isUrgent = false
   #isClosed = false
 
   constructor(options: GroupSnapshotsOptions) {
@@ -79,15 +94,26 @@ export class GroupSnapshots {
     if (this.#saving !== undefined) return
     const entries = appliedIndex - (this.#newest?.index ?? 0)
     if (entries < entriesMax && this.#bytesSince < bytesMax) return
+    const stretch = this.#stretch
+    if (entries < entriesMax * stretch && this.#bytesSince < bytesMax * stretch) return
     this.takeSoon(Math.min(keepEntries, Math.floor((entries * keepBytesMax) / Math.max(1, this.#bytesSince))))
+  }
+
+  /** The node's log has begun another segment, and cannot drop its oldest for this group. Whether that may go on for now. */
+  mayKeepSegment(): boolean {
+    this.#segmentsKept += 1
+    return this.#segmentsKept < this.#stretch
   }
 
   /**
    * A snapshot of all that is applied is durable when this resolves, and the log cut to the `keepEntries` before it. Rejects with `not-found` when nothing was applied
    * yet, `unavailable` while a snapshot from the leader is being installed, and with what the storage says.
    */
-  async take(keepEntries: number): Promise<SnapshotMeta> {
-    while (this.#saving !== undefined) await this.#saving.catch(() => {})
+  async take(keepEntries: number, isUrgent = true): Promise<SnapshotMeta> {
+    while (this.#saving !== undefined) {
+      this.#isUrgent ||= isUrgent
+      await this.#saving.catch(() => {})
+    }
     const snapshot = this.#options.describe()
     if (snapshot === undefined) {
       throw refusal('unavailable', 'the state of the group is not there to be kept now')
@@ -98,7 +124,9 @@ export class GroupSnapshots {
       return this.#newest
     }
     this.#bytesSince = 0
-    const chunks = this.#options.model.snapshot()
+    this.#isUrgent = isUrgent
+    const frozen = this.#options.model.snapshot()
+    const chunks = this.#stretch > 1 ? this.#paced(frozen) : frozen
     this.#saving = this.#save({ snapshot, chunks }, keepEntries).finally(() => (this.#saving = undefined))
     return this.#saving
   }
@@ -107,7 +135,7 @@ export class GroupSnapshots {
   takeSoon(keepEntries: number): void {
     const { wanted } = this.#options
     if (wanted === undefined) {
-      this.take(keepEntries).catch((cause: unknown) => this.#postponed(cause))
+      this.take(keepEntries, false).catch((cause: unknown) => this.#postponed(cause))
       return
     }
     this.#keepEntries = keepEntries
@@ -124,6 +152,22 @@ export class GroupSnapshots {
     if (this.#agreed.length >= agreedMax) this.#agreed.pop()
     this.#agreed.push({ snapshot, chunks: this.#options.model.snapshot() })
     this.#saveAgreed()
+  }
+
+  get #stretch(): number {
+    const { isFixed, model } = this.#options
+    const bytes = isFixed === true ? 0 : (model.stateBytes?.() ?? 0)
+    return Math.min(stretchMax, Math.max(1, bytes / largeStateBytes))
+  }
+
+  /** At full speed while nothing is written, and once the log has grown too much meanwhile. */
+  async *#paced(chunks: Frozen['chunks']): AsyncIterable<Uint8Array> {
+    const { timers, bytesMax } = this.#options
+    for await (const chunk of chunks) {
+      yield chunk
+      if (this.#isUrgent || this.#bytesSince === 0 || this.#bytesSince > bytesMax) continue
+      await new Promise<void>((resolve) => timers.after(chunkPauseMs, resolve))
+    }
   }
 
   #saveAgreed(): void {
@@ -155,6 +199,7 @@ export class GroupSnapshots {
     keepEntries: number,
     digest?: ContentDigest,
   ): Promise<SnapshotMeta> {
+    this.#segmentsKept = 0
     await this.#options.storage.saveSnapshot(snapshot, digest?.through(chunks) ?? chunks)
     if (snapshot.index > (this.#newest?.index ?? 0)) {
       this.#newest = snapshot

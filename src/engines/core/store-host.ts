@@ -88,6 +88,7 @@ export class StoreHost implements GroupCopy {
       {
         apply: (entry, hint) => this.#apply(entry, hint as StoreCommand | undefined),
         snapshot: () => this.model.snapshot(),
+        stateBytes: () => this.model.bytes,
         restore: (chunks) => this.model.restoring(chunks),
       },
       {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { BinaryWriter } from '../../contracts/binary.ts'
 import type { WatchEvent } from '../../contracts/store.ts'
-import { eventKey, type FrozenKeySpace, keyValueBytes, type RevisionRecord } from './key-space.ts'
+import { eventKey, type FrozenKeySpace, type RevisionRecord } from './key-space.ts'
 import type { FrozenLeases } from './leases.ts'
 import { writeKeyValue, writeReply } from './reply-codec.ts'
 import type { FrozenSessions, Session } from './sessions.ts'
@@ -33,13 +33,20 @@ export const recordKinds = { header: 1, lease: 2, key: 3, event: 4, session: 5, 
 const chunkBytesMax = 256 * 1024
 
 export function* writeSnapshot(state: StoreState): Generator<Uint8Array, void, undefined> {
-  const chunker = new Chunker()
-  for (const writer of records(state)) yield* chunker.add(writer.finish())
-  const end = new BinaryWriter(16)
-  end.byte(recordKinds.end)
-  end.uint(chunker.checksum)
-  yield* chunker.add(end.finish())
-  if (chunker.rest().byteLength > 0) yield chunker.rest()
+  const stream = new RecordStream()
+  writeHeader(stream.next(recordKinds.header), state)
+  for (const [lease, ttlMs] of state.leases.ttls.entries()) {
+    const writer = stream.next(recordKinds.lease)
+    writer.uint(lease)
+    writer.uint(ttlMs)
+    if (stream.isFull) yield* stream.takeWhole()
+  }
+  yield* keyChunks(stream, state.keys)
+  for (const session of state.sessions.sessions.values()) yield* sessionChunks(stream, session)
+  const checksum = stream.checksum()
+  stream.next(recordKinds.end).uint(checksum)
+  yield* stream.takeWhole()
+  if (stream.written().byteLength > 0) yield stream.written()
 }
 
 /** SHA-256 of the chunks, in hexadecimal. */
@@ -54,119 +61,116 @@ export function baseRevision(compactRevision: number): number {
   return Math.max(1, compactRevision)
 }
 
-class Chunker {
-  checksum = 0
-  #chunk: Buffer = Buffer.allocUnsafeSlow(chunkBytesMax)
-  #filled = 0
+/** Records are written straight into their chunk. A store has millions, so nothing is allocated or summed for each. */
+class RecordStream {
+  #writer = newChunkWriter()
+  /** The place of the length of the record that is being written. */
+  #open: number | undefined
+  /** Of the chunks that were taken. */
+  #checksum = 0
 
-  rest(): Uint8Array {
-    return this.#chunk.subarray(0, this.#filled)
+  get isFull(): boolean {
+    return this.#writer.length >= chunkBytesMax
   }
 
-  *add(body: Uint8Array): Generator<Uint8Array, void, undefined> {
-    const head = Buffer.allocUnsafe(4)
-    head.writeUInt32LE(body.byteLength)
-    for (const part of [head, body]) {
-      this.checksum = crc32(part, this.checksum)
-      yield* this.#fill(part)
+  /** Begins a record, whose fields go to the writer that is returned. */
+  next(kind: number): BinaryWriter {
+    this.#endRecord()
+    this.#open = this.#writer.beginFrame()
+    this.#writer.byte(kind)
+    return this.#writer
+  }
+
+  /** Of all records so far. */
+  checksum(): number {
+    return crc32(this.written(), this.#checksum)
+  }
+
+  /** What has not been taken yet. */
+  written(): Uint8Array {
+    this.#endRecord()
+    return this.#writer.finish()
+  }
+
+  *takeWhole(): Generator<Uint8Array, void, undefined> {
+    if (!this.isFull) return
+    let rest = this.written()
+    for (; rest.byteLength >= chunkBytesMax; rest = rest.subarray(chunkBytesMax)) {
+      const chunk = rest.subarray(0, chunkBytesMax)
+      this.#checksum = crc32(chunk, this.#checksum)
+      yield chunk
     }
+    this.#writer = newChunkWriter()
+    this.#writer.raw(rest)
   }
 
-  *#fill(bytes: Uint8Array): Generator<Uint8Array, void, undefined> {
-    for (let from = 0; from < bytes.byteLength; ) {
-      const taken = Math.min(bytes.byteLength - from, chunkBytesMax - this.#filled)
-      this.#chunk.set(bytes.subarray(from, from + taken), this.#filled)
-      this.#filled += taken
-      from += taken
-      if (this.#filled < chunkBytesMax) continue
-      yield this.#chunk
-      this.#chunk = Buffer.allocUnsafeSlow(chunkBytesMax)
-      this.#filled = 0
-    }
+  #endRecord(): void {
+    if (this.#open !== undefined) this.#writer.endFrame(this.#open)
+    this.#open = undefined
   }
 }
 
-function* records(state: StoreState): Generator<BinaryWriter, void, undefined> {
-  yield headerRecord(state)
-  for (const [lease, ttlMs] of state.leases.ttls.entries()) {
-    yield record(recordKinds.lease, 32, (writer) => {
-      writer.uint(lease)
-      writer.uint(ttlMs)
-    })
-  }
-  yield* keyRecords(state.keys)
-  for (const session of state.sessions.sessions.values()) yield* sessionRecords(session)
+/** With room for most records that reach beyond the chunk's end. */
+function newChunkWriter(): BinaryWriter {
+  return new BinaryWriter(chunkBytesMax + 16 * 1024)
 }
 
-function headerRecord({ keys, leases, sessions, quotaBytes }: StoreState): BinaryWriter {
-  return record(recordKinds.header, 64, (writer) => {
-    writer.text(snapshotMagic)
-    writer.uint(quotaBytes === 0 ? snapshotFormats.withoutQuota : snapshotFormats.withQuota)
-    writer.uint(keys.revision)
-    writer.uint(keys.compactRevision)
-    writer.uint(leases.nextLease)
-    writer.uint(sessions.nextSession)
-    writer.uint(sessions.uses)
-    if (quotaBytes > 0) writer.uint(quotaBytes)
-  })
+function writeHeader(writer: BinaryWriter, { keys, leases, sessions, quotaBytes }: StoreState): void {
+  writer.text(snapshotMagic)
+  writer.uint(quotaBytes === 0 ? snapshotFormats.withoutQuota : snapshotFormats.withQuota)
+  writer.uint(keys.revision)
+  writer.uint(keys.compactRevision)
+  writer.uint(leases.nextLease)
+  writer.uint(sessions.nextSession)
+  writer.uint(sessions.uses)
+  if (quotaBytes > 0) writer.uint(quotaBytes)
 }
 
-function* keyRecords(keys: FrozenKeySpace): Generator<BinaryWriter, void, undefined> {
+function* keyChunks(stream: RecordStream, keys: FrozenKeySpace): Generator<Uint8Array, void, undefined> {
   const base = baseRevision(keys.compactRevision)
   for (const kv of keys.current.values()) {
     if (kv.modRevision > base) continue
-    yield record(recordKinds.key, keyValueBytes(kv) + 16, (writer) => writeKeyValue(writer, kv))
+    writeKeyValue(stream.next(recordKinds.key), kv)
+    if (stream.isFull) yield* stream.takeWhole()
   }
   for (let i = 0; i < keys.recordCount; i++) {
     const { revision, events } = keys.records[i] as RevisionRecord
-    for (const event of events) yield eventRecord(revision, event, base)
+    for (const event of events) {
+      writeEvent(stream.next(recordKinds.event), revision, event, base)
+      if (stream.isFull) yield* stream.takeWhole()
+    }
   }
 }
 
 export const eventFlags = { put: 1, previousInBase: 2 } as const
 
-function eventRecord(revision: number, event: WatchEvent, base: number): BinaryWriter {
+function writeEvent(writer: BinaryWriter, revision: number, event: WatchEvent, base: number): void {
   const previous =
     event.previous !== undefined && event.previous.modRevision <= base ? event.previous : undefined
-  const bytes = (event.type === 'put' ? keyValueBytes(event.kv) : event.key.length) + 64
-  return record(
-    recordKinds.event,
-    bytes + (previous === undefined ? 0 : keyValueBytes(previous)),
-    (writer) => {
-      writer.uint(revision)
-      writer.byte(
-        (event.type === 'put' ? eventFlags.put : 0) |
-          (previous === undefined ? 0 : eventFlags.previousInBase),
-      )
-      writer.byteString(eventKey(event))
-      if (event.type === 'put') {
-        writer.bytes(event.kv.value)
-        writer.uint(event.kv.lease)
-      }
-      if (previous !== undefined) writeKeyValue(writer, previous)
-    },
+  writer.uint(revision)
+  writer.byte(
+    (event.type === 'put' ? eventFlags.put : 0) | (previous === undefined ? 0 : eventFlags.previousInBase),
   )
+  writer.byteString(eventKey(event))
+  if (event.type === 'put') {
+    writer.bytes(event.kv.value)
+    writer.uint(event.kv.lease)
+  }
+  if (previous !== undefined) writeKeyValue(writer, previous)
 }
 
-function* sessionRecords(session: Session): Generator<BinaryWriter, void, undefined> {
-  yield record(recordKinds.session, 64 + session.ownerKey.length, (writer) => {
-    writer.uint(session.id)
-    writer.text(session.ownerKey)
-    writer.uint(session.lastUse)
-    writer.uint(session.acknowledged)
-  })
+function* sessionChunks(stream: RecordStream, session: Session): Generator<Uint8Array, void, undefined> {
+  const head = stream.next(recordKinds.session)
+  head.uint(session.id)
+  head.text(session.ownerKey)
+  head.uint(session.lastUse)
+  head.uint(session.acknowledged)
+  yield* stream.takeWhole()
   // The order of arrival is no part of the state, so it must not show in the bytes.
   for (const [sequence, reply] of [...session.replies].sort(([a], [b]) => a - b)) {
-    yield record(recordKinds.reply, 64, (writer) => {
-      writer.uint(sequence)
-      writeReply(writer, reply)
-    })
+    const writer = stream.next(recordKinds.reply)
+    writer.uint(sequence)
+    writeReply(writer, reply)
+    yield* stream.takeWhole()
   }
-}
-
-function record(kind: number, bytesExpected: number, write: (writer: BinaryWriter) => void): BinaryWriter {
-  const writer = new BinaryWriter(bytesExpected)
-  writer.byte(kind)
-  write(writer)
-  return writer
 }

@@ -7,6 +7,9 @@ import {
   type SnapshotLayout,
 } from './format.ts'
 
+/** A sync of a whole large file at its end would hold up the syncs of the log for seconds. */
+const unsyncedBytesMax = 8 * 1024 * 1024
+
 /** Writes header and blocks of a snapshot from chunks of any size, holding one block at a time. */
 export class SnapshotFileWriter {
   readonly #file: DiskFile
@@ -16,6 +19,7 @@ export class SnapshotFileWriter {
   #filled = 0
   #number = 0
   #offset = 0
+  #syncedOffset = 0
 
   constructor(file: DiskFile, meta: SnapshotMeta, blockBytes: number) {
     this.#file = file
@@ -51,6 +55,9 @@ export class SnapshotFileWriter {
     await this.#write([encodeBlockHeader(this.#layout, this.#number, data, isLast), data])
     this.#number++
     this.#filled = 0
+    if (isLast || this.#offset - this.#syncedOffset < unsyncedBytesMax) return
+    await this.#file.sync()
+    this.#syncedOffset = this.#offset
   }
 
   async #write(chunks: readonly Uint8Array[]): Promise<void> {
