@@ -2,11 +2,30 @@
 const perDoubling = 32
 const doublings = 40
 
+/** A histogram as JSON: its buckets that are not empty. */
+export interface HistogramJson {
+  readonly max: number
+  readonly buckets: readonly (readonly [index: number, count: number])[]
+}
+
 /** Latencies in milliseconds, from a microsecond to days, in fixed memory. Percentiles are right to about 3 %. */
 export class LatencyHistogram {
   readonly #buckets = new Uint32Array(perDoubling * doublings)
   #count = 0
   #max = 0
+
+  /** Leaves out buckets that do not exist. */
+  static fromJSON({ max, buckets }: HistogramJson): LatencyHistogram {
+    const histogram = new LatencyHistogram()
+    for (const [index, count] of buckets) {
+      const before = histogram.#buckets[index]
+      if (before === undefined) continue
+      histogram.#buckets[index] = before + count
+      histogram.#count += count
+    }
+    histogram.#max = max
+    return histogram
+  }
 
   get count(): number {
     return this.#count
@@ -34,6 +53,14 @@ export class LatencyHistogram {
       if (seen >= wanted) return Math.min(this.#max, 2 ** ((index + 1) / perDoubling) / 1_000)
     }
     return this.#max
+  }
+
+  toJSON(): HistogramJson {
+    const buckets: [number, number][] = []
+    this.#buckets.forEach((count, index) => {
+      if (count > 0) buckets.push([index, count])
+    })
+    return { max: Math.round(this.#max * 1_000) / 1_000, buckets }
   }
 
   merge(other: LatencyHistogram): void {
