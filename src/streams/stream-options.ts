@@ -63,11 +63,12 @@ export interface JobSettings extends Pick<JobOptions, 'savepoint' | 'signal'> {
   readonly memoryBytes: number
   readonly ttlMs: number
   readonly isBatch: boolean
+  readonly mayRepeat: boolean
 }
 
 export function jobSettings(options: JobOptions): JobSettings {
   const names = ['partitions', 'checkpoints', 'commitEvery', 'memory', 'ttl', 'until', 'savepoint', 'signal']
-  assertKnownOptions(options, names)
+  assertKnownOptions(options, [...names, 'delivery'])
   const {
     partitions = 4,
     checkpoints = 'store',
@@ -75,7 +76,8 @@ export function jobSettings(options: JobOptions): JobSettings {
     memory = '64MiB',
     ttl = '10s',
   } = options
-  const { until, savepoint, signal } = options
+  const { until, savepoint, signal, delivery = 'exactly-once' } = options
+  checkOneOf('delivery', delivery, ['exactly-once', 'at-least-once'])
   if (checkpoints !== 'store' && !(typeof checkpoints === 'string' && /^file:./.test(checkpoints)))
     throw invalidArgument('checkpoints', checkpoints, "'store', or 'file:' and a folder")
   if (until !== undefined) checkOneOf('until', until, ['end'])
@@ -87,6 +89,7 @@ export function jobSettings(options: JobOptions): JobSettings {
     memoryBytes: byteCount('memory', memory),
     ttlMs: leaseTtlMs('ttl', ttl),
     isBatch: until === 'end',
+    mayRepeat: delivery === 'at-least-once',
     savepoint,
     signal,
   }

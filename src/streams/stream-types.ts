@@ -85,6 +85,11 @@ export interface JobOptions {
   readonly ttl?: Duration
   /** `'end'`: a batch run. It reads what the topics held when the job first ran, closes all windows, and finishes. */
   readonly until?: 'end'
+  /**
+   * `'at-least-once'` lets the job run on a log that cannot commit together with the store: Kafka, Redis or NATS. There, events since the last commit may count twice after a
+   * crash. On the built-in logs they count once all the same. Default `'exactly-once'`.
+   */
+  readonly delivery?: 'exactly-once' | 'at-least-once'
   /** The savepoint that a new job goes on from. */
   readonly savepoint?: string
   /** Stops this process's part, as `close` does. */

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { asAlthingError } from '../contracts/errors.ts'
+import { AlthingError, asAlthingError } from '../contracts/errors.ts'
+import type { Log } from '../contracts/log.ts'
 import { pause, pollUntil } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import type { Topic } from '../messaging/topics/topic.ts'
@@ -493,6 +494,50 @@ describe('a job', () => {
       expect(failure).toMatchObject({
         code: 'conflict',
         message: expect.stringContaining("another stage 'counts'"),
+      })
+    })
+  })
+})
+
+describe('a job on a log without transactions', () => {
+  test('needs delivery at-least-once, loses nothing when its commits fail, and has no savepoints', async () => {
+    await simulated(async (althing) => {
+      const openLog = althing.raw.openLog?.bind(althing.raw) as () => Promise<Log>
+      let appends = 0
+      althing.raw.openLog = async () => {
+        const log = await openLog()
+        const append = log.append.bind(log)
+        return Object.assign(log, {
+          capabilities: { ...log.capabilities, transactions: 'none' },
+          async append(...given: Parameters<Log['append']>) {
+            const turn = given[0].topic === 'clicks' ? 0 : ++appends
+            const lost = new AlthingError('unavailable', 'the log is away', { outcome: 'unknown' })
+            if (turn === 1) throw lost
+            const appended = await append(...given)
+            if (turn === 2) throw lost
+            return appended
+          },
+        })
+      }
+      await using plain = new Althing(althing.raw, althing.world)
+      const clicks = await filled(plain, 'clicks', [
+        ['a', 1],
+        ['b', 2],
+      ])
+      const pipeline = (flow: Flow) =>
+        flow
+          .from(clicks)
+          .keyBy(([key]) => key)
+          .aggregate('n', aggregates.count())
+      expect(await failureOf(plain.streams.run('job', pipeline))).toMatchObject({ code: 'missing-guarantee' })
+      await using _job = await plain.streams.run('job', pipeline, {
+        partitions: 1,
+        delivery: 'at-least-once',
+      })
+      await until(plain.world, async () => (await plain.streams.state('job', 'n', 'b')) === 2)
+      expect(await plain.streams.state('job', 'n', 'a')).toBe(2)
+      expect(await failureOf(plain.streams.savepoint('job', 's'))).toMatchObject({
+        code: 'missing-guarantee',
       })
     })
   })

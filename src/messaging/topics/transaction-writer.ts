@@ -152,7 +152,7 @@ export class TransactionWriter {
   }
 }
 
-function* inBatches(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {
+export function* inBatches(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {
   let from = 0
   let bytes = 0
   for (const [at, record] of records.entries()) {

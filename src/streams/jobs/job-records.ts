@@ -181,10 +181,11 @@ export class JobView {
     )
     const topic = shuffleTopic(this.keys.name, job, to.stage, input)
     const received = this.checkpointOf(to)?.inputs[input]?.receivedBytes
-    return instancesOf(senders).map(
-      (sender, i) =>
-        (this.checkpointOf(sender)?.sentBytes[topic]?.[to.partition] ?? 0) - (received?.[i] ?? 0),
-    )
+    return instancesOf(senders).map((sender, i) => {
+      const sent = this.checkpointOf(sender)?.sentBytes[topic]?.[to.partition] ?? 0
+      // At least once, more may arrive than was committed as sent.
+      return Math.max(0, sent - (received?.[i] ?? 0))
+    })
   }
 
   record<Record>(key: ByteString): Record | undefined {

@@ -37,10 +37,11 @@ export async function openJob(
     ({ topic }) => found.get(topic)?.settings.partitions ?? 0,
     settings.partitions,
   )
-  if (log.capabilities.transactions !== 'markers' && stages.some(({ outlets }) => outlets.length > 0))
+  const publishes = stages.some(({ outlets }) => outlets.length > 0)
+  if (publishes && log.capabilities.transactions !== 'markers' && !settings.mayRepeat)
     throw refusal(
       'missing-guarantee',
-      'stream jobs publish in transactions with the store, which only the built-in logs have',
+      "stream jobs publish in transactions with the store, which only the built-in logs have; if events may count twice after a crash, pass delivery: 'at-least-once'",
     )
   const wanted = { checkpoints: settings.checkpoints, stages: stages.map(({ record }) => record) }
   let view = await JobView.read(store, name, call)

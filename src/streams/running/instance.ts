@@ -2,6 +2,8 @@ import { createDeferred } from '../../base/deferred.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { Log } from '../../contracts/log.ts'
 import { putJson, writtenAt } from '../../coordination/key-operations.ts'
+import type { Changes } from '../../messaging/topics/transaction-draft.ts'
+import { inBatches } from '../../messaging/topics/transaction-writer.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
   type Checkpoint,
@@ -168,7 +170,7 @@ export class Instance {
     }
     const compare = [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)]
     const revision = await topics.commit({
-      appends,
+      appends: await this.#appendAhead(appends),
       compare,
       then: [putJson(keys.checkpoint(id), checkpoint)],
     })
@@ -182,6 +184,15 @@ export class Instance {
       this.#hasUncommitted = true
       this.wake()
     })
+  }
+
+  /** Returns what is left for the transaction. A log without markers gets it all first, so a crash before the checkpoint repeats it. */
+  async #appendAhead(appends: Changes['appends']): Promise<Changes['appends']> {
+    const { log } = this.#parts
+    if (log.capabilities.transactions === 'markers') return appends
+    for (const { records, ...to } of appends)
+      for (const batch of inBatches(records)) await log.append(to, { records: batch })
+    return []
   }
 
   #measure(): InstanceFigures {
