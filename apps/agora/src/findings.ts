@@ -15,11 +15,34 @@ export interface Trending {
 
 export type Finding = Muted | Trending
 
-/** What the analysis of posts has found, as one worker knows it. */
+/** So many hidden posts are remembered. Copies of older ones have left the workers. */
+export const hiddenMax = 10_000
+
+/** What the analysis of posts and moderation have found, as one worker knows it. */
 export class Findings {
   /** The one whose time ends first comes first. */
   readonly #muted = new Map<string, Muted>()
+  readonly #hidden = new Set<string>()
+  readonly #hideListeners: ((postId: string) => void)[] = []
   #trending: Trending | undefined
+
+  hide(postId: string): void {
+    this.#hidden.add(postId)
+    for (const oldest of this.#hidden) {
+      if (this.#hidden.size <= hiddenMax) break
+      this.#hidden.delete(oldest)
+    }
+    for (const listener of this.#hideListeners) listener(postId)
+  }
+
+  /** For those that keep copies of posts. */
+  onHide(listener: (postId: string) => void): void {
+    this.#hideListeners.push(listener)
+  }
+
+  isHidden(postId: string): boolean {
+    return this.#hidden.has(postId)
+  }
 
   take(finding: Finding): void {
     if ('tags' in finding) {

@@ -39,6 +39,8 @@ export interface Post {
   /** Its address at any worker. */
   readonly picture?: string
   readonly retryKey?: string
+  /** By moderation: it has no text or picture any more. */
+  readonly hidden?: true
 }
 
 export interface Profile {

@@ -1,8 +1,11 @@
+import type { IncomingMessage } from 'node:http'
+import type { WebSocket } from 'ws'
 import type { Althing } from './althing.ts'
 import type { Findings } from './findings.ts'
 import type { Operation } from './operations.ts'
 import type { PublicTimeline } from './public-timeline.ts'
 import type { Post, Profile } from './records.ts'
+import type { MailboxMethods } from './services/mailbox.ts'
 
 /** The agents, wherever their actors live. Each call rejects with `not-found` if there is no such agent or post. */
 export interface Agents {
@@ -13,6 +16,12 @@ export interface Agents {
   /** Own and followed posts, newest first, read from the store. */
   timeline(handle: string, limit: number): Promise<readonly Post[]>
   read(postId: string): Promise<Post & { readonly claps: number }>
+  /** Calls one of `mailboxMethods`, which the agent's actor has beside its own, with the part `mail`. */
+  mailbox<Name extends keyof MailboxMethods>(
+    handle: string,
+    method: Name,
+    input?: Parameters<MailboxMethods[Name]>[1],
+  ): Promise<ReturnType<MailboxMethods[Name]>>
 }
 
 export interface Clap {
@@ -42,6 +51,8 @@ export interface ServiceContext {
 
 export interface Service {
   readonly operations: readonly Operation[]
+  /** WebSockets that anybody may open, by path. */
+  readonly sockets?: Readonly<Record<string, (socket: WebSocket, request: IncomingMessage) => void>>
   close?(): Promise<void>
 }
 

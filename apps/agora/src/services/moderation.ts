@@ -1,0 +1,72 @@
+import { z } from 'zod'
+import type { Althing, Topic } from '../althing.ts'
+import { hiddenMax } from '../findings.ts'
+import { postIdForm } from '../forms.ts'
+import { operation } from '../operations.ts'
+import { Pictures } from '../pictures.ts'
+import { splitPostId } from '../records.ts'
+import { limitPerAgent } from './agent-limit.ts'
+import { wordsIn } from './post-index.ts'
+import type { Settings } from './settings.ts'
+import { type Shared, smallTask, type Start } from './shared.ts'
+
+export interface Case {
+  readonly post: string
+  readonly text: string
+  readonly reporters: number
+}
+
+export type Verdict = 'blocked word' | 'many reports' | 'stays'
+
+export function verdictOn(
+  { text, reporters }: Case,
+  rules: Pick<Settings, 'blockedWords' | 'reportsToHide'>,
+): Verdict {
+  const words = new Set(wordsIn(text))
+  if (wordsIn(rules.blockedWords.join(' ')).some((word) => words.has(word))) return 'blocked word'
+  return reporters >= rules.reportsToHide ? 'many reports' : 'stays'
+}
+
+/** The task. It hides a post at its author's agent, and then tells all workers to drop their copies. */
+export async function judge(shared: Shared, reported: Case): Promise<Verdict> {
+  const { althing, agents, settings, totals, logError } = shared
+  const verdict = verdictOn(reported, settings())
+  if (verdict === 'stays') return verdict
+  const was = await agents.mailbox(splitPostId(reported.post).author, 'hide', reported.post)
+  if (was !== null) totals.add('hidden')
+  if (was?.picture !== undefined) await new Pictures(althing, logError).remove(was.picture)
+  await hiddenOf(althing).publish(reported.post)
+  return verdict
+}
+
+/** `report`: the author's agent counts the reporters, and a task judges. */
+export const startModeration: Start = ({ althing, agents, background, findings, totals }) => {
+  const admit = limitPerAgent(althing, 'reports', 10)
+  background.follow(
+    () => hiddenOf(althing),
+    hiddenMax,
+    (post) => findings.hide(post),
+  )
+  return [
+    operation({
+      name: 'report',
+      route: 'POST /reports',
+      status: 202,
+      caller: 'agent',
+      form: z.strictObject({ post: postIdForm, reason: z.string().trim().min(1).max(200) }),
+      async run({ post, reason }, { as: by }) {
+        await admit(by)
+        const { isHidden, ...found } = await agents.mailbox(splitPostId(post).author, 'report', { post, by })
+        const options = { ...smallTask, tenant: 'moderation', priority: 1, keepFor: '5m' } as const
+        // Operators see the reporter and the reason in the task's input.
+        if (!isHidden) await althing.compute.submit('agora.judge', { post, ...found, by, reason }, options)
+        totals.add('reports')
+        return { post, reporters: found.reporters }
+      },
+    }),
+  ]
+}
+
+function hiddenOf({ topics }: Althing): Topic<string> {
+  return topics.topic('agora.hidden', { partitions: 1, retention: { time: '1d' } })
+}
