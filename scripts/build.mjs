@@ -1,4 +1,4 @@
-// `npm run build`: the sources to `dist/`, the console to `dist/console`, the lab to `dist/lab`, and the files that are not TypeScript beside them.
+// `npm run build`: the sources to `dist/`, the console to `dist/console`, the lab to `dist/lab`, Agora's wall to `dist/wall`, and the files that are not TypeScript beside them.
 import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { install } from './prepare.mjs'
@@ -55,7 +55,12 @@ async function buildPage(folder) {
 
 if (!existsSync(inTree('node_modules'))) await install()
 const startedMs = new Date()
-await Promise.all([buildModules(), buildPage('console'), buildPage('console/lab')])
+await Promise.all([
+  buildModules(),
+  buildPage('console'),
+  buildPage('console/lab'),
+  buildPage('apps/agora/wall'),
+])
 const main = inTree('dist', 'src', 'cli', 'main.js')
 if (existsSync(main)) chmodSync(main, 0o755)
 writeFileSync(buildStamp, `${startedMs.toISOString()}\n`)

@@ -10,7 +10,7 @@ const { exports: ownExports, peerDependencies } = JSON.parse(readFileSync(inTree
 
 /** Started as processes or threads, by their path. */
 const started =
-  /^(src\/(cli\/main|cli\/simulator\/sim-worker|testing\/simulate\/seed-worker|world\/thread-main|engines\/\w+\/renewal-thread)|apps\/agora\/src\/(worker|load|populate))\.ts$/
+  /^(src\/(cli\/main|cli\/simulator\/sim-worker|testing\/simulate\/seed-worker|world\/thread-main|engines\/\w+\/renewal-thread)|apps\/agora\/src\/(worker|wall|load|populate))\.ts$/
 
 /** Packages that are optional, and those that come without their licence. */
 const staysOutside =

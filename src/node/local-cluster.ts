@@ -134,6 +134,11 @@ export class LocalCluster {
     return urlOf(this.places)
   }
 
+  /** `host:port` of the supervisor's control server. */
+  get controlAddress(): string {
+    return this.#control.address
+  }
+
   get consoleUrl(): string {
     return `http://${this.places[0]?.http}/`
   }

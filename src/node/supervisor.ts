@@ -9,7 +9,7 @@ import type { World } from '../contracts/world.ts'
 export interface ProcessSpec {
   /** Unique; also the name of its log file. */
   readonly name: string
-  readonly kind: 'node' | 'gateway' | 'worker' | 'load'
+  readonly kind: 'node' | 'gateway' | 'worker' | 'load' | 'wall'
   /** Script of this package, and its arguments. */
   readonly script: string
   readonly args: readonly string[]
@@ -141,14 +141,14 @@ export class Supervisor {
     return this.#find(name).exited
   }
 
-  /** Ends all processes (SIGTERM, then SIGKILL): load first, then gateways, workers and nodes. Idempotent. */
+  /** Ends all processes (SIGTERM, then SIGKILL): load and wall first, then gateways, workers and nodes. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stopAll()
     return this.#stopping
   }
 
   async #stopAll(): Promise<void> {
-    const kinds: readonly ProcessSpec['kind'][] = ['load', 'gateway', 'worker', 'node']
+    const kinds: readonly ProcessSpec['kind'][] = ['load', 'wall', 'gateway', 'worker', 'node']
     for (const kind of kinds) {
       const ofKind = [...this.#processes.values()].filter(({ spec }) => spec.kind === kind)
       await Promise.all(ofKind.map((supervised) => this.#end(supervised)))

@@ -189,7 +189,7 @@ describe('Ctrl-C leaves no process behind', () => {
     const data = join(folder, 'demo')
     const child = Child.command(['demo', '--workers', '2', '--agents', '10', '--data', data])
     await eventually('the agents come', () => child.lines.find((line) => /connected [1-9]/.test(line)))
-    // Three nodes, two workers, the gateway, the load.
-    await expectNoneLeft(child, 7)
+    // Three nodes, two workers, the gateway, the load, the wall.
+    await expectNoneLeft(child, 8)
   })
 })

@@ -11,6 +11,7 @@ import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
+import { startWall } from './demo-wall.ts'
 import { readyTimeoutMs } from './up-command.ts'
 
 const takes = {
@@ -76,6 +77,7 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
 /** Until the load ends, or the time is over. */
 async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<void> {
   await withProgress(`Starting ${asked.nodes} nodes`, true, () => cluster.ready(readyTimeoutMs))
+  const wallUrl = await startWall(cluster, asked.agents)
   const gatewayUrl = await withProgress('Starting Agora and the gateway', true, () =>
     startAgora(cluster, asked),
   )
@@ -84,6 +86,8 @@ async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<vo
       '',
       `Agora     ${gatewayUrl}`,
       `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
+      `Wall      ${wallUrl}`,
+      '          Watch the cluster carry the load, and make faults by click.',
       `Console   ${cluster.consoleUrl}`,
       '          Kill a node or a worker there: Agora keeps running.',
       `Cluster   ${cluster.url}`,

@@ -359,7 +359,7 @@ export const figures = z
 export const processStatus = z
   .object({
     name: z.string(),
-    kind: z.enum(['node', 'gateway', 'worker', 'load']),
+    kind: z.enum(['node', 'gateway', 'worker', 'load', 'wall']),
     state: z.enum(['running', 'paused', 'stopped']),
     pid: whole.optional(),
     starts: whole,

@@ -1,0 +1,27 @@
+import { fileURLToPath } from 'node:url'
+import { AlthingError } from '../../contracts/errors.ts'
+import type { LocalCluster } from '../../node/local-cluster.ts'
+
+const script = fileURLToPath(new URL('../../../apps/agora/src/wall.js', import.meta.url))
+
+/** Starts Agora's wall, and resolves with its address. It finds the workers and gateways by itself, so it can start first. */
+export function startWall(
+  { supervisor, places, controlAddress }: LocalCluster,
+  agents: number,
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const nodes = places.map(({ http }) => http).join(',')
+    supervisor.add({
+      name: 'wall',
+      kind: 'wall',
+      script,
+      args: ['--nodes', nodes, '--control', controlAddress, '--agents', String(agents)],
+      onLine: (line) => resolve((JSON.parse(line) as { url: string }).url),
+    })
+    void supervisor
+      .exited('wall')
+      .then(() =>
+        reject(new AlthingError('unavailable', `wall has stopped; see ${supervisor.logFile('wall')}`)),
+      )
+  })
+}
