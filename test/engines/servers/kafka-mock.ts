@@ -22,7 +22,7 @@ export class KafkaMock {
     this.brokers = brokers
   }
 
-  static async start(): Promise<KafkaMock> {
+  static async start(brokerCount = 3): Promise<KafkaMock> {
     // The library replaces the address with those of its mock. The consumer keeps the process alive.
     const kcat = new ServerProcess('kcat', [
       '-C',
@@ -31,7 +31,7 @@ export class KafkaMock {
       '-t',
       'idle',
       '-X',
-      'test.mock.num.brokers=3',
+      `test.mock.num.brokers=${brokerCount}`,
     ])
     kcat.start()
     const brokers = await eventually('the mock of Kafka starts', 300_000, async () => {
