@@ -1,36 +1,39 @@
-import { inspect } from 'node:util'
-import { measureCaches } from './cache/cache-headline.ts'
-import { measurePartition } from './partition/partition-headline.ts'
-import { measureResilience } from './resilience/resilience-headline.ts'
-import { measureScheduler } from './scheduler/scheduler-headline.ts'
-import { measureTracing } from './tracing/tracing-headline.ts'
-import { measureTraffic } from './traffic/traffic-headline.ts'
+import { fileURLToPath } from 'node:url'
+import { type Command, parseCommand, usage } from './command.ts'
+import { renewed } from './figures.ts'
+import { headlines } from './headlines.ts'
+import { busyShareNow } from './machine.ts'
+import { measureApart } from './measure-apart.ts'
+import { pagesOf, readFigures, save } from './pages.ts'
+import { runSteps } from './run-steps.ts'
 
-const headlines = {
-  cache: measureCaches,
-  partition: measurePartition,
-  resilience: measureResilience,
-  scheduler: measureScheduler,
-  tracing: measureTracing,
-  traffic: measureTraffic,
-} as const
+/** This file runs from `dist/bench/headline`. */
+const root = fileURLToPath(new URL('../../..', import.meta.url))
+const program = new URL('./measuring-process.js', import.meta.url)
 
-const usage = `Usage: npm run headline -- NAME
-
-Measures what a block is known for, live and beside the usual way. Names: ${Object.keys(headlines).join(', ')}
-Options of scheduler: --seconds N (120), --simulated (1,000 workers), --json
-Options of tracing: --trials N (200), --seed N (1), --overhead (only what tracing costs)
-`
-
-const [name = '', ...args] = process.argv.slice(2)
-if (Object.hasOwn(headlines, name)) {
+function read(args: readonly string[]): Command {
   try {
-    process.stdout.write(await headlines[name as keyof typeof headlines](args))
+    const command = parseCommand(args)
+    // Pages that cannot be written are found now, not after a long run.
+    if (command.writes) pagesOf(root, headlines, readFigures(root))
+    return command
   } catch (error) {
-    process.stderr.write(`${inspect(error)}\n`)
-    process.exitCode = 1
+    process.stderr.write(`${(error as Error).message}\n\n${usage}`)
+    return process.exit(2)
   }
-} else {
-  process.stderr.write(usage)
-  process.exitCode = name === '--help' ? 0 : 2
 }
+
+const given = process.argv.slice(2)
+if (given.includes('--help')) {
+  process.stdout.write(usage)
+  process.exit(0)
+}
+const command = read(given)
+if (command.steps.length === 0) save(root, headlines, readFigures(root))
+const isMet = await runSteps(command, {
+  measure: ({ name, args, limitMs }) => measureApart(program, [name, ...args], limitMs),
+  busyShare: busyShareNow,
+  save: (name, outcome) => save(root, headlines, renewed(readFigures(root), name, outcome)),
+  print: (text) => process.stdout.write(text),
+})
+process.exitCode = isMet ? 0 : 1

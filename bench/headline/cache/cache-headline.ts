@@ -1,7 +1,17 @@
 import { pause } from '../../../src/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
-import { formatTable } from '../../report.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
+import {
+  atLeast,
+  atMost,
+  type Comparison,
+  count,
+  type Headline,
+  main,
+  percent,
+  rowsOf,
+  withoutOptions,
+} from '../headline.ts'
 import { type CacheRecord, type CacheVerdict, judgeCaches } from './cache-judge.ts'
 import type { MemberCalls, MemberPlan } from './cache-member.ts'
 import { serveSource } from './plain-cache.ts'
@@ -14,15 +24,21 @@ const quietMs = 3_000
 
 const world = createNodeWorld({ dataFolder: 'unused' })
 
-/** The same concurrent updates, once with plain caches and once with a replicated one; returns the table. */
-export async function measureCaches(): Promise<string> {
+export const cacheHeadline: Headline = {
+  title: { en: 'Cache', zh: '缓存' },
+  minutes: 1,
+  prepare: withoutOptions(measureCaches),
+}
+
+/** The same concurrent updates, once with plain caches and once with a replicated one. */
+async function measureCaches(): Promise<Comparison> {
   const seconds = Math.round((plan.entries * plan.everyMs) / 1_000)
   process.stderr.write(
     `${processes} processes, ${seconds} s with plain caches, then ${seconds} s with a replicated one ...\n`,
   )
   const plain = judgeCaches(await measure(openPlain), graceMs)
   const ours = judgeCaches(await measure(openOurs), graceMs)
-  return `${tableOf(plain, ours)}\n`
+  return comparisonOf(plain, ours)
 }
 
 type Members = readonly BenchProcess<MemberCalls>[]
@@ -61,35 +77,53 @@ async function openOurs(members: Members): Promise<() => Promise<void>> {
   return async () => {}
 }
 
-function tableOf(plain: CacheVerdict, ours: CacheVerdict): string {
-  const percent = (share: number): string => `${(100 * share).toFixed(2)} %`
-  const of = (some: number, all: number): string => `${some} of ${all}`
-  const us = (ms: number): string => `${(1_000 * ms).toFixed(1)} us`
-  const extraMs = ours.readMsMean - plain.readMsMean
-  const row = (name: string, show: (verdict: CacheVerdict) => string, goal = '', isMet = true): string[] => [
-    name,
-    show(plain),
-    show(ours),
-    goal,
-    goal === '' ? '' : isMet ? 'yes' : 'NO',
-  ]
-  const isAccounted = ours.conflictsFound === ours.conflicts && ours.conflictsSettled === ours.conflicts
-  return formatTable(
-    ['', 'plain', 'replicated', 'goal', 'met'],
-    [
-      row('consistent reads', (each) => percent(each.consistent), '99.90 %', ours.consistent >= 0.999),
-      row(`  without the ${graceMs} ms of grace`, (each) => percent(each.consistentAtOnce)),
-      row('reads', (each) => String(each.reads)),
-      row('updates lost', (each) => of(each.updatesLost, each.updates), '0', ours.updatesLost === 0),
-      row('conflicts found', (each) => of(each.conflictsFound, each.conflicts), 'all', isAccounted),
+function comparisonOf(plain: CacheVerdict, ours: CacheVerdict): Comparison {
+  const row = rowsOf([plain], ours)
+  const of = (some: number, all: number): string => `${count(some)} / ${count(all)}`
+  const us = (ms: number): string => `${(1_000 * ms).toFixed(1)} µs`
+  const all = (some: number) => ({ text: '100 %', isMet: some === ours.conflicts })
+  return {
+    summary: {
+      en: `${processes} processes update the same ${count(plan.entries)} entries`,
+      zh: `${processes} 个进程同时更新 ${count(plan.entries)} 个条目`,
+    },
+    naive: [{ en: 'plain caches', zh: '普通缓存' }],
+    rows: [
       row(
-        'conflicts settled without loss',
-        (each) => of(each.conflictsSettled, each.conflicts),
-        'all',
-        isAccounted,
+        main('consistent reads', '一致的读取'),
+        (each) => percent(each.consistent),
+        atLeast(ours.consistent, 0.999, percent),
       ),
-      row('time of a read, mean', (each) => us(each.readMsMean), 'at most 1 ms more', extraMs <= 1),
+      row(`  without the ${graceMs} ms of grace`, (each) => percent(each.consistentAtOnce)),
+      row('reads', (each) => count(each.reads)),
+      row(
+        { what: 'updates lost', zh: '丢失的更新' },
+        (each) => of(each.updatesLost, each.updates),
+        atMost(ours.updatesLost, 0),
+      ),
+      row(
+        { what: 'conflicts found', zh: '发现的冲突' },
+        (each) => of(each.conflictsFound, each.conflicts),
+        all(ours.conflictsFound),
+      ),
+      row(
+        main('conflicts settled without loss', '无损解决的冲突'),
+        (each) => of(each.conflictsSettled, each.conflicts),
+        all(ours.conflictsSettled),
+      ),
+      row(
+        { what: 'time of a read, mean', zh: '一次读取的平均时间' },
+        (each) => us(each.readMsMean),
+        atMost(ours.readMsMean - plain.readMsMean, 1, (ms) => `+${ms} ms`),
+      ),
       row('time of a read, p99', (each) => us(each.readMsP99)),
     ],
-  )
+    method,
+  }
 }
+
+const method = [
+  `${processes} processes share ${count(plan.entries)} lists. Each adds an item to each list: it reads the list and writes it back, at a random moment of the same ${plan.everyMs} ms. Meanwhile all read the newest lists.`,
+  'They first use plain caches: a copy in each process, one source, and a broadcast that invalidates copies. Then they use a replicated cache that merges. A plain cache loses an update when the next write does not know of it.',
+  `A read is consistent if it has every item whose update ended at least ${graceMs} ms earlier.`,
+]

@@ -1,7 +1,18 @@
 import { setMaxListeners } from 'node:events'
 import { pause } from '../../../src/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
-import { formatTable } from '../../report.ts'
+import {
+  atLeast,
+  atMost,
+  type Comparison,
+  count,
+  type Headline,
+  main,
+  percent,
+  rowsOf,
+  seconds,
+  withoutOptions,
+} from '../headline.ts'
 import { judgePartition, type PartitionVerdict, type Read, type Write } from './partition-judge.ts'
 import { openOurs, openPlain, type Registry } from './registries.ts'
 
@@ -17,18 +28,27 @@ const times = { beforeMs: 6_000, cutMs: 12_000, afterMs: 10_000 } as const
 const world = createNodeWorld({ dataFolder: 'unused' })
 const { clock } = world
 
-/** The same cut of the network between the processes of a plain registry, and of ours; returns the table. */
-export async function measurePartition(): Promise<string> {
-  const seconds = (times.beforeMs + times.cutMs + times.afterMs) / 1_000
-  process.stderr.write(
-    `${seconds} s with two copies that go on alone, then ${seconds} s with three nodes ...\n`,
-  )
-  const plain = await measure(await openPlain())
-  const ours = await measure(await openOurs())
-  return `${tableOf(plain, ours)}\n${method}`
+export const partitionHeadline: Headline = {
+  title: { en: 'Partition', zh: '网络分区' },
+  minutes: 1,
+  prepare: withoutOptions(measurePartition),
 }
 
-async function measure(group: Registry): Promise<PartitionVerdict> {
+interface Verdict extends PartitionVerdict {
+  /** Of the reads at the process that is cut off. */
+  readonly cutOff: Pick<PartitionVerdict, 'reads' | 'answered'>
+}
+
+/** The same cut of the network between the processes of a plain registry, and of ours. */
+async function measurePartition(): Promise<Comparison> {
+  const length = seconds(times.beforeMs + times.cutMs + times.afterMs)
+  process.stderr.write(`${length} with two copies that go on alone, then ${length} with three nodes ...\n`)
+  const plain = await measure(await openPlain())
+  const ours = await measure(await openOurs())
+  return comparisonOf(plain, ours)
+}
+
+async function measure(group: Registry): Promise<Verdict> {
   const writes: Write[] = []
   const reads: Read[] = []
   const ending = new AbortController()
@@ -39,7 +59,7 @@ async function measure(group: Registry): Promise<PartitionVerdict> {
       ...group.addresses.map((_, item) => readAll(group, item, reads, ending.signal)),
     ]
     await pause(world, times.beforeMs)
-    await group.cut()
+    const alone = await group.cut()
     const cutMs = clock.monotonicMs()
     await pause(world, times.cutMs)
     group.heal()
@@ -47,7 +67,9 @@ async function measure(group: Registry): Promise<PartitionVerdict> {
     await pause(world, times.afterMs)
     ending.abort()
     await Promise.all(users)
-    return judgePartition({ writes, reads, cutMs, healedMs })
+    const record = { writes, reads, cutMs, healedMs }
+    const cutOff = judgePartition({ ...record, reads: reads.filter((read) => read.process === alone) })
+    return { ...judgePartition(record), cutOff }
   } finally {
     ending.abort()
     await group.close()
@@ -59,13 +81,19 @@ async function renewAll(group: Registry, item: number, writes: Write[], signal: 
   const address = group.addresses[item % group.addresses.length]
   const id = `i${item}`
   await pause(world, (item / instances) * renewEveryMs, signal)
-  for (let count = 0; !signal.aborted; count += world.random.float() < changeChance ? 1 : 0) {
+  for (let changes = 0; !signal.aborted; changes += world.random.float() < changeChance ? 1 : 0) {
     const startMs = clock.monotonicMs()
-    const body = JSON.stringify({ address: '127.0.0.1:80', ttl: '15s', metadata: { count: String(count) } })
+    const body = JSON.stringify({ address: '127.0.0.1:80', ttl: '15s', metadata: { count: String(changes) } })
     const headers = { 'content-type': 'application/json' }
     const url = `http://${address}/api/v1/services/shop/${id}`
     const reply = await answerOf(url, { method: 'PUT', body, headers })
-    writes.push({ id, count, startMs, endMs: clock.monotonicMs(), isAcknowledged: reply !== undefined })
+    writes.push({
+      id,
+      count: changes,
+      startMs,
+      endMs: clock.monotonicMs(),
+      isAcknowledged: reply !== undefined,
+    })
     await pause(world, reply === undefined ? 500 : renewEveryMs, signal)
   }
 }
@@ -115,39 +143,55 @@ function entriesOf(answer: unknown): NonNullable<Read['answer']> {
   return { stale, revision, entries: new Map(entries) }
 }
 
-function tableOf(plain: PartitionVerdict, ours: PartitionVerdict): string {
-  const answered = ({ answered: some, reads }: PartitionVerdict): number => some / reads
-  const row = (
-    name: string,
-    show: (verdict: PartitionVerdict) => string,
-    goal = '',
-    isMet = true,
-  ): string[] => [name, show(plain), show(ours), goal, goal === '' ? '' : isMet ? 'yes' : 'NO']
-  return formatTable(
-    ['', 'two copies', 'althing', 'goal', 'met'],
-    [
-      row('inconsistent answers', (each) => String(each.inconsistent), '0', ours.inconsistent === 0),
+function comparisonOf(plain: Verdict, ours: Verdict): Comparison {
+  const row = rowsOf([plain], ours)
+  const ofReads = ({ answered, reads }: Verdict['cutOff']): number => answered / reads
+  const ofAll = ({ answered, reads, writes, writesRefused }: Verdict): number =>
+    (answered + writes - writesRefused) / (reads + writes)
+  return {
+    summary: {
+      en: `a service registry's network is cut for ${seconds(times.cutMs)}`,
+      zh: `服务注册中心的网络中断 ${times.cutMs / 1_000} 秒`,
+    },
+    naive: [{ en: 'two copies', zh: '两个独立副本' }],
+    rows: [
       row(
-        'recovery after healing',
-        (each) => `${Math.round(each.recoveryMs)} ms`,
-        '2000 ms',
-        ours.recoveryMs <= 2_000,
+        main('inconsistent answers', '不一致的回答'),
+        (each) => count(each.inconsistent),
+        atMost(ours.inconsistent, 0),
       ),
       row(
-        'reads answered during the cut',
-        (each) => `${(100 * answered(each)).toFixed(2)} %`,
-        '95.00 %',
-        answered(ours) >= 0.95,
+        main('recovery after the cut', '网络恢复后的恢复时间'),
+        (each) => seconds(each.recoveryMs),
+        atMost(ours.recoveryMs, 2_000, seconds),
       ),
-      row('  of', ({ reads }) => String(reads)),
-      row('  marked as stale', ({ answeredStale }) => String(answeredStale)),
-      row('writes refused during the cut', (each) => `${each.writesRefused} of ${each.writes}`),
+      row(
+        { what: 'reads answered during the cut', zh: '中断期间得到回答的读取' },
+        (each) => percent(ofReads(each)),
+        atLeast(ofReads(ours), 0.95, percent),
+      ),
+      row('  of', ({ reads }) => count(reads)),
+      row('  marked as stale', ({ answeredStale }) => count(answeredStale)),
+      row(
+        main('reads answered on the side that is cut off', '被隔离一侧得到回答的读取'),
+        ({ cutOff }) => percent(ofReads(cutOff)),
+        atLeast(ofReads(ours.cutOff), 0.85, percent),
+      ),
+      row('  of', ({ cutOff }) => count(cutOff.reads)),
+      row('writes refused during the cut', (each) => `${each.writesRefused} / ${each.writes}`),
+      row(
+        { what: 'reads and writes answered during the cut', zh: '中断期间得到回答的读写请求' },
+        (each) => percent(ofAll(each)),
+        atLeast(ofAll(ours), 0.85, percent),
+      ),
     ],
-  )
+    method,
+  }
 }
 
-const method = `
-${instances} instances renew their entries every ${renewEveryMs / 1_000} s and change every second time on average. Clients read the list at each process of the registry. For ${times.cutMs / 1_000} s, the network cuts one process off: one of two copies, or the leading node of three.
-An answer is inconsistent when it lacks a change that was acknowledged before the question. An answer that is marked as stale is inconsistent when it was not true at the revision that it names.
-The registry has recovered when each process has answered with all changes, and not as stale.
-`
+const method = [
+  `${instances} instances renew their entries every ${renewEveryMs / 1_000} s and change every second time on average. Clients read the list at each process of the registry. For ${times.cutMs / 1_000} s, the network cuts one process off: one of two copies, or the leading node of three.`,
+  'An answer is inconsistent when it lacks a change that was acknowledged before the question. An answer that is marked as stale is inconsistent when it was not true at the revision that it names.',
+  'The registry has recovered when each process has answered with all changes, and not as stale.',
+  'The node that is cut off is read-only: it refuses writes, and marks its answers as stale.',
+]

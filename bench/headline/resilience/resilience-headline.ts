@@ -1,8 +1,21 @@
 import { pause, pollUntil } from '../../../src/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { ourCluster } from '../../our-cluster.ts'
-import { formatTable } from '../../report.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
+import {
+  atMost,
+  below,
+  type Comparison,
+  count,
+  type Headline,
+  main,
+  percent,
+  type Row,
+  rowsOf,
+  seconds,
+  type Text,
+  withoutOptions,
+} from '../headline.ts'
 import { type Condition, Dependency } from './dependency.ts'
 import {
   areCalm,
@@ -44,8 +57,14 @@ interface Record {
 
 type Members = readonly BenchProcess<MemberCalls>[]
 
-/** Ten processes whose dependency fails and slows down; each calls it under a breaker of its own and under a shared one. Returns the table. */
-export async function measureResilience(): Promise<string> {
+export const resilienceHeadline: Headline = {
+  title: { en: 'Shared breakers', zh: '共享熔断器' },
+  minutes: 1.5,
+  prepare: withoutOptions(measureResilience),
+}
+
+/** Ten processes whose dependency fails and slows down; each calls it under a breaker of its own and under a shared one. */
+async function measureResilience(): Promise<Comparison> {
   const cluster = await ourCluster.start()
   const dependency = await Dependency.start()
   const members = everyMs.map(
@@ -57,7 +76,7 @@ export async function measureResilience(): Promise<string> {
     await Promise.all(
       members.map((member, index) => member.ask('start', { ...options, everyMs: everyMs[index] as number })),
     )
-    return `${tableOf(await measure(members, dependency))}\n${method}`
+    return comparisonOf(await measure(members, dependency))
   } finally {
     for (const member of members) member.kill()
     dependency.close()
@@ -118,58 +137,65 @@ async function step(what: string, forMs: number): Promise<void> {
   await pause(world, forMs)
 }
 
-function tableOf({ outages, changes, allowed, brokenFromMs, brokenToMs }: Record): string {
-  const row = (name: string, of: (kind: Kind) => string, goal = '', isMet = true): string[] => [
-    name,
-    ...kinds.map(of),
-    goal,
-    goal === '' ? '' : isMet ? 'yes' : 'NO',
+const row = rowsOf<Kind>(['separate'], 'shared')
+
+function outageRows(
+  name: Text,
+  { startMs, endMs, wasted }: Outage,
+  changes: Record['changes'],
+  isMain: boolean,
+): Row[] {
+  const opened = (kind: Kind) => msUntilAll(changes[kind], 'open', startMs, endMs) ?? Infinity
+  const back = (kind: Kind) => msUntilAll(changes[kind], 'closed', endMs, endMs + recoveryMs) ?? Infinity
+  const calls = (kind: Kind) => wasted.get(`/${kind}`) ?? 0
+  return [
+    row(
+      { ...main(`${name.en}: until all protect themselves`, `${name.zh}：到全部熔断的时间`), isMain },
+      (kind) => seconds(opened(kind)),
+      below(opened('shared'), opened('separate'), seconds),
+    ),
+    row(
+      { what: `${name.en}: calls made in vain`, zh: `${name.zh}：无效的调用` },
+      (kind) => count(calls(kind)),
+      below(calls('shared'), calls('separate'), count),
+    ),
+    row('  well again: until all are back', (kind) => seconds(back(kind))),
   ]
-  const seconds = (ms: number | undefined): string =>
-    ms === undefined ? 'never' : `${(ms / 1_000).toFixed(1)} s`
-  const ofOutage = (name: string, { startMs, endMs, wasted }: Outage): string[][] => {
-    const opened = (kind: Kind) => msUntilAll(changes[kind], 'open', startMs, endMs)
-    const back = (kind: Kind) => msUntilAll(changes[kind], 'closed', endMs, endMs + recoveryMs)
-    const calls = (kind: Kind) => wasted.get(`/${kind}`) ?? 0
-    const isSooner = (opened('shared') ?? Infinity) < (opened('separate') ?? Infinity)
-    return [
-      row(`${name}: until all protect themselves`, (kind) => seconds(opened(kind)), 'sooner', isSooner),
-      row(
-        '  calls made in vain',
-        (kind) => String(calls(kind)),
-        'fewer',
-        calls('shared') < calls('separate'),
-      ),
-      row('  well again: until all are back', (kind) => seconds(back(kind))),
-    ]
-  }
+}
+
+function comparisonOf({ outages, changes, allowed, brokenFromMs, brokenToMs }: Record): Comparison {
   const others = (kind: Kind) => openedBetween(changes[kind].slice(1), brokenFromMs, brokenToMs)
   const over = (kind: Kind) => overshoot(allowed[kind], limitPerSecond)
   const perSecond = (kind: Kind) => (allowed[kind].length * 1_000) / limitMs
-  return formatTable(
-    ['', 'each by itself', 'shared', 'goal', 'met'],
-    [
-      ...ofOutage('fails', outages.failing),
-      ...ofOutage('slow', outages.slow),
+  return {
+    summary: {
+      en: `${everyMs.length} processes call a service that fails for ${seconds(outageMs)}`,
+      zh: `${everyMs.length} 个进程调用的服务故障 ${outageMs / 1_000} 秒`,
+    },
+    naive: [{ en: 'each by itself', zh: '各自为政' }],
+    rows: [
+      ...outageRows({ en: 'it answers 500', zh: '服务返回 500' }, outages.failing, changes, true),
+      ...outageRows({ en: 'it answers too late', zh: '服务超时' }, outages.slow, changes, false),
       row(
-        'one process is cut off: others that open',
-        (kind) => String(others(kind)),
-        '0',
-        others('shared') === 0,
+        { what: 'one process is cut off: others that open', zh: '一个进程断网：误熔断的其他进程' },
+        (kind) => count(others(kind)),
+        atMost(others('shared'), 0),
       ),
-      row(`calls/s under a limit of ${limitPerSecond}`, (kind) => perSecond(kind).toFixed(0)),
+      row(`calls a second under a limit of ${limitPerSecond}, a first burst included`, (kind) =>
+        count(perSecond(kind)),
+      ),
       row(
-        '  most beyond it',
-        (kind) => `${(100 * over(kind)).toFixed(0)} %`,
-        'at most 20 %',
-        over('shared') <= 0.2,
+        { what: 'most calls beyond the limit', zh: '超出限流的最大幅度' },
+        (kind) => percent(over(kind)),
+        atMost(over('shared'), 0.2, percent),
       ),
     ],
-  )
+    method,
+  }
 }
 
-const method = `
-Ten real processes on a cluster of three call one HTTP service, three each 10 and 5 times a second, two each 2 and 1 times. Each makes every call twice, at the same time: under a breaker of its own, and under one that all share. Both open after 5 failures in a row, for 2 s at first. Calls time out after 1 s.
-The service answers 500 for ${outageMs / 1_000} s, and later answers too late for as long. A process is back when its breaker closes; a shared one then lets a growing share of the calls through for 2 s. Then the first process alone loses its network for ${brokenMs / 1_000} s. Last, all ask for as many calls as a limit allows, for ${limitMs / 1_000} s.
-Beyond the limit are calls that one token bucket for all would not have allowed.
-`
+const method = [
+  'Ten real processes on a cluster of three call one HTTP service, three each 10 and 5 times a second, two each 2 and 1 times. Each makes every call twice, at the same time: under a breaker of its own, and under one that all share. Both open after 5 failures in a row, for 2 s at first. Calls time out after 1 s.',
+  `The service answers 500 for ${outageMs / 1_000} s, and later answers too late for as long. A process is back when its breaker closes; a shared one then lets a growing share of the calls through for 2 s. Then the first process alone loses its network for ${brokenMs / 1_000} s. Last, all ask for as many calls as a limit allows, for ${limitMs / 1_000} s.`,
+  'Beyond the limit are calls that one token bucket for all would not have allowed.',
+]

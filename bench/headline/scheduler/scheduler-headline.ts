@@ -1,16 +1,10 @@
 import { parseArgs } from 'node:util'
 import { wholeNumber } from '../../../src/cli/arguments.ts'
-import { formatNumber, formatTable } from '../../report.ts'
+import { formatNumber } from '../../report.ts'
 import { withWorkers } from '../../worker-pool.ts'
+import { atLeast, atMost, type Comparison, count, type Headline, main, percent, rowsOf } from '../headline.ts'
 import { simulateMix } from './simulated-fleet.ts'
-import {
-  type MixFigures,
-  type MixOptions,
-  type Placement,
-  placements,
-  runMix,
-  workerSize,
-} from './task-mix.ts'
+import { type MixFigures, type MixOptions, type Placement, runMix, workerSize } from './task-mix.ts'
 
 const goals = { utilisation: 0.92, wait: 0.2, throughput: 2.5 }
 /** Real workers also spend time on themselves, and on two cores the store takes its part out of their caps. */
@@ -30,60 +24,76 @@ function realMix(workers: number, placement: Placement, options: MixOptions): Pr
   })
 }
 
-/** Eight real workers, or a thousand simulated ones, under each placement in turn. Sets the exit code to 1 if a goal is missed. */
-export async function measureScheduler(args: readonly string[]): Promise<string> {
-  const options = {
-    seconds: { type: 'string', default: '120' },
-    simulated: { type: 'boolean' },
-    json: { type: 'boolean' },
-  } as const
-  const { values } = parseArgs({ args: [...args], options })
-  const mix = {
-    seconds: wholeNumber('--seconds', values.seconds),
-    load: values.simulated === true ? loads.simulated : loads.real,
-  }
-  const all = new Map<string, MixFigures>()
-  for (const placement of Object.keys(placements) as Placement[]) {
-    process.stderr.write(`${placement} ...\n`)
-    all.set(
-      placement,
-      await (values.simulated === true ? simulateMix(1_000, placement, mix) : realMix(8, placement, mix)),
-    )
-  }
-  const ours = all.get('Althing') as MixFigures
-  const verdicts = [...all].flatMap(([name, each]): [string, boolean][] => {
-    if (each === ours)
-      return [
-        [
-          `utilisation ${percent(ours.utilisation)}, goal ${percent(goals.utilisation)}`,
-          ours.utilisation >= goals.utilisation,
-        ],
-      ]
-    const [wait, throughput] = [ours.waitSeconds / each.waitSeconds, ours.perSecond / each.perSecond]
-    return [
-      [`wait ${formatNumber(wait)} times that of ${name}, goal ${goals.wait}`, wait <= goals.wait],
-      [
-        `throughput ${formatNumber(throughput)} times that of ${name}, goal ${goals.throughput}`,
-        throughput >= goals.throughput,
-      ],
-    ]
-  })
-  if (verdicts.some(([, isMet]) => !isMet)) process.exitCode = 1
-  const rows = [...all].map(([name, each]) => [
-    name,
-    percent(each.utilisation),
-    percent(each.useful),
-    formatNumber(each.waitSeconds),
-    formatNumber(each.perSecond),
-  ])
-  const lines = [
-    formatTable(['', 'utilisation', 'useful work', 'mean wait, s', 'tasks/s'], rows),
-    ...verdicts.map(([text, isMet]) => `${isMet ? 'met' : 'NOT MET'}: ${text}`),
-    ...(values.json === true ? [JSON.stringify(Object.fromEntries(all))] : []),
-  ]
-  return `${lines.join('\n')}\n`
+const workerCounts = { real: 8, simulated: 1_000 }
+const naive = [
+  { en: 'one task a worker', zh: '每进程一个任务' },
+  { en: 'two tasks a worker', zh: '每进程两个任务' },
+] as const satisfies readonly { en: Placement; zh: string }[]
+
+type Kind = keyof typeof loads
+
+export const schedulerHeadline: Headline = {
+  title: { en: 'Scheduler', zh: '调度器' },
+  minutes: 7,
+  options: '--seconds N (120), --simulated (1,000 workers)',
+  prepare: (args) => {
+    const options = { seconds: { type: 'string', default: '120' }, simulated: { type: 'boolean' } } as const
+    const { values } = parseArgs({ args: [...args], options })
+    const seconds = wholeNumber('--seconds', values.seconds)
+    return () => measureScheduler(values.simulated === true ? 'simulated' : 'real', seconds)
+  },
 }
 
-function percent(share: number): string {
-  return `${(100 * share).toFixed(1)} %`
+/** Eight real workers, or a thousand simulated ones, under each placement in turn. */
+async function measureScheduler(kind: Kind, seconds: number): Promise<Comparison> {
+  const all = new Map<Placement, MixFigures>()
+  const run = kind === 'real' ? realMix : simulateMix
+  for (const placement of [...naive.map(({ en }) => en), 'Althing' as const]) {
+    process.stderr.write(`${placement} ...\n`)
+    all.set(placement, await run(workerCounts[kind], placement, { seconds, load: loads[kind] }))
+  }
+  const workers = count(workerCounts[kind])
+  return {
+    summary: {
+      en: `mixed tasks on ${workers} ${kind} workers for ${seconds} s`,
+      zh: `${workers} 个${kind === 'real' ? '真实' : '模拟'}工作进程运行混合任务 ${seconds} 秒`,
+    },
+    naive,
+    rows: rowsOfMixes(
+      naive.map(({ en }) => all.get(en) as MixFigures),
+      all.get('Althing') as MixFigures,
+    ),
+    method: [
+      `${workers} ${kind} workers each have ${workerSize.cpu} cores and ${workerSize.memoryMiB} MiB. Tasks arrive at ${percent(loads[kind])} of their processor time, for ${seconds} s after a warm-up. A quarter of the tasks compute, a quarter fill memory, and half mostly wait.`,
+      'The naive pools run a fixed number of tasks on each worker. Althing places tasks by what they need.',
+      'Utilisation is the processor time of the workers and their tasks, as a share of what they may use. Useful work counts only the work of completed tasks. Tasks that still wait at the end count with their wait so far.',
+      `The goals are ${goals.wait} times the wait and ${goals.throughput} times the throughput of the better naive pool.`,
+    ],
+    json: Object.fromEntries(all),
+  }
+}
+
+function rowsOfMixes(pools: readonly MixFigures[], ours: MixFigures): Comparison['rows'] {
+  const row = rowsOf(pools, ours)
+  const wait = (seconds: number): string => `${formatNumber(seconds)} s`
+  const waitMost = goals.wait * Math.min(...pools.map(({ waitSeconds }) => waitSeconds))
+  const rateLeast = goals.throughput * Math.max(...pools.map(({ perSecond }) => perSecond))
+  return [
+    row(
+      main('utilisation', '利用率'),
+      (each) => percent(each.utilisation),
+      atLeast(ours.utilisation, goals.utilisation, percent),
+    ),
+    row('useful work', (each) => percent(each.useful)),
+    row(
+      main('mean wait', '平均等待时间'),
+      (each) => wait(each.waitSeconds),
+      atMost(ours.waitSeconds, waitMost, wait),
+    ),
+    row(
+      main('tasks a second', '每秒完成的任务'),
+      (each) => formatNumber(each.perSecond),
+      atLeast(ours.perSecond, rateLeast, formatNumber),
+    ),
+  ]
 }

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 import { SeededRandom } from '../../../apps/agora/src/seeded-random.ts'
+import { wholeNumber } from '../../../src/cli/arguments.ts'
 import { pause } from '../../../src/contracts/waiting.ts'
 import { freePorts } from '../../../src/node/free-ports.ts'
 import type { RouteReport } from '../../../src/observe/analysis/routes.ts'
@@ -12,8 +13,8 @@ import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { temporaryFolder } from '../../../test/engines/servers/server-process.ts'
 import { agoraScript, Child } from '../../../test/processes/support/child.ts'
 import { ourCluster } from '../../our-cluster.ts'
-import { formatTable } from '../../report.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
+import { atLeast, type Comparison, type Headline, main, percent, rowsOf, seconds } from '../headline.ts'
 import { Link } from '../partition/link.ts'
 import type { Window } from './request-times.ts'
 import type { TracedGatewayCalls } from './traced-gateway.ts'
@@ -67,23 +68,30 @@ interface Planted extends Fault {
   lift(): Promise<void>
 }
 
-/** Plants one fault after the other in Agora under load, and asks each time why it is slow; returns the table. */
-export async function measureTracing(args: readonly string[]): Promise<string> {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      trials: { type: 'string', default: '200' },
-      seed: { type: 'string', default: '1' },
-      overhead: { type: 'boolean', default: false },
-    },
-  })
-  if (values.overhead) return await measureOverhead()
-  const count = Number(values.trials)
-  if (!Number.isInteger(count) || count < 1)
-    throw new Error(`--trials ${values.trials} is no number of trials`)
+export const tracingHeadline: Headline = {
+  title: { en: 'Tracing', zh: '追踪' },
+  minutes: 8,
+  argsInAll: ['--trials', '150'],
+  options: '--trials N (200; 150 in a run of all), --seed N (1), --overhead (only what tracing costs)',
+  prepare: (args) => {
+    const { values } = parseArgs({
+      args: [...args],
+      options: {
+        trials: { type: 'string', default: '200' },
+        seed: { type: 'string', default: '1' },
+        overhead: { type: 'boolean', default: false },
+      },
+    })
+    const [trials, seed] = [wholeNumber('--trials', values.trials), wholeNumber('--seed', values.seed, 0)]
+    return values.overhead ? measureOverhead : () => measureTracing(trials, seed)
+  },
+}
+
+/** Plants one fault after the other in Agora under load, and asks each time why it is slow. */
+async function measureTracing(trials: number, seed: number): Promise<Comparison> {
   const field = await Field.open()
   try {
-    return tableOf(await field.run(count, new SeededRandom(Number(values.seed))))
+    return comparisonOf(await field.run(trials, new SeededRandom(seed)))
   } finally {
     await field.close()
   }
@@ -323,50 +331,50 @@ function questionOf({ sinceMs, untilMs }: Window): string {
   return `sinceMs=${sinceMs}&untilMs=${untilMs}`
 }
 
-function tableOf({ trials, traces }: Run): string {
-  const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
-  const share = (of: readonly Trial[], is: (trial: Trial) => boolean): number =>
-    of.filter(is).length / of.length
-  const right = share(trials, ({ isRight }) => isRight)
-  const complete = traces.filter(Boolean).length
+function comparisonOf({ trials, traces }: Run): Comparison {
+  type Way = 'byLogs' | 'byAverages' | 'isRight'
+  const row = rowsOf<Way>(['byLogs', 'byAverages'], 'isRight')
+  const share = (of: readonly Trial[], way: Way): number => of.filter((each) => each[way]).length / of.length
+  const onlyOurs = (text: string) => (way: Way) => (way === 'isRight' ? text : '')
+  const complete = traces.filter(Boolean).length / traces.length
   const waits = trials.flatMap(({ answerMs }) => answerMs ?? []).sort((a, b) => a - b)
-  const seconds = (q: number): string =>
-    `${((waits[Math.floor(q * (waits.length - 1))] ?? Number.NaN) / 1_000).toFixed(1)} s`
-  const rows = (Object.keys(causes) as Cause[]).flatMap((cause) => {
+  const wait = (q: number): string => seconds(waits[Math.floor(q * (waits.length - 1))] ?? Infinity)
+  const byCause = (Object.keys(causes) as Cause[]).flatMap((cause) => {
     const own = trials.filter(({ fault }) => fault.cause === cause)
-    if (own.length === 0) return []
-    const cells = [
-      share(own, (each) => each.byAverages),
-      share(own, (each) => each.byLogs),
-      share(own, (each) => each.isRight),
-    ]
-    return [[`  ${causes[cause]}, ${own.length} times`, ...cells.map(percent), '', '']]
+    return own.length === 0
+      ? []
+      : row(`  ${causes[cause]}, ${own.length} times`, (way) => percent(share(own, way)))
   })
-  const met = (is: boolean): string => (is ? 'yes' : 'NO')
-  const all = [share(trials, (each) => each.byAverages), share(trials, (each) => each.byLogs), right]
-  const table = formatTable(
-    ['', 'averages', 'logs', 'althing', 'goal', 'met'],
-    [
-      ['named the planted cause', ...all.map(percent), '98.0 %', met(right >= 0.98)],
-      ...rows,
-      [
-        'complete paths',
-        '',
-        '',
-        percent(complete / traces.length),
-        '100.0 %',
-        met(complete === traces.length),
-      ],
-      ['  of', '', '', String(traces.length), '', ''],
-      ['time to the right answer, median', '', '', seconds(0.5), '', ''],
-      ['time to the right answer, p95', '', '', seconds(0.95), '', ''],
+  return {
+    summary: {
+      en: `${trials.length} random faults in Agora, one at a time`,
+      zh: `在 Agora 中逐个制造 ${trials.length} 个随机故障`,
+    },
+    naive: [
+      { en: 'logs', zh: '日志' },
+      { en: 'averages', zh: '平均值' },
     ],
-  )
-  return `${table}\n${method}`
+    rows: [
+      row(
+        main('the fault and its place are named', '指出故障及其位置'),
+        (way) => percent(share(trials, way)),
+        atLeast(share(trials, 'isRight'), 0.98, percent),
+      ),
+      ...byCause,
+      row(main('complete paths', '完整的路径'), onlyOurs(percent(complete)), {
+        text: '100 %',
+        isMet: complete === 1,
+      }),
+      row('  of', onlyOurs(traces.length.toLocaleString('en-US'))),
+      row('from the fault to the answer, median', onlyOurs(wait(0.5))),
+      row('from the fault to the answer, p95', onlyOurs(wait(0.95))),
+    ],
+    method,
+  }
 }
 
-const method = `
-Agora's three workers serve ${agents} agents through a gateway, from a cluster of three nodes: real processes, traced as by \`npm start\`. Its posts take a lock, and its timelines ask a service that sends no traces. One fault at a time is planted for ${times.faultMs / 1_000} s.
-Althing's answer is the first cause that the report shows for the slowest route. It must name the kind of the fault and its place: the worker, the lock with its holder, the service, or both ends of the link.
-Averages are those of each worker's requests (timed there and at the gateway), of its event loop, and of a disk, beside a calm time. Logs list requests over 100 ms. Both cover the same time as the report. Neither times single steps, so neither can name a lock or a query.
-`
+const method = [
+  `Agora's three workers serve ${agents} agents through a gateway, from a cluster of three nodes: real processes, traced as by \`npm start\`. Its posts take a lock, and its timelines ask a service that sends no traces. One random fault at a time is planted for ${times.faultMs / 1_000} s: a slow worker, disk or query, a lossy link, a lock held too long, or a blocked event loop.`,
+  `Althing's answer is the first cause that the report shows for the slowest route. It must name the kind of the fault and its place: the worker, the lock with its holder, the service, or both ends of the link.`,
+  `Averages are those of each worker's requests (timed there and at the gateway), of its event loop, and of a disk, beside a calm time. Logs list requests over 100 ms. Both cover the same time as the report. Neither times single steps, so neither can name a lock or a query.`,
+]

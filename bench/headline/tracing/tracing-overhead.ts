@@ -2,17 +2,17 @@ import { ourCluster } from '../../our-cluster.ts'
 import type { UpstreamCalls } from '../../gateway/upstream-process.ts'
 import { runWrk } from '../../peers/wrk.ts'
 import { processorSeconds } from '../../processor-time.ts'
-import { formatTable } from '../../report.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
 import { spreadOf } from '../../statistics.ts'
+import { atMost, type Comparison, percent, type Row } from '../headline.ts'
 import type { TracedProgramCalls } from './traced-program.ts'
 
 const rounds = 12
 const roundMs = 3_000
 const connections = 32
 
-/** Processor time of the same program with tracing off and on, in turns; returns the table. */
-export async function measureOverhead(): Promise<string> {
+/** Processor time of the same program with tracing off and on, in turns. */
+export async function measureOverhead(): Promise<Comparison> {
   const cluster = await ourCluster.start()
   const upstream = new BenchProcess<{ listen: UpstreamCalls['listen'] }>(
     new URL('../../gateway/upstream-process.js', import.meta.url),
@@ -25,13 +25,20 @@ export async function measureOverhead(): Promise<string> {
       const { requestsPerSecond } = await runWrk(`http://${address}/`, connections, roundMs / 1_000)
       return (requestsPerSecond * roundMs) / 1_000
     }
-    const rows: string[][] = []
+    const rows: Row[] = []
     for (const [name, load] of [
       ['request through the gateway', requests],
       ['write to the store', () => program.ask('put', roundMs)],
     ] as const)
-      rows.push(rowOf(name, await inTurns(program, load)))
-    return formatTable(['processor time', 'off', 'on', 'more', 'goal', 'met'], rows)
+      rows.push(...rowsOfLoad(name, await inTurns(program, load)))
+    return {
+      summary: { en: 'processor time with tracing off and on', zh: '关闭和开启追踪时的处理器时间' },
+      naive: [{ en: 'tracing off', zh: '关闭追踪' }],
+      rows,
+      method: [
+        `Processor time of one program, with tracing off and on in turns. Medians of ${rounds} rounds.`,
+      ],
+    }
   } finally {
     program.kill()
     upstream.kill()
@@ -67,10 +74,13 @@ async function inTurns(
   return found
 }
 
-function rowOf(name: string, found: readonly Round[]): string[] {
+function rowsOfLoad(name: string, found: readonly Round[]): Row[] {
   const off = spreadOf(found.map((round) => round.off)).median
   const on = spreadOf(found.map((round) => round.on)).median
   const more = spreadOf(found.map((round) => round.on / round.off - 1)).median
   const micros = (value: number): string => `${value.toFixed(0)} µs`
-  return [name, micros(off), micros(on), `${(100 * more).toFixed(1)} %`, '3.0 %', more <= 0.03 ? 'yes' : 'NO']
+  return [
+    { what: name, naive: [micros(off)], ours: micros(on) },
+    { what: '  more', naive: [''], ours: percent(more), goal: atMost(more, 0.03, percent) },
+  ]
 }

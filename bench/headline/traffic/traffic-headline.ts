@@ -3,8 +3,18 @@ import { isEligible } from '../../../src/coordination/discovery/discovery-types.
 import { type Althing, open } from '../../../src/node/althing.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { ourCluster } from '../../our-cluster.ts'
-import { formatTable } from '../../report.ts'
+import { formatNumber } from '../../report.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
+import {
+  atLeast,
+  type Comparison,
+  count,
+  type Headline,
+  main,
+  percent,
+  rowsOf,
+  withoutOptions,
+} from '../headline.ts'
 import { type GatewayKind, ourGateway, plainGateway } from './gateways.ts'
 import type { ClientsCalls } from './traffic-clients.ts'
 import { judgeTraffic, type TrafficVerdict } from './traffic-judge.ts'
@@ -38,15 +48,21 @@ const runMs = script.reduce((sum, { forMs }) => sum + forMs, 0)
 
 const world = createNodeWorld({ dataFolder: 'unused' })
 
-/** The same troubles of the same workers under the same load, behind each gateway in turn; returns the table. */
-export async function measureTraffic(): Promise<string> {
+export const trafficHeadline: Headline = {
+  title: { en: 'Gateway', zh: '网关' },
+  minutes: 2,
+  prepare: withoutOptions(measureTraffic),
+}
+
+/** The same troubles of the same workers under the same load, behind each gateway in turn. */
+async function measureTraffic(): Promise<Comparison> {
   const cluster = await ourCluster.start()
   try {
     const { addresses } = await cluster.target()
     const url = `althing://${addresses.join(',')}`
     const plain = await measure(plainGateway, url)
     const ours = await measure(ourGateway, url)
-    return `${tableOf(plain, ours)}\n\n${failuresOf(plainGateway.name, plain)}${failuresOf(ourGateway.name, ours)}${method}`
+    return comparisonOf(plain, ours)
   } finally {
     await cluster.stop()
   }
@@ -83,9 +99,9 @@ async function play(workers: Workers): Promise<void> {
   await Promise.all(steps)
 }
 
-async function allHealthy(althing: Althing, count: number): Promise<void> {
+async function allHealthy(althing: Althing, workers: number): Promise<void> {
   const are = async (): Promise<boolean> =>
-    (await althing.discovery.instances('shop')).filter(isEligible).length === count
+    (await althing.discovery.instances('shop')).filter(isEligible).length === workers
   if (!(await pollUntil(world, are, { everyMs: 100, timeoutMs: 60_000 })))
     throw new Error('the workers did not become healthy within 60 s')
 }
@@ -96,40 +112,46 @@ async function noneLeft(althing: Althing): Promise<void> {
   await pollUntil(world, areGone, { everyMs: 100, timeoutMs: 60_000 })
 }
 
-function tableOf(plain: TrafficVerdict, ours: TrafficVerdict): string {
-  const percent = (share: number): string => `${(100 * share).toFixed(2)} %`
-  const ms = (value: number): string => `${value.toFixed(1)} ms`
-  const row = (
-    name: string,
-    show: (verdict: TrafficVerdict) => string,
-    goal = '',
-    isMet = true,
-  ): string[] => [name, show(plain), show(ours), goal, goal === '' ? '' : isMet ? 'yes' : 'NO']
+function comparisonOf(plain: TrafficVerdict, ours: TrafficVerdict): Comparison {
+  const row = rowsOf([plain], ours)
+  const ms = (value: number): string => `${formatNumber(value)} ms`
   const opened = ({ webSockets, webSocketsFailed }: TrafficVerdict): number =>
     1 - webSocketsFailed / webSockets
-  return formatTable(
-    ['', plainGateway.name, ourGateway.name, 'goal', 'met'],
-    [
-      row("stayed on their session's worker", ({ kept }) => percent(kept), '99.00 %', ours.kept >= 0.99),
+  return {
+    summary: { en: 'six workers come, go, crash and hang', zh: '六个工作进程加入、退出、崩溃和挂起' },
+    naive: [{ en: plainGateway.name, zh: 'nginx，轮询' }],
+    rows: [
+      row(
+        main("requests that stay on their session's worker", '留在会话所属工作进程的请求'),
+        ({ kept }) => percent(kept),
+        atLeast(ours.kept, 0.99, percent),
+      ),
       row('  counting workers that ended', ({ keptRaw }) => percent(keptRaw)),
-      row('WebSockets that succeeded', (each) => percent(opened(each)), '99.90 %', opened(ours) >= 0.999),
-      row('  of', ({ webSockets }) => String(webSockets)),
-      row('  broke off later', ({ webSocketsBroken }) => String(webSocketsBroken)),
-      row('failed requests', ({ requestsFailed }) => String(requestsFailed)),
-      row('  of', ({ requests }) => String(requests)),
+      row(
+        main('WebSockets that succeed', '成功的 WebSocket'),
+        (each) => percent(opened(each)),
+        atLeast(opened(ours), 0.999, percent),
+      ),
+      row('  of', ({ webSockets }) => count(webSockets)),
+      row('  broke off later', ({ webSocketsBroken }) => count(webSocketsBroken)),
+      row('failed requests', ({ requestsFailed }) => count(requestsFailed)),
+      row('  of', ({ requests }) => count(requests)),
       row('time of a request, median', ({ msMedian }) => ms(msMedian)),
       row('time of a request, p99', ({ msP99 }) => ms(msP99)),
     ],
-  )
+    method: [...method, ...failuresOf('nginx', plain), ...failuresOf('Althing', ours)],
+  }
 }
 
-function failuresOf(name: string, { failures }: TrafficVerdict): string {
-  if (failures.size === 0) return ''
-  return `Failures with ${name}: ${[...failures].map(([failure, count]) => `${count} x ${failure}`).join(', ')}\n`
+function failuresOf(name: string, { failures }: TrafficVerdict): string[] {
+  if (failures.size === 0) return []
+  return [
+    `Failures with ${name}: ${[...failures].map(([failure, times]) => `${times} × ${failure}`).join(', ')}.`,
+  ]
 }
 
-const method = `
-Six workers (real processes) serve ${load.clients} clients. Meanwhile three join, two leave, two are killed, one hangs and one is slow. Our gateway has the options hangAfter (2 s) and hedgeAfter (1 s), nginx its defaults.
-A request or WebSocket stayed when the worker of the client's call before answered it. Calls whose worker had ended or was told to leave are not counted; the row below counts them as moves.
-A WebSocket succeeded when it opened and its first message was answered within ${load.deadlineMs / 1_000} s. A request failed without a 2xx reply within that time.
-`
+const method = [
+  `Six workers (real processes) serve ${load.clients} clients. Meanwhile three join, two leave, two are killed, one hangs and one is slow. Our gateway has the options hangAfter (2 s) and hedgeAfter (1 s), nginx its defaults.`,
+  `A request or WebSocket stayed when the worker of the client's call before answered it. Calls whose worker had ended or was told to leave are not counted; the row below counts them as moves.`,
+  `A WebSocket succeeded when it opened and its first message was answered within ${load.deadlineMs / 1_000} s. A request failed without a 2xx reply within that time.`,
+]
