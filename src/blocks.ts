@@ -1,3 +1,4 @@
+import { actorRequirements, ActorService } from './actors/actor-service.ts'
 import { cacheRequirements, CacheService } from './cache/cache-service.ts'
 import { computeRequirements, ComputeService } from './compute/compute-service.ts'
 import type { OpenMachine } from './compute/workers/machine.ts'
@@ -150,6 +151,11 @@ export const blocks = {
   compute: {
     needs: computeRequirements,
     create: (parts) => new ComputeService(parts),
+  },
+  /** Durable objects that are called by id, with one active copy each. */
+  actors: {
+    needs: actorRequirements,
+    create: (parts) => new ActorService(parts),
   },
   /** WebSocket sessions that go on when their worker ends. */
   sessions: {

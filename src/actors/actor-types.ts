@@ -67,7 +67,8 @@ export interface ActorHost extends AsyncDisposable {
 }
 
 /** All actors of one name. Every id names an actor, which needs no memory while it sleeps. */
-export interface Actors<Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>> {
+export interface Actors<Methods extends Readonly<Record<string, (self: never, input: never) => unknown>>>
+  extends AsyncDisposable {
   readonly name: string
   /** Resolves once all that the method changed or saw is stored. Rejects with what the method threw. */
   call<Name extends keyof Methods & string>(
@@ -79,4 +80,27 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
   /** Runs a share of the actors in this process. Without it, this process only calls. */
   host(options?: ActorHostOptions): Promise<ActorHost>
   close(): Promise<void>
+}
+
+export interface ActorHostOverview {
+  /** A process gets a new id with each lease. */
+  readonly id: string
+  readonly program: string
+  readonly address: string
+  readonly partitions: number
+  /** Up to a few seconds old. */
+  readonly awake: number
+}
+
+export interface ActorKindOverview {
+  readonly name: string
+  readonly prefix: string
+  readonly partitions: number
+  /** Partitions without a host. Calls to their actors wait. */
+  readonly unowned: number
+  readonly awake: number
+  /** Tells that are stored and not yet carried out. */
+  readonly tells: number
+  /** The oldest first. */
+  readonly hosts: readonly ActorHostOverview[]
 }

@@ -8,7 +8,7 @@ const blockRows = [
   ['ids', 'membership', 'traffic'],
   ['messaging'],
   ['cache', 'migration', 'transactions', 'files', 'shards'],
-  ['compute', 'streams'],
+  ['actors', 'compute', 'streams'],
 ]
 const blocks = blockRows.flat()
 const foundation = ['base', 'contracts']

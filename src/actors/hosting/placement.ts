@@ -1,0 +1,29 @@
+import type { View } from '../directory.ts'
+
+export interface Moves {
+  readonly claim: readonly number[]
+  readonly release: readonly number[]
+}
+
+/** A joining host gets its share in steps of an eighth of all partitions, so that few actors must wake at once. */
+const stepCount = 8
+
+/**
+ * What one host does next to even out the partitions. Hosts with the same view agree, so they do not compete for a partition. Only free partitions and those
+ * beyond a host's share move.
+ */
+export function planMoves({ hosts, owners }: View, self: string): Moves {
+  const owned = new Map(hosts.map(({ id }) => [id, [] as number[]]))
+  const free: number[] = []
+  for (const [partition, owner] of owners.entries()) (owned.get(owner?.host.id ?? '') ?? free).push(partition)
+  let step = free.length > 0 ? 0 : Math.ceil(owners.length / stepCount)
+  for (const [rank, { id }] of hosts.entries()) {
+    const share = Math.floor(owners.length / hosts.length) + (rank < owners.length % hosts.length ? 1 : 0)
+    const own = owned.get(id) ?? []
+    const claim = free.splice(0, Math.max(0, share - own.length))
+    const release = own.slice(share, share + step)
+    if (id === self) return { claim, release }
+    step -= release.length
+  }
+  return { claim: [], release: [] }
+}

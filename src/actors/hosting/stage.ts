@@ -1,0 +1,311 @@
+import { errorText } from '../../base/error-text.ts'
+import { refusal } from '../../contracts/errors.ts'
+import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
+import type { AnyState } from '../actor-kind.ts'
+import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
+import { messageJson } from '../wire.ts'
+import { Cell, type Partition } from './cell.ts'
+import { Loader } from './loader.ts'
+import { receiptLine, receiptName } from './receipts.ts'
+import { Turn, type TurnRules } from './turn.ts'
+import { type Answer, fitsBeside, Write } from './write.ts'
+import { Writer } from './writer.ts'
+
+export interface StageOptions {
+  readonly host: string
+  readonly lease: KeptLease
+  readonly signal: AbortSignal
+  readonly rules: TurnRules
+  readonly awakeMax: number
+  lost(why: string): void
+}
+
+/** A method or a `wake` that has returned a promise. */
+export interface Running {
+  readonly cell: Cell
+  readonly request: Request | undefined
+  readonly sinceMs: number
+}
+
+const nothing = { operations: 0, bytes: 0, receiptBytes: 0 }
+/** So many go to sleep in one turn of the event loop, at most. */
+const sleepsMax = 10_000
+
+/** The awake actors of one host. It wakes them, runs one method of each at a time, and puts them to sleep. */
+export class Stage {
+  readonly running = new Set<Running>()
+  readonly #parts: ActorParts
+  readonly #options: StageOptions
+  readonly #writer: Writer
+  readonly #loader: Loader
+  /** In the order of the ticks of their last use. */
+  readonly #cells = new Map<string, Cell>()
+  #queuedCount = 0
+  #tick = 0
+
+  constructor(parts: ActorParts, options: StageOptions) {
+    const { host, lease, signal, lost } = options
+    this.#parts = parts
+    this.#options = options
+    this.#writer = new Writer(parts, {
+      host,
+      lease: lease.id,
+      signal,
+      lost,
+      refused: (cell) => this.#drop(cell),
+    })
+    this.#loader = new Loader(parts, {
+      signal,
+      loaded: (cell, state) => this.#wake(cell, state),
+      failed: (cell, error) => this.#drop(cell, error),
+    })
+  }
+
+  get awake(): number {
+    return this.#cells.size
+  }
+
+  deliver(request: Request, partition: Partition): void {
+    const cell = this.#cells.get(request.id)
+    const overload = this.#overload(cell)
+    if (overload !== undefined) return request.refuse(refusal('overloaded', overload))
+    if (cell === undefined) return this.#enqueue(this.#admit(request.id, partition), request)
+    if (cell.usedTick !== this.#tick) {
+      cell.usedTick = this.#tick
+      this.#cells.delete(cell.id)
+      this.#cells.set(cell.id, cell)
+    }
+    if (cell.phase !== 'idle' || cell.mailbox !== undefined) return this.#enqueue(cell, request)
+    this.#run(cell, request)
+    this.#runQueued(cell)
+  }
+
+  /** Puts idle actors to sleep, and gives up methods that never end. */
+  tick(idleTicks: number): void {
+    this.#tick++
+    this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    for (const running of this.running) {
+      const { cell, request, sinceMs } = running
+      if (nowMs - sinceMs < actorLimits.methodMsMax || cell.lastWrite !== undefined) continue
+      const what = `'${request?.method ?? 'wake'}' of the actor '${cell.id}'`
+      const error = refusal(
+        'timeout',
+        `${what} did not end within ${actorLimits.methodMsMax} ms, and was given up`,
+      )
+      this.#warn('a method of an actor was given up', cell, error)
+      this.running.delete(running)
+      request?.refuse(error)
+      this.#drop(cell, request === undefined ? error : undefined)
+    }
+  }
+
+  /** Discards a method of a closed partition. Its call runs again at the next owner. */
+  abandon(running: Running): void {
+    if (this.running.delete(running)) running.request?.again(false)
+  }
+
+  /** Ends the actors of closed partitions. Their writes must have been stored. */
+  dropClosed(): void {
+    for (const cell of this.#cells.values()) if (!cell.partition.isOpen) this.#drop(cell)
+  }
+
+  close(): void {
+    this.#loader.close()
+    this.#writer.close()
+    for (const cell of this.#cells.values()) this.#drop(cell)
+  }
+
+  #overload(cell: Cell | undefined): string | undefined {
+    const { callsMax, mailboxMax, unstoredBytesMax } = actorLimits
+    if (this.#queuedCount + this.#writer.waitingCount >= callsMax)
+      return `${callsMax} calls wait at the actor's host`
+    if (this.#writer.unstoredBytes >= unstoredBytesMax) return `${unstoredBytesMax} bytes wait for the store`
+    if ((cell?.mailbox?.length ?? 0) >= mailboxMax)
+      return `${mailboxMax} calls wait for the actor '${cell?.id}'`
+    return undefined
+  }
+
+  #admit(id: string, partition: Partition): Cell {
+    const { awakeMax } = this.#options
+    const excess = this.#cells.size + 1 - awakeMax
+    // Several at once: the search for the oldest passes the gaps that the last ones left.
+    if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick)
+    const cell = new Cell(id, partition, this.#parts.kind.defaults, this.#tick)
+    this.#cells.set(id, cell)
+    this.#loader.add(cell)
+    return cell
+  }
+
+  #sleepOldest(count: number, usedTickMax: number): void {
+    let left = count
+    let looks = count + 1_000
+    for (const cell of this.#cells.values()) {
+      if (left === 0 || looks-- === 0 || cell.usedTick > usedTickMax) return
+      if (cell.phase !== 'idle' || cell.lastWrite !== undefined || cell.mailbox !== undefined) continue
+      this.#drop(cell)
+      left--
+    }
+  }
+
+  #enqueue(cell: Cell, request: Request): void {
+    this.#queuedCount++
+    if (cell.mailbox === undefined) cell.mailbox = [request]
+    else cell.mailbox.push(request)
+  }
+
+  #wake(cell: Cell, state: AnyState): void {
+    if (cell.phase !== 'waking') return
+    if (!cell.partition.isOpen || !this.#options.lease.isValid) return this.#drop(cell)
+    cell.state = state
+    const awoke = (memory: unknown): void => {
+      cell.memory = memory
+      if (cell.phase === 'gone') return this.#saySleep(cell)
+      cell.phase = 'idle'
+      this.#runQueued(cell)
+    }
+    let memory: unknown
+    try {
+      memory = this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token })
+    } catch (error) {
+      return this.#drop(cell, error)
+    }
+    if (!isThenable(memory)) return awoke(memory)
+    const running = this.#note(cell, undefined)
+    Promise.resolve(memory)
+      .finally(() => this.running.delete(running))
+      .then(awoke, (error: unknown) => this.#drop(cell, error))
+  }
+
+  #note(cell: Cell, request: Request | undefined): Running {
+    const running = { cell, request, sinceMs: this.#parts.world.clock.monotonicMs() }
+    this.running.add(running)
+    return running
+  }
+
+  #runQueued(cell: Cell): void {
+    while (cell.phase === 'idle' && cell.mailbox !== undefined) {
+      const request = cell.mailbox.shift() as Request
+      if (cell.mailbox.length === 0) cell.mailbox = undefined
+      this.#queuedCount--
+      if (request.deadlineMs <= this.#parts.world.clock.monotonicMs()) request.again(false)
+      else this.#run(cell, request)
+    }
+  }
+
+  #run(cell: Cell, request: Request): void {
+    // While the lease holds, no other host can have changed the actor. So a read needs no store.
+    if (!cell.partition.isOpen || !this.#options.lease.isValid) return request.again(false)
+    if (request.isRepeat || request.key !== undefined) {
+      const json = cell.partition.receipts.get(receiptName(request))
+      if (json !== undefined) {
+        const value: unknown = json === '' ? undefined : JSON.parse(json)
+        return this.#writer.answer(cell, { request, isThrown: false, value, json, receipt: undefined })
+      }
+    }
+    const method = this.#parts.kind.methods.get(request.method)
+    if (method === undefined)
+      return request.refuse(refusal('not-found', `the actor's host has no method '${request.method}'`))
+    const turn = new Turn(cell, this.#options.rules)
+    cell.phase = 'busy'
+    let result: unknown
+    try {
+      result = request.around(() => method(turn, request.input))
+    } catch (error) {
+      return this.#finish(cell, request, turn, true, error)
+    }
+    if (!isThenable(result)) return this.#finish(cell, request, turn, false, result)
+    const running = this.#note(cell, request)
+    const end = (isThrown: boolean, value: unknown): void => {
+      if (!this.running.delete(running)) return void Turn.end(turn)
+      this.#finish(cell, request, turn, isThrown, value)
+      this.#runQueued(cell)
+    }
+    Promise.resolve(result).then(
+      (value) => end(false, value),
+      (error: unknown) => end(true, error),
+    )
+  }
+
+  #finish(cell: Cell, request: Request, turn: Turn, isThrown: boolean, value: unknown): void {
+    const write = Turn.end(turn)
+    if (cell.phase === 'gone') return request.again(false)
+    let answer: Answer = { request, isThrown, value, json: undefined, receipt: undefined }
+    if (!isThrown && (write ?? request.key ?? request.mailKey) !== undefined) {
+      try {
+        answer = this.#keep(write ?? new Write(cell), request, value)
+        cell.state = turn.state
+      } catch (error) {
+        answer = { ...answer, isThrown: true, value: error }
+      }
+    }
+    if (answer.isThrown && request.mailKey !== undefined) this.#keep(new Write(cell), request, undefined)
+    cell.phase = 'idle'
+    this.#writer.answer(cell, answer)
+  }
+
+  /** Hands the changes of a call to the writer, with what keeps the call from running twice. Throws before it changes anything. */
+  #keep(write: Write, request: Request, value: unknown): Answer {
+    const { index, receipts } = write.cell.partition
+    const json = request.mailKey === undefined ? messageJson('the result', value) : ''
+    const receipt = request.mailKey === undefined ? receiptName(request) : undefined
+    if (receipt === undefined) write.put(request.mailKey as string, undefined)
+    else {
+      const line = receiptLine(index, receipt, json)
+      write.addReceipts(line, Buffer.byteLength(line))
+    }
+    const { room } = this.#writer
+    if (!fitsBeside(write, nothing, room)) {
+      throw refusal(
+        'too-large',
+        `'${request.method}' stores ${write.operations} parts and tells in ${write.bytes} bytes, its result included; ` +
+          `one call may store ${room.operations} in ${room.bytes} bytes, with a result of ${room.receiptBytes}`,
+      )
+    }
+    if (receipt !== undefined) receipts.set(receipt, json)
+    this.#writer.add(write)
+    return { request, isThrown: false, value, json, receipt }
+  }
+
+  /** Its waiting calls fail with the error, or are sent again if there is none. */
+  #drop(cell: Cell, error?: unknown): void {
+    const { phase, mailbox = [] } = cell
+    if (phase === 'gone') return
+    cell.phase = 'gone'
+    cell.mailbox = undefined
+    this.#cells.delete(cell.id)
+    this.#queuedCount -= mailbox.length
+    if (phase !== 'idle') for (const running of this.running) if (running.cell === cell) this.abandon(running)
+    for (const request of mailbox) {
+      if (error === undefined) request.again(false)
+      else request.refuse(error)
+    }
+    if (phase !== 'waking') this.#saySleep(cell)
+  }
+
+  #saySleep(cell: Cell): void {
+    const warn = (error: unknown): void => this.#warn("an actor's sleep function failed", cell, error)
+    try {
+      const result: unknown = this.#parts.kind.sleep?.({
+        id: cell.id,
+        state: cell.state,
+        memory: cell.memory,
+      })
+      if (isThenable(result)) result.then(undefined, warn)
+    } catch (error) {
+      warn(error)
+    }
+  }
+
+  #warn(message: string, { id }: Cell, error: unknown): void {
+    this.#parts.world.logger.log('warn', message, {
+      actors: this.#parts.kind.name,
+      id,
+      error: errorText(error),
+    })
+  }
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === 'object' && typeof (value as PromiseLike<unknown> | null)?.then === 'function'
+}

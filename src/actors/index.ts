@@ -1,0 +1,3 @@
+/** Actors: durable objects that are called by id, with one active copy each. Programs get the service as `althing.actors`. */
+export { actorRequirements, ActorService, type ActorServiceOptions } from './actor-service.ts'
+export type * from './actor-types.ts'
