@@ -29,4 +29,13 @@ export class CallLimit {
       await asked
     }
   }
+
+  /** Answers at once: 0 if the call was taken, else the milliseconds to wait. A shared limit refuses while it fetches its next portion. */
+  tryTake(key?: string): number {
+    const nowMs = this.#world.clock.monotonicMs()
+    const tokens = this.#limit.of(key)
+    const waitMs = tokens.take(nowMs)
+    if (waitMs > 0) void tokens.ask?.(nowMs)
+    return waitMs
+  }
 }

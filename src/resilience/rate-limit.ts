@@ -48,20 +48,29 @@ export class PolicyLimit {
     this.waitMs = waitMs
   }
 
-  /** The key that was not used for the longest time is forgotten when there are too many. */
+  /** The keys that were not used for the longest time are forgotten when there are too many. */
   of(key: string | undefined): RateLimit {
     if (key === undefined) return this.limit
     const limit = this.#byKey.get(key) ?? this.#create(key)
     // The last in a map is the newest.
     this.#byKey.delete(key)
     this.#byKey.set(key, limit)
-    if (this.#byKey.size > limitKeysMax) this.#byKey.delete(this.#byKey.keys().next().value as string)
+    if (this.#byKey.size > limitKeysMax) this.#forgetOldest()
     return limit
+  }
+
+  /** Several at once: to find a map's first key, V8 walks over all that were deleted before it. */
+  #forgetOldest(): void {
+    for (const key of this.#byKey.keys()) {
+      if (this.#byKey.size <= limitKeysMax - keysForgottenAtOnce) return
+      this.#byKey.delete(key)
+    }
   }
 }
 
 /** Keys that a process remembers. */
 export const limitKeysMax = 10_000
+const keysForgottenAtOnce = 200
 
 /** The store must answer well within the life of a chunk. */
 const sharedEveryMsMin = 1_000
