@@ -19,6 +19,7 @@ export class ActorKind {
   readonly prefix: string
   /** `undefined`: the number that the store has, or the default. */
   readonly partitions: number | undefined
+  readonly watched: readonly string[]
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
@@ -29,7 +30,7 @@ export class ActorKind {
   constructor(name: string, options: AnyOptions) {
     this.name = name
     this.keys = new ActorKeys(name)
-    assertKnownOptions(options, ['state', 'methods', 'wake', 'sleep', 'prefix', 'partitions'])
+    assertKnownOptions(options, ['state', 'methods', 'wake', 'sleep', 'prefix', 'partitions', 'watched'])
     const {
       state,
       methods,
@@ -44,6 +45,10 @@ export class ActorKind {
     this.partitions =
       partitions === undefined ? undefined : wholeNumber('partitions', partitions, 1, partitionsMax)
     this.parts = new Map(partNames(state).map((part) => [part, byteStringFromText(`${prefix}${part}/`)]))
+    const { watched = [] } = options
+    if (!Array.isArray(watched) || !watched.every((part) => this.parts.has(part)))
+      throw invalidArgument('watched', watched, `a list of parts: ${[...this.parts.keys()].join(', ')}`)
+    this.watched = [...watched]
     this.defaults = frozenJson('state', { ...state })
     if (!isRecord(methods)) throw invalidArgument('methods', methods, 'an object of functions')
     this.methods = new Map(Object.entries(methods))

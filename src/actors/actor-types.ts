@@ -31,6 +31,8 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly sleep?: (self: Pick<Actor<State, Memory>, 'id' | 'state' | 'memory'>) => void
   /** A part lies at `PREFIX PART/ID` as JSON, where others may read and watch it. Default `/actors/NAME/`. */
   readonly prefix?: string
+  /** Watchers see every value of these parts, at one write for each. Of other parts, values in quick succession may be stored as the last one. */
+  readonly watched?: readonly (keyof State & string)[]
   /** Actors move between hosts in this many groups. Fixed at the first use of a name. Default 64. */
   readonly partitions?: number
 }

@@ -52,11 +52,12 @@ export class Turn implements Actor<AnyState, unknown> {
   }
 
   set(part: string, value: unknown): void {
-    const { parts, defaults } = this.#rules.kind
+    const { parts, defaults, watched } = this.#rules.kind
     const start = parts.get(part)
     if (start === undefined) throw invalidArgument('part', part, `one of ${[...parts.keys()].join(', ')}`)
     const json = value === undefined ? undefined : JSON.stringify(frozenJson(part, value))
     this.#put(`the part '${part}'`, start + byteStringFromText(this.id), json)
+    if (watched.includes(part)) (this.#write as Write).isWatched = true
     const state = { ...this.#state }
     state[part] = value === undefined ? defaults[part] : value
     this.#state = Object.freeze(state)

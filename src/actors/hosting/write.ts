@@ -57,6 +57,8 @@ export class Write implements Size {
   isSealed = false
   /** The store refused a batch with it, so it goes by itself. */
   isAlone = false
+  /** It sets a part whose every value must reach the store. */
+  isWatched = false
   /** The same actor's next write, which starts when this one is stored. */
   next: Write | undefined
 
@@ -82,7 +84,12 @@ export class Write implements Size {
     this.bytes += bytes
   }
 
+  mayAbsorb(later: Write): boolean {
+    return !this.isSealed && !(this.isWatched && later.isWatched)
+  }
+
   absorb(later: Write): void {
+    this.isWatched ||= later.isWatched
     for (const [key, value] of later.values) this.put(key, value)
     this.addReceipts(later.receipts, later.receiptBytes)
   }

@@ -65,7 +65,7 @@ export class Writer {
   add(write: Write): void {
     const { cell } = write
     const last = cell.lastWrite
-    if (last !== undefined && !last.isSealed && fitsBeside(last, write, this.room)) {
+    if (last?.mayAbsorb(write) === true && fitsBeside(last, write, this.room)) {
       this.unstoredBytes -= last.bytes
       last.absorb(write)
       this.unstoredBytes += last.bytes
