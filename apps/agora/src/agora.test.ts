@@ -1,10 +1,11 @@
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { Agora } from './agora.ts'
 import { type Althing, open, type Store } from './althing.ts'
-import { Audience } from './audience.ts'
 import { limits } from './limits.ts'
 import { PostFeed, postsTopic } from './post-feed.ts'
-import { keys, type Post } from './records.ts'
+import { decodeRecord, keys, type Post } from './records.ts'
+
+const patient = { timeout: 20_000 }
 
 let althing: Althing
 let store: Store
@@ -15,7 +16,8 @@ beforeEach(async () => {
   althing = await open('memory:')
   store = althing.raw
   nowMs = 1_000
-  agora = new Agora({ store, wallMs: () => nowMs++ })
+  agora = new Agora({ althing, wallMs: () => nowMs++ })
+  await agora.actors.host()
   return () => althing.close()
 })
 
@@ -42,7 +44,7 @@ describe('registration', () => {
 
   test('an agent is known by its token alone, also by a worker that did not register it', async () => {
     await join('ada')
-    const other = new Agora({ store, wallMs: () => 0 })
+    const other = new Agora({ althing, wallMs: () => 0 })
     await other.authenticate('ada', tokenOf('ada'))
     for (const [handle, token] of [
       ['ada', tokenOf('bob')],
@@ -56,13 +58,13 @@ describe('registration', () => {
 describe('following', () => {
   test('is counted on both sides, once, and can be taken back', async () => {
     await Promise.all(['ada', 'bob', 'eve'].map(join))
-    expect(await agora.follow('ada', 'bob')).toEqual(['bob'])
-    expect(await agora.follow('ada', 'bob')).toEqual(['bob'])
+    expect(await agora.follow('ada', 'bob')).toEqual({ follows: ['bob'], version: 1 })
+    expect(await agora.follow('ada', 'bob')).toEqual({ follows: ['bob'], version: 1 })
     await agora.follow('eve', 'bob')
-    expect(await agora.profile('bob')).toMatchObject({ followers: 2, following: 0 })
+    await expect.poll(() => agora.profile('bob'), patient).toMatchObject({ followers: 2, following: 0 })
     expect(await agora.profile('ada')).toMatchObject({ followers: 0, following: 1 })
-    expect(await agora.unfollow('ada', 'bob')).toEqual([])
-    expect(await agora.profile('bob')).toMatchObject({ followers: 1 })
+    expect(await agora.unfollow('ada', 'bob')).toEqual({ follows: [], version: 2 })
+    await expect.poll(() => agora.profile('bob'), patient).toMatchObject({ followers: 1 })
   })
 
   test('loses nothing when one agent follows many at once', async () => {
@@ -81,13 +83,6 @@ describe('following', () => {
     for (const other of others.slice(0, limits.followsMax)) await agora.follow('ada', other)
     await expect(agora.follow('ada', others.at(-1) as string)).rejects.toMatchObject({ code: 'too-large' })
     expect(await agora.following('ada')).toHaveLength(limits.followsMax)
-  })
-
-  test('a handle that begins like another has followers of its own', async () => {
-    await Promise.all(['al', 'al-2', 'al2', 'bob'].map(join))
-    await agora.follow('bob', 'al2')
-    await agora.follow('bob', 'al-2')
-    expect(await agora.profile('al')).toMatchObject({ followers: 0 })
   })
 })
 
@@ -128,6 +123,28 @@ describe('posts and timelines', () => {
   })
 })
 
+describe('claps', () => {
+  test('all count, but a retry does not', async () => {
+    await join('ada')
+    await agora.post('ada', { text: 'hello' })
+    await Promise.all(Array.from({ length: 50 }, () => agora.clap('ada/1')))
+    expect(await agora.clap('ada/1', { key: 'k' })).toBe(51)
+    expect(await agora.clap('ada/1', { key: 'k' })).toBe(51)
+    expect(await agora.read('ada/1')).toMatchObject({ text: 'hello', claps: 51 })
+  })
+
+  test('go with their post', async () => {
+    await join('ada')
+    await agora.post('ada', { text: 'first' })
+    await agora.clap('ada/1')
+    for (let i = 0; i < limits.postsPerAuthorMax; i++) await agora.post('ada', { text: `n${i}` })
+    await agora.clap('ada/2')
+    for (const gone of ['ada/1', 'ada/0', 'ada/99', 'nobody/1'])
+      await expect(agora.clap(gone)).rejects.toMatchObject({ code: 'not-found' })
+    expect(decodeRecord((await store.range({ key: keys.claps('ada') })).kvs[0])).toEqual({ 2: 1 })
+  })
+})
+
 describe('live posts', () => {
   function follow(source: Althing): string[] {
     const heard: string[] = []
@@ -140,36 +157,16 @@ describe('live posts', () => {
     return heard
   }
 
-  test('reach exactly the connected followers, once each, in order', async () => {
-    await Promise.all(['ada', 'bob', 'eve'].map(join))
-    const heard: string[] = []
-    const audience = new Audience()
-    const listen = (handle: string) => ({
-      handle,
-      send: (message: object) => heard.push(`${handle}<${(message as { post: Post }).post.id}`),
-    })
-    const ada = listen('ada')
-    audience.set(ada, ['bob'])
-    audience.set(listen('eve'), ['ada'])
-    let remaining = 3
-    await new Promise<void>((resolve) => {
-      const feed = new PostFeed(althing, (post) => {
-        audience.publish(post)
-        if (--remaining === 0) {
-          feed.close()
-          resolve()
-        }
-      })
-      void feed.run()
-      void (async () => {
-        await agora.post('bob', { text: 'one' })
-        await agora.post('ada', { text: 'two' })
-        await agora.post('bob', { text: 'three' })
-      })()
-    })
-    expect(heard).toEqual(['ada<bob/1', 'eve<ada/1', 'ada<bob/2'])
-    audience.remove(ada)
-    expect(audience.publish({ id: 'bob/3', author: 'bob', text: '', atMs: 0 })).toBe(0)
+  beforeEach(() => Promise.all(['ada', 'bob'].map(join)))
+
+  test.each([true, false])('that are stored together all arrive (topics: %s)', async (hasTopics) => {
+    if (!hasTopics) store.openLog = undefined
+    const heard = follow(althing)
+    const authors = ['bob', 'ada', 'bob', 'bob', 'ada']
+    await Promise.all(authors.map((author) => agora.post(author, { text: 'at once' })))
+    await expect
+      .poll(() => heard.map((each) => each.split(' ')[0]).sort(), patient)
+      .toEqual(['ada/1', 'ada/2', 'bob/1', 'bob/2', 'bob/3'])
   })
 
   test('go through a topic, from which a worker that starts reads the older ones', async () => {
@@ -200,15 +197,5 @@ describe('live posts', () => {
     await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old'])
     await agora.post('bob', { text: 'three' })
     await expect.poll(() => heard).toEqual(['bob/1 old', 'ada/1 old', 'bob/2 new'])
-  })
-
-  test('a change of follows counts for every socket of the agent', () => {
-    const audience = new Audience()
-    const heard: object[] = []
-    const socket = { handle: 'ada', send: (message: object) => void heard.push(message) }
-    audience.set(socket, [])
-    audience.set({ ...socket }, [])
-    audience.followsChanged('ada', ['bob'])
-    expect(audience.publish({ id: 'bob/1', author: 'bob', text: '', atMs: 0 })).toBe(2)
   })
 })

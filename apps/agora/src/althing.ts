@@ -1,8 +1,10 @@
 /** All that Agora takes from Althing. */
-export { AlthingError, isAlthingError, open } from 'althing'
+export { AlthingError, isAlthingError, open, trace } from 'althing'
 export { createMiddleware } from 'althing/hono'
 export { aggregates } from 'althing/streams'
 export type { Aggregate, Flow, WindowResult } from 'althing/streams'
+export type { Actor, ActorHost, ActorHostOptions, Actors } from 'althing/actors'
+export type { CallLimit } from 'althing/resilience'
 export type { Topic } from 'althing/messaging'
 export type { Althing, ErrorCode, KeyValue, Operation, Store, TxnRequest } from 'althing'
 export type { Registration as ServiceRegistration, ServiceInstance } from 'althing/coordination'

@@ -1,66 +1,194 @@
-import type { Post } from './records.ts'
+import type { Following } from './agent.ts'
+import { limits } from './limits.ts'
+import { newestFirst, type Post, splitPostId } from './records.ts'
 
-/** An agent's open socket. */
-export interface Listener {
-  readonly handle: string
-  send(message: object): void
+/** A post as all inboxes and connections of a worker share it: encoded once. */
+export interface SharedPost extends Pick<Post, 'id' | 'atMs'> {
+  readonly number: number
+  readonly json: string
 }
 
-/** Who of the agents connected here hears whom. */
+/** A connection: the socket of one agent, or a link of many. */
+export interface Listener {
+  hear(post: SharedPost, handle: string): void
+}
+
+/** An agent that is connected to this worker. */
+interface Member {
+  readonly handle: string
+  listeners: readonly Listener[]
+  /** Itself, and those it follows. */
+  authors: readonly Author[]
+  /** Of its follows. */
+  version: number
+  /** Its timeline, newest first. `undefined` until it is read, and after a change of follows. */
+  inbox: SharedPost[] | undefined
+}
+
+/** An agent whose posts some member gets. */
+interface Author {
+  readonly handle: string
+  readonly members: Member[]
+  /** Newest first. */
+  posts: readonly SharedPost[]
+  /** Until its feed has been read, `posts` has only those that came since. */
+  isWhole: boolean
+}
+
+export type ReadFeeds = (authors: readonly string[]) => Promise<(readonly Post[])[]>
+
+const noPosts: readonly SharedPost[] = []
+
+/** The agents that are connected here, with their inboxes. Each post fans out to those that follow its author. */
 export class Audience {
-  readonly #byAuthor = new Map<string, Set<Listener>>()
-  readonly #follows = new Map<Listener, readonly string[]>()
+  readonly #members = new Map<string, Member>()
+  readonly #authors = new Map<string, Author>()
+  readonly #readFeeds: ReadFeeds
+
+  constructor(readFeeds: ReadFeeds) {
+    this.#readFeeds = readFeeds
+  }
 
   get size(): number {
-    return this.#follows.size
+    return this.#members.size
   }
 
-  /** Some of the agents that are connected, those first that have been so for longest. */
-  handles(count: number): string[] {
-    const handles = new Set<string>()
-    for (const { handle } of this.#follows.keys()) {
-      if (handles.size >= count) break
-      handles.add(handle)
+  has(handle: string): boolean {
+    return this.#members.has(handle)
+  }
+
+  /** Those that have been connected for longest come first. */
+  handles(): IterableIterator<string> {
+    return this.#members.keys()
+  }
+
+  add(handle: string, following: Following, listener: Listener): void {
+    const member = this.#members.get(handle) ?? {
+      handle,
+      listeners: [],
+      authors: [],
+      version: -1,
+      inbox: undefined,
     }
-    return [...handles]
+    this.#members.set(handle, member)
+    member.listeners = member.listeners.concat(listener)
+    this.followsChanged(handle, following)
   }
 
-  /** Adds the listener, or changes whom it hears. */
-  set(listener: Listener, authors: readonly string[]): void {
-    this.#leaveAll(listener)
-    this.#follows.set(listener, authors)
-    for (const author of authors) {
-      const listeners = this.#byAuthor.get(author) ?? new Set()
-      listeners.add(listener)
-      this.#byAuthor.set(author, listeners)
-    }
+  remove(handle: string, listener: Listener): void {
+    const member = this.#members.get(handle)
+    if (member === undefined) return
+    member.listeners = member.listeners.filter((each) => each !== listener)
+    if (member.listeners.length > 0) return
+    this.#members.delete(handle)
+    this.#setAuthors(member, [])
   }
 
-  /** The agent follows others now: all of its sockets here hear them. */
-  followsChanged(handle: string, authors: readonly string[]): void {
-    for (const listener of [...this.#follows.keys()])
-      if (listener.handle === handle) this.set(listener, authors)
+  /** Does nothing if the agent is not here, or if a newer version is known. */
+  followsChanged(handle: string, { follows, version }: Following): void {
+    const member = this.#members.get(handle)
+    if (member === undefined || version <= member.version) return
+    member.version = version
+    this.#setAuthors(member, [handle, ...follows])
   }
 
-  remove(listener: Listener): void {
-    this.#leaveAll(listener)
-    this.#follows.delete(listener)
+  /** Puts the post into the inboxes, unless it is there. */
+  deliver(post: Post): SharedPost | undefined {
+    const author = this.#authors.get(post.author)
+    if (author === undefined) return undefined
+    const known = author.posts.find(({ id }) => id === post.id)
+    if (known !== undefined) return known
+    const shared = share(post)
+    keep(author, [shared])
+    if (author.posts.includes(shared))
+      for (const { inbox } of author.members) if (inbox !== undefined) insert(inbox, shared)
+    return shared
   }
 
-  /** Number of listeners that were sent the post. */
+  /** Delivers the post, and pushes it to the author's followers. Returns the number of pushes. */
   publish(post: Post): number {
-    const listeners = this.#byAuthor.get(post.author)
-    if (listeners === undefined) return 0
-    const message = { type: 'post', post }
-    for (const listener of listeners) listener.send(message)
-    return listeners.size
+    const shared = this.deliver(post)
+    if (shared === undefined) return 0
+    let pushed = 0
+    for (const { handle, listeners } of this.#authors.get(post.author)?.members ?? []) {
+      if (handle === post.author) continue
+      for (const listener of listeners) listener.hear(shared, handle)
+      pushed += listeners.length
+    }
+    return pushed
   }
 
-  #leaveAll(listener: Listener): void {
-    for (const author of this.#follows.get(listener) ?? []) {
-      const listeners = this.#byAuthor.get(author)
-      listeners?.delete(listener)
-      if (listeners?.size === 0) this.#byAuthor.delete(author)
+  /** Takes a post out of all inboxes. */
+  withdraw(postId: string): void {
+    const author = this.#authors.get(splitPostId(postId).author)
+    if (author === undefined) return
+    author.posts = author.posts.filter(({ id }) => id !== postId)
+    for (const member of author.members) member.inbox = undefined
+  }
+
+  /** The newest posts of a member's inbox as a JSON array. `undefined` until {@link fill} has been called. */
+  timeline(handle: string, limit: number): string | undefined {
+    const inbox = this.#members.get(handle)?.inbox
+    if (inbox === undefined) return undefined
+    let text = inbox[0]?.json ?? ''
+    for (let i = 1; i < Math.min(limit, inbox.length); i++) text += `,${(inbox[i] as SharedPost).json}`
+    return `[${text}]`
+  }
+
+  /** Reads only the feeds that no other member has needed. The inbox stays empty if the follows change meanwhile. */
+  async fill(handle: string): Promise<void> {
+    const member = this.#members.get(handle)
+    if (member === undefined) return
+    const { authors } = member
+    const unread = authors.filter(({ isWhole }) => !isWhole)
+    const feeds = unread.length === 0 ? [] : await this.#readFeeds(unread.map((author) => author.handle))
+    for (const [i, author] of unread.entries()) {
+      if (author.isWhole) continue
+      author.isWhole = true
+      const missing = (feeds[i] ?? []).filter((post) => !author.posts.some(({ id }) => id === post.id))
+      if (missing.length > 0) keep(author, missing.map(share))
+    }
+    if (member.authors !== authors) return
+    member.inbox = authors
+      .flatMap(({ posts }) => posts)
+      .sort(newestFirst)
+      .slice(0, limits.timelineMax)
+  }
+
+  #setAuthors(member: Member, handles: readonly string[]): void {
+    const before = member.authors
+    member.authors = handles.map((handle) => {
+      let author = this.#authors.get(handle)
+      if (author === undefined) {
+        author = { handle, members: [member], posts: noPosts, isWhole: false }
+        this.#authors.set(handle, author)
+      } else if (!before.includes(author)) author.members.push(member)
+      return author
+    })
+    member.inbox = undefined
+    for (const author of before) {
+      if (member.authors.includes(author)) continue
+      const { members } = author
+      members[members.indexOf(member)] = members.at(-1) as Member
+      members.pop()
+      if (members.length === 0) this.#authors.delete(author.handle)
     }
   }
+}
+
+function share(post: Post): SharedPost {
+  return { id: post.id, atMs: post.atMs, number: splitPostId(post.id).number, json: JSON.stringify(post) }
+}
+
+function keep(author: Author, posts: readonly SharedPost[]): void {
+  author.posts = [...posts, ...author.posts]
+    .sort((a, b) => b.number - a.number)
+    .slice(0, limits.postsPerAuthorMax)
+}
+
+/** Posts come nearly in order, so the place is found at once. */
+function insert(inbox: SharedPost[], post: SharedPost): void {
+  const older = inbox.findIndex((other) => newestFirst(post, other) < 0)
+  inbox.splice(older < 0 ? inbox.length : older, 0, post)
+  if (inbox.length > limits.timelineMax) inbox.pop()
 }

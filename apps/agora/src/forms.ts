@@ -26,7 +26,9 @@ export const registrationForm = z.strictObject({
   token: z.string().min(limits.tokenLengthMin).max(limits.tokenLengthMax),
 })
 
-export const followForm = z.strictObject({ handle: handleForm })
+export const agentForm = z.strictObject({ handle: handleForm })
+
+export const attachForm = z.strictObject({ as: handleForm, token: z.string().max(limits.tokenLengthMax) })
 
 export const postForm = z.strictObject({
   text: z.string().trim().min(1).max(limits.postLengthMax),
@@ -38,6 +40,8 @@ export const postForm = z.strictObject({
 
 export const timelineForm = z.strictObject({
   limit: z.coerce.number().int().min(1).max(limits.timelineMax).default(50),
+  /** From the inbox of a connected agent, which may lack the posts of the last moment. Default: on links. */
+  cached: z.union([z.boolean(), z.stringbool()]).optional(),
 })
 
 /** What a page wants to see: all posts, or those with one tag. No post has a tag that cannot be. */

@@ -1,35 +1,22 @@
 import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
-import type { Agora } from './agora.ts'
-import { AlthingError, type ErrorCode, isAlthingError } from './althing.ts'
-import type { Audience } from './audience.ts'
-import {
-  followForm,
-  handleForm,
-  parseForm,
-  postForm,
-  profileForm,
-  registrationForm,
-  timelineForm,
-} from './forms.ts'
+import { AlthingError, type ErrorCode } from './althing.ts'
+import { type Core, makePost } from './core-operations.ts'
+import { handleForm, parseForm, postForm, profileForm, registrationForm } from './forms.ts'
+import { type FrontDesk, retryKeyOf } from './front-desk.ts'
 import { limits } from './limits.ts'
+import { type Call, encodeResult, type Operation } from './operations.ts'
 import { assertOwnPage } from './own-page.ts'
 import { addPage } from './page-files.ts'
 import type { Pictures } from './pictures.ts'
-import { type ProfileEdits, sessionHeader } from './profile-edits.ts'
-import type { Readers } from './readers.ts'
-import type { WorkerCounters } from './worker-counters.ts'
+import { sessionHeader } from './profile-edits.ts'
 
-export interface HttpApiOptions {
-  readonly agora: Agora
+export interface HttpApiOptions extends Core {
+  readonly desk: FrontDesk
   readonly pictures: Pictures
-  readonly edits: ProfileEdits
-  readonly audience: Audience
-  readonly readers: Readers
-  readonly counters: WorkerCounters
+  readonly metrics: () => string
   readonly isDraining: () => boolean
-  readonly logError: (error: unknown) => void
   readonly middleware?: MiddlewareHandler | undefined
 }
 
@@ -49,7 +36,7 @@ const readingMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS'])
 
 /** The requests that a worker answers. An agent says who it is with `x-user-id` and `authorization: Bearer TOKEN`. */
 export function createHttpApi(options: HttpApiOptions): Hono {
-  const { audience, readers, counters } = options
+  const { desk, counters } = options
   const api = new Hono()
   api.use(async (context, next) => {
     await next()
@@ -60,84 +47,72 @@ export function createHttpApi(options: HttpApiOptions): Hono {
     limitTo(limits.requestBytesMax),
     limitTo(limits.requestBytesMax + limits.pictureBytesMax),
   ]
-  api.use((context, next) => (hasPicture(context) ? withPicture : plain)(context, next))
-
-  api.use(async (context, next) => {
-    if (!readingMethods.has(context.req.method)) assertOwnPage((name) => context.req.header(name))
-    await next()
+  api.use((context, next) => {
+    if (readingMethods.has(context.req.method)) return next()
+    assertOwnPage((name) => context.req.header(name))
+    return (hasPicture(context) ? withPicture : plain)(context, next)
   })
 
   api.get('/healthz', (context) => context.json({ ok: true, draining: options.isDraining() }))
-  api.get('/metrics', (context) => context.text(counters.render(audience.size, readers.size)))
+  api.get('/metrics', (context) => context.text(options.metrics()))
 
   if (options.middleware !== undefined) api.use(options.middleware)
   addPage(api)
   addAgents(api, options)
-  addFollows(api, options)
-  addPosts(api, options)
+  addPictures(api, options)
+  for (const operation of desk.operations.values()) addOperation(api, operation, options)
 
   api.notFound((context) =>
     replyWith(new AlthingError('not-found', `there is no ${context.req.method} ${context.req.path}`)),
   )
   api.onError((error) => {
-    if (isAlthingError(error)) return replyWith(error)
-    options.logError(error)
-    return replyWith(
-      new AlthingError('internal', 'the worker failed; its log says why', { outcome: 'unknown' }),
-    )
+    const told = desk.errorOf(error)
+    counters.countError(told.code)
+    return replyWith(told)
   })
   return api
 }
 
-function addAgents(api: Hono, { agora, edits, counters }: HttpApiOptions): void {
+function addOperation(api: Hono, operation: Operation, options: HttpApiOptions): void {
+  const [method, path] = operation.route.split(' ') as [string, string]
+  const hasBody = method === 'POST' || method === 'PUT'
+  api.on(method, path, async (context) => {
+    const { req } = context
+    const as = operation.caller === 'agent' ? await callerOf(context, options) : ''
+    const given = hasBody ? await jsonOf(context) : { ...req.query(), ...req.param() }
+    const input =
+      operation.fromHttp === undefined ? given : operation.fromHttp(given as Record<string, string>)
+    const result = await operation.run(parseForm(operation.form, input), callOf(context, operation.name, as))
+    options.counters.countInteraction(operation.name)
+    return context.body(encodeResult(result), operation.status ?? 200, { 'content-type': 'application/json' })
+  })
+}
+
+/** These have no operation: they come before an agent can attach, or answer with a header. */
+function addAgents(api: Hono, options: HttpApiOptions): void {
+  const { agora, edits, counters } = options
   api.post('/agents', async (context) => {
     const { profile, isNew } = await agora.register(parseForm(registrationForm, await jsonOf(context)))
     if (isNew) counters.registrations += 1
     return context.json(profile, isNew ? 201 : 200)
   })
-  api.get('/agents/:handle', async (context) => {
-    const handle = handleOf(context)
-    const [profile, edit] = await Promise.all([
-      agora.profile(handle),
-      edits.get(handle, context.req.header(sessionHeader)),
-    ])
-    return context.json({ ...profile, ...edit })
-  })
   api.put('/profile', async (context) => {
-    const handle = await callerOf(context, agora)
+    const handle = await callerOf(context, options)
     const edit = parseForm(profileForm, await jsonOf(context))
+    await agora.actors.call(handle, 'markEdited')
     context.header(sessionHeader, await edits.set(handle, edit))
     return context.json(edit)
   })
-  api.get('/agents/:handle/posts', async (context) =>
-    context.json({ posts: await agora.postsOf(handleOf(context)) }),
-  )
 }
 
-function addFollows(api: Hono, { agora, audience, counters }: HttpApiOptions): void {
-  api.post('/follows', async (context) => {
-    const handle = await callerOf(context, agora)
-    const following = await agora.follow(handle, parseForm(followForm, await jsonOf(context)).handle)
-    audience.followsChanged(handle, following)
-    counters.follows += 1
-    return context.json({ following })
-  })
-  api.delete('/follows/:handle', async (context) => {
-    const handle = await callerOf(context, agora)
-    const following = await agora.unfollow(handle, handleOf(context))
-    audience.followsChanged(handle, following)
-    return context.json({ following })
-  })
-}
-
-function addPosts(api: Hono, { agora, pictures, counters }: HttpApiOptions): void {
-  api.post('/posts', async (context) => {
-    const handle = await callerOf(context, agora)
-    const { fields, picture } = hasPicture(context)
-      ? await formOf(context)
-      : { fields: await jsonOf(context) }
-    const post = await agora.post(handle, parseForm(postForm, fields), picture)
-    counters.posts += 1
+function addPictures(api: Hono, options: HttpApiOptions): void {
+  const { pictures, counters } = options
+  api.post('/posts', async (context, next) => {
+    if (!hasPicture(context)) return await next()
+    const call = callOf(context, 'post', await callerOf(context, options))
+    const { fields, picture } = await formOf(context)
+    const post = await makePost(options, parseForm(postForm, fields), call, picture)
+    counters.countInteraction('post')
     return context.json(post, 201)
   })
   api.get('/pictures/:handle/:name', async (context) => {
@@ -149,35 +124,33 @@ function addPosts(api: Hono, { agora, pictures, counters }: HttpApiOptions): voi
     }
     return new Response(bytes as Uint8Array<ArrayBuffer>, { headers })
   })
-  api.get('/timeline', async (context) => {
-    const handle = await callerOf(context, agora)
-    const { limit } = parseForm(timelineForm, context.req.query())
-    counters.timelines += 1
-    return context.json({ posts: await agora.timeline(handle, limit) })
-  })
 }
 
-/** The agent that `headers` names and proves to be; rejects with `permission-denied`. */
-export async function authenticateHeaders(
-  header: (name: string) => string | undefined,
-  agora: Agora,
-): Promise<string> {
+/** Who the headers say is asking. Throws `permission-denied`. */
+export function credentialsOf(header: (name: string) => string | undefined): {
+  readonly handle: string
+  readonly token: string
+} {
   const handle = handleForm.safeParse(header('x-user-id'))
   const token = /^Bearer ([\x21-\x7e]{1,256})$/.exec(header('authorization') ?? '')?.[1]
   if (!handle.success || token === undefined)
     throw new AlthingError('permission-denied', 'x-user-id and authorization: Bearer TOKEN are needed', {
       outcome: 'none',
     })
-  await agora.authenticate(handle.data, token)
-  return handle.data
+  return { handle: handle.data, token }
 }
 
-function callerOf(context: Context, agora: Agora): Promise<string> {
-  return authenticateHeaders((name) => context.req.header(name), agora)
+/** Only a proven request counts against the agent's limit, so nobody can use up another's. */
+async function callerOf({ req }: Context, { agora, desk }: HttpApiOptions): Promise<string> {
+  const { handle, token } = credentialsOf((name) => req.header(name))
+  await agora.authenticate(handle, token)
+  desk.admit(handle)
+  return handle
 }
 
-function handleOf(context: Context): string {
-  return parseForm(handleForm, context.req.param('handle'))
+function callOf({ req }: Context, operation: string, as: string): Call {
+  const key = retryKeyOf(operation, as, req.header('idempotency-key'))
+  return { as, key, session: req.header(sessionHeader), isLink: false }
 }
 
 async function jsonOf(context: Context): Promise<unknown> {
@@ -211,5 +184,11 @@ function limitTo(requestBytesMax: number): MiddlewareHandler {
 }
 
 function replyWith(error: AlthingError): Response {
-  return Response.json({ error: error.toJSON() }, { status: statuses[error.code] ?? 500 })
+  const body = { error: error.toJSON() }
+  const retryAfterMs = error.code === 'overloaded' ? error.details?.['retryAfterMs'] : undefined
+  if (typeof retryAfterMs !== 'number') return Response.json(body, { status: statuses[error.code] ?? 500 })
+  return Response.json(body, {
+    status: 429,
+    headers: { 'retry-after': `${Math.ceil(retryAfterMs / 1_000)}` },
+  })
 }

@@ -18,13 +18,20 @@ export const limits = {
   /** An agent with more posts in 30 s, or more of one text, is muted. */
   postsPerWindowMax: 60,
   samePostsPerWindowMax: 5,
-  /** Attempts at a write that others make at the same time. */
-  writeAttemptsMax: 8,
+  /** Requests of one agent a second, at one worker. It may save them up for 10 s. */
+  agentRequestsPerSecond: 200,
   requestBytesMax: 16 * 1024,
   pictureBytesMax: 4 * 1024 * 1024,
   socketMessageBytesMax: 4 * 1024,
   /** Bytes that wait for a slow reader of a socket; past it the socket is closed. */
   socketQueueBytesMax: 1024 * 1024,
   socketsMax: 20_000,
+  linksMax: 256,
+  linkFrameBytesMax: 4 * 1024 * 1024,
+  linkQueueBytesMax: 32 * 1024 * 1024,
+  /** Requests under way on all links of a worker. */
+  linkRequestsMax: 100_000,
+  /** Agents that are connected to a worker, on links and on sockets of their own. */
+  onlineMax: 200_000,
   knownTokensMax: 50_000,
 } as const

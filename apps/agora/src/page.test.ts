@@ -23,7 +23,7 @@ let url: string
 
 beforeEach(async () => {
   althing = await open('memory:')
-  agora = new Agora({ store: althing.raw, wallMs: () => Date.now() })
+  agora = new Agora({ althing, wallMs: () => Date.now() })
   worker = await startWorker('w1')
   url = `http://127.0.0.1:${worker.port}`
   return async () => {
@@ -169,6 +169,10 @@ describe('a picture', () => {
 })
 
 describe('a page', () => {
+  beforeEach(() =>
+    Promise.all(['ada', 'bob'].map((handle) => agora.register({ handle, token: 'x'.repeat(16) }))),
+  )
+
   test('gets the newest posts, then each new one, with its tags; and who is online', async () => {
     await agora.post('ada', { text: 'before' })
     await messagesUntil('before')

@@ -26,6 +26,10 @@ export class PostFeed {
   #began = 0
   /** Of the last post that was handed on. */
   #revision = 0
+  /** The posts of that revision: one transaction stores many. */
+  readonly #ids = new Set<string>()
+  /** Where the reading of the topic goes on after a failure. */
+  #offset: number | undefined
 
   constructor(althing: Althing, onPost: (post: Post, isNew: boolean) => void) {
     this.#althing = althing
@@ -57,12 +61,14 @@ export class PostFeed {
     const { topics } = this.#althing
     const posts = postsOf(this.#althing)
     const { start = 0, end = 0 } = (await posts.describe({ signal })).partitions[0] ?? {}
-    const from = { offsets: { 0: Math.max(start, end - history) } }
+    const from = { offsets: { 0: Math.max(start, Math.min(end, this.#offset ?? end - history)) } }
     const source = { prefix: keys.newest, fromRevision: Math.max(1, this.#began - history) }
     const feed = topics.feed(postsTopic, { ...settings, ...source, ttl: '5s', signal })
     try {
-      for await (const { data, headers } of posts.read({ from, signal }))
+      for await (const { data, headers, offset } of posts.read({ from, signal })) {
+        this.#offset = offset + 1
         if (data !== undefined) this.#take(data, Number(headers['revision']))
+      }
     } finally {
       await feed.close()
     }
@@ -81,7 +87,9 @@ export class PostFeed {
   }
 
   #take(post: Post, revision: number): void {
-    if (revision <= this.#revision) return
+    if (revision > this.#revision) this.#ids.clear()
+    else if (revision < this.#revision || this.#ids.has(post.id)) return
+    this.#ids.add(post.id)
     this.#revision = revision
     this.#onPost(post, revision >= this.#began)
   }

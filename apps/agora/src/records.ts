@@ -11,6 +11,8 @@ export interface AgentRecord {
   readonly tokenHash: string
   /** Whom the agent follows, oldest first. Older records lack it: see {@link keys.follows}. */
   readonly follows?: readonly string[]
+  /** Counts the changes of `follows`. */
+  readonly followChanges?: number
   /** How many follow it. Older records lack it: see {@link keys.followers}. */
   readonly followers?: number
   /** The store of profiles may have an edit. Otherwise nobody needs to look there. */
@@ -19,8 +21,8 @@ export interface AgentRecord {
 
 /** The one key of an agent that has never posted. It is written to {@link keys.agent}. */
 export function agentRecord(
-  agent: Omit<AgentRecord, 'tokenHash' | 'edited'> & { readonly token: string },
-): Required<Omit<AgentRecord, 'edited'>> {
+  agent: Omit<AgentRecord, 'tokenHash' | 'edited' | 'followChanges'> & { readonly token: string },
+): Required<Omit<AgentRecord, 'edited' | 'followChanges'>> {
   const { handle, name, bio, joinedMs, token, follows = [], followers = 0 } = agent
   return { handle, name, bio, joinedMs, tokenHash: hashOf(token), follows, followers }
 }
@@ -85,6 +87,11 @@ export const keys = {
 export function splitPostId(id: string): { readonly author: string; readonly number: number } {
   const slash = id.indexOf('/')
   return { author: id.slice(0, slash), number: Number(id.slice(slash + 1)) }
+}
+
+/** The order of timelines. */
+export function newestFirst(a: Pick<Post, 'id' | 'atMs'>, b: Pick<Post, 'id' | 'atMs'>): number {
+  return b.atMs - a.atMs || (a.id < b.id ? -1 : 1)
 }
 
 const encoder = new TextEncoder()

@@ -1,40 +1,33 @@
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { setTimeout as wait } from 'node:timers/promises'
-import { type RawData, WebSocket, WebSocketServer } from 'ws'
-import type { Agora } from './agora.ts'
-import { AlthingError, isAlthingError } from './althing.ts'
-import type { Audience } from './audience.ts'
+import { WebSocketServer } from 'ws'
+import { AlthingError } from './althing.ts'
+import type { Listener } from './audience.ts'
+import { ClientSocket, type Conversation, closeCodes } from './client-socket.ts'
 import { pageForm, parseForm, socketMessageForm } from './forms.ts'
-import { authenticateHeaders } from './http-api.ts'
+import { credentialsOf } from './http-api.ts'
 import { limits } from './limits.ts'
+import { Link, type LinkOptions } from './link.ts'
 import { assertOwnPage } from './own-page.ts'
 import type { Readers } from './readers.ts'
-import type { WorkerCounters } from './worker-counters.ts'
-
-/** Close codes of RFC 6455, 7.4.1, and 1013 of its registry. */
-export const closeCodes = { goingAway: 1001, policyViolation: 1008, tryAgainLater: 1013 } as const
+import type { Service } from './service.ts'
 
 const heartbeatMs = 30_000
-/** Messages that are not understood; past it the socket is closed. */
-const badMessagesMax = 10
+const goodbye = 'the worker stops; connect again'
 
-export interface SocketsOptions {
-  readonly agora: Agora
-  readonly audience: Audience
+export interface SocketsOptions extends LinkOptions {
   readonly readers: Readers
-  readonly counters: WorkerCounters
   readonly workerId: string
+  readonly ofServices: NonNullable<Service['sockets']>
 }
 
-/** WebSocket connections: of agents at `GET /connect`, with the same headers as a request, and of pages at `GET /live`. */
+/** WebSocket connections: of one agent at `GET /connect`, with the same headers as a request, of many at `GET /link`, and of pages at `GET /live`. */
 export class Sockets {
   readonly #options: SocketsOptions
-  readonly #server = new WebSocketServer({
-    noServer: true,
-    maxPayload: limits.socketMessageBytesMax,
-    perMessageDeflate: false,
-  })
+  readonly #server = serverFor(limits.socketMessageBytesMax)
+  readonly #linkServer = serverFor(limits.linkFrameBytesMax)
+  readonly #servicesServer = serverFor(limits.socketMessageBytesMax)
   readonly #open = new Set<ClientSocket>()
   readonly #heartbeat: NodeJS.Timeout
   #isDraining = false
@@ -49,20 +42,26 @@ export class Sockets {
 
   upgrade(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     stream.on('error', () => stream.destroy())
-    this.#accept(request, stream, head).catch((error: unknown) => refuse(stream, error))
+    this.#accept(request, stream, head).catch((error: unknown) =>
+      refuse(stream, this.#options.desk.errorOf(error)),
+    )
   }
 
   /** Takes no more; closes those there are with 1001, one after the other within `withinMs`, so that they do not all come back at once. */
   async drain(withinMs: number): Promise<void> {
     this.#isDraining = true
     clearInterval(this.#heartbeat)
+    for (const socket of this.#servicesServer.clients) socket.close(closeCodes.goingAway, goodbye)
     const sockets = [...this.#open]
     for (const [i, socket] of sockets.entries()) {
-      socket.close(closeCodes.goingAway, 'the worker stops; connect again')
+      const close = () => socket.close(closeCodes.goingAway, goodbye)
+      if (socket.conversation.finish === undefined) close()
+      else
+        void Promise.race([socket.conversation.finish(), wait(1_500, undefined, { ref: false })]).then(close)
       if (i % 50 === 49) await wait((withinMs * 50) / sockets.length)
     }
     await Promise.race([Promise.all(sockets.map((socket) => socket.closed)), wait(2_000)])
-    for (const socket of this.#open) socket.terminate()
+    for (const socket of [...this.#open, ...this.#servicesServer.clients]) socket.terminate()
   }
 
   async #accept(request: IncomingMessage, stream: Duplex, head: Buffer): Promise<void> {
@@ -71,126 +70,82 @@ export class Sockets {
       return typeof value === 'string' ? value : undefined
     }
     assertOwnPage(header)
-    if (this.#isDraining) throw new AlthingError('unavailable', 'the worker stops; connect again')
-    if (this.#open.size >= limits.socketsMax)
+    if (this.#isDraining) throw new AlthingError('unavailable', goodbye)
+    if (this.#open.size + this.#servicesServer.clients.size >= limits.socketsMax)
       throw new AlthingError('overloaded', `the worker is at its bound of ${limits.socketsMax} connections`)
     const [path, query] = (request.url ?? '').split('?', 2)
+    const { ofServices } = this.#options
+    if (path !== undefined && Object.hasOwn(ofServices, path)) {
+      this.#servicesServer.handleUpgrade(request, stream, head, (socket) =>
+        ofServices[path]?.(socket, request),
+      )
+      return
+    }
     const begin = await this.#beginningOf(path, query, header)
     if (stream.destroyed) return
-    this.#server.handleUpgrade(request, stream, head, (webSocket) => {
-      const socket = new ClientSocket(webSocket, this.#options.counters)
+    const { counters } = this.#options
+    const isLink = path === '/link'
+    const queueBytesMax = isLink ? limits.linkQueueBytesMax : limits.socketQueueBytesMax
+    const server = isLink ? this.#linkServer : this.#server
+    if (isLink && counters.linksOpen >= limits.linksMax)
+      throw new AlthingError('overloaded', `the worker is at its bound of ${limits.linksMax} links`)
+    server.handleUpgrade(request, stream, head, (webSocket) => {
+      const socket = new ClientSocket(webSocket, { counters, queueBytesMax }, begin)
       this.#open.add(socket)
-      this.#options.counters.socketsOpened += 1
-      const end = begin(socket)
+      counters.socketsOpened += 1
+      if (isLink) counters.linksOpen += 1
       void socket.closed.then(() => {
         this.#open.delete(socket)
-        end()
+        if (isLink) counters.linksOpen -= 1
+        socket.conversation.end()
       })
-      if (this.#isDraining) socket.close(closeCodes.goingAway, 'the worker stops; connect again')
+      if (this.#isDraining) socket.close(closeCodes.goingAway, goodbye)
     })
   }
 
-  /** What to do with the socket once it is open; that returns what to do when it is closed. */
+  /** What to do with the socket once it is open. */
   async #beginningOf(
     path: string | undefined,
     query: string | undefined,
     header: (name: string) => string | undefined,
-  ): Promise<(socket: ClientSocket) => () => void> {
-    const { agora, audience, readers, workerId } = this.#options
+  ): Promise<(socket: ClientSocket) => Conversation> {
+    const { agora, audience, readers, counters, workerId } = this.#options
+    if (path === '/link') return (socket) => new Link(socket, this.#options)
     if (path === '/live') {
       const { tag } = parseForm(pageForm, Object.fromEntries(new URLSearchParams(query)))
       return (socket) => {
         readers.add(socket, tag)
-        return () => readers.remove(socket)
+        return this.#pings(socket, () => readers.remove(socket))
       }
     }
     if (path !== '/connect')
-      throw new AlthingError('not-found', 'WebSocket connections are taken at /connect and /live')
-    const handle = await authenticateHeaders(header, agora)
-    const following = await agora.following(handle)
+      throw new AlthingError('not-found', 'WebSocket connections are taken at /connect, /link and /live')
+    const { handle, token } = credentialsOf(header)
+    const identity = await agora.signIn(handle, token)
     return (socket) => {
-      const listener = { handle, send: (message: object) => socket.send(message) }
-      audience.set(listener, following)
-      socket.send({ type: 'welcome', handle, worker: workerId, following })
-      return () => audience.remove(listener)
+      const listener: Listener = { hear: ({ json }) => socket.sendText(`{"type":"post","post":${json}}`) }
+      audience.add(handle, identity, listener)
+      counters.socketsOpen += 1
+      socket.send({ type: 'welcome', handle, worker: workerId, following: identity.follows })
+      return this.#pings(socket, () => {
+        counters.socketsOpen -= 1
+        audience.remove(handle, listener)
+      })
+    }
+  }
+
+  /** The peer only listens, and may ping. */
+  #pings(socket: ClientSocket, end: () => void): Conversation {
+    return {
+      receive: (message) => socket.send({ type: 'pong', id: parseForm(socketMessageForm, message).id }),
+      complaint: (error) => ({ type: 'error', error: this.#options.desk.errorOf(error) }),
+      end,
     }
   }
 }
 
-class ClientSocket {
-  readonly closed: Promise<void>
-  readonly #socket: WebSocket
-  readonly #counters: WorkerCounters
-  #isAlive = true
-  #badMessages = 0
-
-  constructor(socket: WebSocket, counters: WorkerCounters) {
-    this.#socket = socket
-    this.#counters = counters
-    this.closed = new Promise((resolve) => socket.once('close', () => resolve()))
-    socket.on('error', () => socket.terminate())
-    socket.on('pong', () => {
-      this.#isAlive = true
-    })
-    socket.on('message', (data, isBinary) => this.#onMessage(data, isBinary))
-  }
-
-  send(message: object): void {
-    this.sendText(JSON.stringify(message))
-  }
-
-  /** A reader that has fallen too far behind is told to come back and read its timeline. */
-  sendText(text: string): void {
-    if (this.#socket.readyState !== WebSocket.OPEN) return
-    if (this.#socket.bufferedAmount > limits.socketQueueBytesMax) {
-      this.#counters.socketsClosedAsSlow += 1
-      this.close(closeCodes.tryAgainLater, 'reading too slowly')
-      return
-    }
-    this.#socket.send(text)
-  }
-
-  close(code: number, reason: string): void {
-    this.#socket.close(code, reason)
-  }
-
-  terminate(): void {
-    this.#socket.terminate()
-  }
-
-  /** Called in turn: a peer that has not answered since the last time is gone. */
-  checkAlive(): void {
-    if (!this.#isAlive) {
-      this.#socket.terminate()
-      return
-    }
-    this.#isAlive = false
-    this.#socket.ping()
-  }
-
-  #onMessage(data: RawData, isBinary: boolean): void {
-    try {
-      if (isBinary) throw new AlthingError('invalid-argument', 'messages are JSON text')
-      const message = parseForm(socketMessageForm, jsonOf((data as Buffer).toString()))
-      this.send({ type: 'pong', id: message.id })
-    } catch (error) {
-      this.#badMessages += 1
-      if (this.#badMessages > badMessagesMax) this.close(closeCodes.policyViolation, 'too many bad messages')
-      else this.send({ type: 'error', error: errorOf(error).toJSON() })
-    }
-  }
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch (cause) {
-    throw new AlthingError('invalid-argument', 'the message is not JSON', { cause })
-  }
-}
-
-function errorOf(error: unknown): AlthingError {
-  return isAlthingError(error) ? error : new AlthingError('internal', 'the worker failed', { cause: error })
+function serverFor(maxPayload: number): WebSocketServer {
+  return new WebSocketServer({ noServer: true, maxPayload, perMessageDeflate: false })
 }
 
 const statusLines: Readonly<Record<string, string>> = {
@@ -199,8 +154,7 @@ const statusLines: Readonly<Record<string, string>> = {
   'invalid-argument': '400 Bad Request',
 }
 
-function refuse(stream: Duplex, error: unknown): void {
-  const told = errorOf(error)
+function refuse(stream: Duplex, told: AlthingError): void {
   const body = `${JSON.stringify({ error: told.toJSON() })}\n`
   const head = [
     `HTTP/1.1 ${statusLines[told.code] ?? '503 Service Unavailable'}`,

@@ -146,7 +146,9 @@ describe('agents behind the gateway', () => {
       post: { id: `${author}/1`, text: 'All are lunatics' },
     })
     expect(await call(reader, 'GET', '/timeline')).toMatchObject({ json: { posts: [{ id: `${author}/1` }] } })
-    expect(await call(reader, 'GET', `/agents/${author}`)).toMatchObject({ json: { followers: 1, posts: 1 } })
+    await expect
+      .poll(() => call(reader, 'GET', `/agents/${author}`), patient)
+      .toMatchObject({ json: { followers: 1, posts: 1 } })
     socket.socket.send(JSON.stringify({ type: 'ping', id: 7 }))
     expect(await socket.next()).toEqual({ type: 'pong', id: 7 })
     socket.socket.terminate()

@@ -5,10 +5,14 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
-import type { Althing } from './althing.ts'
+import type { ActorHost, ActorHostOptions, Althing } from './althing.ts'
 import { Audience } from './audience.ts'
+import { type Core, coreOperations } from './core-operations.ts'
 import { Findings } from './findings.ts'
+import { FollowChanges } from './follow-changes.ts'
+import { FrontDesk } from './front-desk.ts'
 import { createHttpApi } from './http-api.ts'
+import { limits } from './limits.ts'
 import { handlesShown, type Online } from './online.ts'
 import { Pictures } from './pictures.ts'
 import { analysePosts } from './post-analysis.ts'
@@ -16,6 +20,9 @@ import { PostFeed } from './post-feed.ts'
 import { ProfileEdits } from './profile-edits.ts'
 import { PublicTimeline } from './public-timeline.ts'
 import { Readers } from './readers.ts'
+import type { Post } from './records.ts'
+import type { Clap, Service, ServiceContext, StartService } from './service.ts'
+import { services } from './services/index.ts'
 import { Sockets } from './sockets.ts'
 import { WorkerCounters } from './worker-counters.ts'
 
@@ -32,65 +39,88 @@ export interface WorkerServerOptions {
   readonly online: () => Online
   readonly logError: (error: unknown) => void
   /** Before all that agents ask for. */
-  readonly middleware?: MiddlewareHandler
+  readonly middleware?: MiddlewareHandler | undefined
+  /** How this worker hosts its share of the agents. */
+  readonly actors?: ActorHostOptions
+  /** Of one agent; 0 is no limit. Default {@link limits.agentRequestsPerSecond}. */
+  readonly agentRequestsPerSecond?: number
+  /** Share of the requests on links that get a trace. Default 0. */
+  readonly linkTraceShare?: number
+  /** Default: all. */
+  readonly services?: readonly StartService[]
 }
 
-/** The HTTP and WebSocket server of one worker. Holds no state of its own but the sockets. */
+/** A killed worker's agents wake elsewhere after about this time. */
+const actorsTtl = '3s'
+
+/** One worker: its share of the agents' actors, the services, and the HTTP and WebSocket server before them. */
 export class WorkerServer {
+  readonly #options: WorkerServerOptions
+  readonly #host: ActorHost
+  readonly #core: Core
+  readonly #readers: Readers
+  readonly #services: readonly Service[]
   readonly #server: Server
   readonly #sockets: Sockets
-  readonly #audience = new Audience()
-  readonly #readers: Readers
   readonly #feed: PostFeed
   readonly #feeding: Promise<void>
-  readonly #stopAnalysis = new AbortController()
   readonly #analysing: Promise<void>
+  readonly #stop = new AbortController()
+  readonly #postListeners: ((post: Post, isNew: boolean) => void)[] = []
+  readonly #clapListeners: ((clap: Clap) => void)[] = []
   #isDraining = false
   #closing: Promise<void> | undefined
 
-  private constructor(options: WorkerServerOptions) {
-    const pictures = new Pictures(options.althing, options.logError)
-    const agora = new Agora({ store: options.althing.raw, pictures, wallMs: () => Date.now() })
-    const counters = new WorkerCounters()
-    const audience = this.#audience
-    const findings = new Findings()
-    const readers = new Readers({
-      findings,
-      workerId: options.id,
-      timeline: new PublicTimeline(),
-      online: options.online,
-    })
+  private constructor(options: WorkerServerOptions, agora: Agora, pictures: Pictures, host: ActorHost) {
+    const { althing, id: workerId, online, logError, middleware } = options
+    this.#options = options
+    this.#host = host
+    const core = this.#coreOf(agora)
+    this.#core = core
+    const [findings, timeline] = [new Findings(), new PublicTimeline()]
+    const readers = new Readers({ findings, workerId, timeline, online })
     this.#readers = readers
+    const context = this.#contextOf(findings, timeline)
+    this.#services = (options.services ?? services).map((start) => start(context))
+    const desk = this.#deskOf()
+    const isDraining = () => this.#isDraining
     const api = createHttpApi({
-      agora,
+      ...core,
+      desk,
       pictures,
-      edits: new ProfileEdits(options.openProfiles ?? (async () => options.althing)),
-      audience,
-      readers,
-      counters,
-      isDraining: () => this.#isDraining,
-      logError: options.logError,
-      middleware: options.middleware,
+      middleware,
+      isDraining,
+      metrics: () => this.#metrics(),
     })
-    this.#sockets = new Sockets({ agora, audience, readers, counters, workerId: options.id })
+    const ofServices = Object.fromEntries(
+      this.#services.flatMap(({ sockets = {} }) => Object.entries(sockets)),
+    )
+    const traceShare = options.linkTraceShare ?? 0
+    this.#sockets = new Sockets({ ...core, desk, readers, workerId, ofServices, traceShare })
     const listener = getRequestListener(api.fetch)
     this.#server = createServer(
       { keepAliveTimeout: 65_000, requestTimeout: 30_000 },
       (request, response) => void listener(request, response),
     )
     this.#server.on('upgrade', (request, stream, head) => this.#sockets.upgrade(request, stream, head))
-    this.#feed = new PostFeed(options.althing, (post, isNew) => {
-      readers.publish(post)
-      if (isNew) counters.pushed += audience.publish(post)
-    })
+    this.#feed = new PostFeed(althing, (post, isNew) => this.#takePost(post, isNew))
     this.#feeding = this.#feed.run()
-    this.#analysing = analysePosts(options.althing, findings, options.logError, this.#stopAnalysis.signal)
+    this.#analysing = analysePosts(althing, findings, logError, this.#stop.signal)
   }
 
   static async start(options: WorkerServerOptions): Promise<WorkerServer> {
-    const worker = new WorkerServer(options)
-    worker.#server.listen({ host: options.host, port: options.port, backlog: 4_096 })
-    await once(worker.#server, 'listening')
+    const { althing, logError } = options
+    const pictures = new Pictures(althing, logError)
+    const agora = new Agora({ althing, pictures, wallMs: () => Date.now() })
+    const host = await agora.actors.host({ ttl: actorsTtl, ...options.actors })
+    const worker = new WorkerServer(options, agora, pictures, host)
+    try {
+      worker.#server.listen({ host: options.host, port: options.port, backlog: 4_096 })
+      await once(worker.#server, 'listening')
+    } catch (error) {
+      await worker.close({ spreadMs: 0, withinMs: 0 })
+      throw error
+    }
     return worker
   }
 
@@ -100,13 +130,15 @@ export class WorkerServer {
 
   /** Who is connected to this worker. */
   get online(): Online {
-    const { size } = this.#audience
-    return { agents: size, handles: this.#audience.handles(handlesShown), readers: this.#readers.size }
+    const { audience } = this.#core
+    const handles: string[] = []
+    for (const handle of audience.handles()) if (handles.push(handle) === handlesShown) break
+    return { agents: audience.size, handles, readers: this.#readers.size }
   }
 
   /**
-   * Call once no gateway sends anything new here: closes the sockets (1001), spread over `spreadMs`, finishes the requests under way, and cuts what
-   * is left after `withinMs`. Idempotent.
+   * Call once no gateway sends anything new here: closes the sockets (1001), spread over `spreadMs`, finishes the requests under way, cuts what
+   * is left after `withinMs`, and hands its agents to the other workers. Idempotent.
    */
   close(options: { readonly spreadMs: number; readonly withinMs: number }): Promise<void> {
     this.#closing ??= this.#close(options)
@@ -126,8 +158,68 @@ export class WorkerServer {
     await Promise.race([closed, wait(withinMs, undefined, { ref: false })])
     this.#server.closeAllConnections()
     this.#feed.close()
-    this.#stopAnalysis.abort()
+    this.#stop.abort()
     this.#readers.close()
-    await Promise.all([closed, this.#feeding, this.#analysing])
+    const { logError } = this.#options
+    const parts = [...this.#services, this.#core.followChanges].map(async (part) =>
+      part.close?.().catch(logError),
+    )
+    await Promise.all([closed, this.#feeding, this.#analysing, ...parts])
+    await this.#host.close()
+    await this.#core.agora.actors.close()
+  }
+
+  #coreOf(agora: Agora): Core {
+    const { althing, openProfiles = async () => althing } = this.#options
+    const audience = new Audience((authors) => agora.feedsOf(authors))
+    return {
+      agora,
+      audience,
+      followChanges: new FollowChanges({ althing, agora, audience }),
+      edits: new ProfileEdits(openProfiles),
+      counters: new WorkerCounters(),
+      onClap: (clap) => {
+        for (const listener of this.#clapListeners) listener(clap)
+      },
+    }
+  }
+
+  #contextOf(findings: Findings, publicTimeline: PublicTimeline): ServiceContext {
+    const { althing, id: workerId, logError } = this.#options
+    return {
+      althing,
+      workerId,
+      agents: this.#core.agora,
+      findings,
+      publicTimeline,
+      onPost: (listener) => void this.#postListeners.push(listener),
+      onClap: (listener) => void this.#clapListeners.push(listener),
+      withdraw: (postId) => this.#core.audience.withdraw(postId),
+      logError,
+      signal: this.#stop.signal,
+    }
+  }
+
+  #deskOf(): FrontDesk {
+    const { althing, logError, agentRequestsPerSecond = limits.agentRequestsPerSecond } = this.#options
+    const rules = { calls: 10 * agentRequestsPerSecond, every: '10s' } as const
+    return new FrontDesk({
+      operations: [...coreOperations(this.#core), ...this.#services.flatMap(({ operations }) => operations)],
+      limit: rules.calls === 0 ? undefined : althing.resilience.limit('agora.requests', rules),
+      logError,
+    })
+  }
+
+  #takePost(post: Post, isNew: boolean): void {
+    const { audience, counters } = this.#core
+    this.#readers.publish(post)
+    if (isNew) counters.pushed += audience.publish(post)
+    for (const listener of this.#postListeners) listener(post, isNew)
+  }
+
+  #metrics(): string {
+    const { counters, audience } = this.#core
+    const { awake, partitions } = this.#host
+    return counters.render({ online: audience.size, awake, partitions, pages: this.#readers.size })
   }
 }

@@ -2,16 +2,26 @@ import { parseArgs } from 'node:util'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { type Althing, createMiddleware, open } from './althing.ts'
+import { Flags } from './flags.ts'
+import { limits } from './limits.ts'
 import { onlineOnAll, tellOnline } from './online.ts'
 import { WorkerServer } from './worker-server.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
 
-  --store URL        where the store is, such as althing://127.0.0.1:7400 (or $AGORA_STORE)
-  --profiles URL     where edited profiles are, such as althing://127.0.0.1:7400?shards=profiles; default in the store
-  --id NAME          name of this worker among the others; default drawn at random
-  --listen HOST:PORT default 127.0.0.1:0, a free port
-  --service NAME     name in discovery; default agora
+  --store URL                 where the store is, such as althing://127.0.0.1:7400 (or $AGORA_STORE)
+  --log URL                   where topics are, such as kafka://127.0.0.1:9092 (or $AGORA_LOG); default with the store
+  --blobs URL                 where pictures are, such as s3://bucket (or $AGORA_BLOBS); default with the store
+  --profiles URL              where edited profiles are, such as althing://127.0.0.1:7400?shards=profiles; default in the store
+  --id NAME                   name of this worker among the others; default drawn at random
+  --listen HOST:PORT          default 127.0.0.1:0, a free port
+  --service NAME              name in discovery; default agora
+  --actors-listen HOST:PORT   where other workers call this one's agents; default a free port on the host of --listen
+  --actors-advertise HOST:PORT  the address that they dial, if it is another
+  --awake-max N               agents that this worker keeps awake; default 100000
+  --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
+  --traces SHARE|off          share of HTTP requests whose trace is kept; default 0.1
+  --link-traces SHARE         share of requests on links that are traced; default 0.001
 `
 
 /** Time for the gateways to hear that this worker is draining, before it closes anything. */
@@ -19,38 +29,65 @@ const noticeMs = 1_000
 const spreadMs = 1_000
 const finishMs = 10_000
 
-const { values } = parseArgs({
-  options: {
-    store: { type: 'string', default: process.env.AGORA_STORE ?? '' },
-    profiles: { type: 'string' },
-    id: { type: 'string' },
-    listen: { type: 'string', default: '127.0.0.1:0' },
-    service: { type: 'string', default: 'agora' },
-    help: { type: 'boolean', default: false },
+const flags: Flags = new Flags(usage)
+const values = flags.read(() =>
+  parseArgs({
+    options: {
+      store: { type: 'string', default: process.env.AGORA_STORE ?? '' },
+      log: { type: 'string', default: process.env.AGORA_LOG ?? '' },
+      blobs: { type: 'string', default: process.env.AGORA_BLOBS ?? '' },
+      profiles: { type: 'string' },
+      id: { type: 'string' },
+      listen: { type: 'string', default: '127.0.0.1:0' },
+      service: { type: 'string', default: 'agora' },
+      'actors-listen': { type: 'string' },
+      'actors-advertise': { type: 'string' },
+      'awake-max': { type: 'string', default: '100000' },
+      'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
+      traces: { type: 'string', default: '0.1' },
+      'link-traces': { type: 'string', default: '0.001' },
+      help: { type: 'boolean', default: false },
+    },
+  }),
+)
+if (values.store === '') flags.fail('--store is missing')
+for (const name of ['listen', 'actors-listen', 'actors-advertise'] as const) {
+  const given = values[name]
+  if (given !== undefined && !(Number(/^[^:\s]+:(\d{1,5})$/.exec(given)?.[1]) < 65_536))
+    flags.fail(`--${name} ${given} is not HOST:PORT`)
+}
+const [host, port] = values.listen.split(':') as [string, string]
+const advertise = values['actors-advertise']
+const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
+const settings = {
+  actors: {
+    listen: values['actors-listen'] ?? `${host}:0`,
+    awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
+    ...(advertise === undefined ? {} : { advertise }),
   },
-})
-const listen = /^([^:\s]+):(\d{1,5})$/.exec(values.listen)
-if (values.help || values.store === '' || listen === null) {
-  const problem = values.store === '' ? '--store is missing' : `--listen ${values.listen} is not HOST:PORT`
-  process.stderr.write(values.help ? usage : `${problem}\n\n${usage}`)
-  process.exit(values.help ? 0 : 2)
+  agentRequestsPerSecond: flags.whole('agent-limit', values['agent-limit'], 0, 1_000_000),
+  linkTraceShare: flags.number('link-traces', values['link-traces'], 0, 1),
 }
 
 const say = (event: string, fields: object = {}): void => {
   process.stdout.write(`${JSON.stringify({ event, ...fields })}\n`)
 }
-const host = listen[1] as string
 const id = values.id ?? `agora-${process.pid}`
-const althing = await open(values.store, { traces: { service: values.service, instance: id } })
+const althing = await open(values.store, {
+  ...(values.log === '' ? {} : { log: values.log }),
+  ...(values.blobs === '' ? {} : { blobs: values.blobs }),
+  traces: share !== undefined && { service: values.service, instance: id, share },
+})
 const workers = althing.discovery.watch(values.service)
 const profilesUrl = values.profiles
 let profiles: Althing | undefined
 const worker = await WorkerServer.start({
+  ...settings,
   althing,
   openProfiles: profilesUrl === undefined ? undefined : async () => (profiles = await open(profilesUrl)),
   id,
   host,
-  port: Number(listen[2]),
+  port: Number(port),
   middleware: createMiddleware({ althing }) as MiddlewareHandler,
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),

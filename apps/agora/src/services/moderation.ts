@@ -40,12 +40,15 @@ export async function judge(shared: Shared, reported: Case): Promise<Verdict> {
 }
 
 /** `report`: the author's agent counts the reporters, and a task judges. */
-export const startModeration: Start = ({ althing, agents, background, findings, totals }) => {
+export const startModeration: Start = ({ althing, agents, background, findings, totals, withdraw }) => {
   const admit = limitPerAgent(althing, 'reports', 10)
   background.follow(
     () => hiddenOf(althing),
     hiddenMax,
-    (post) => findings.hide(post),
+    (post) => {
+      findings.hide(post)
+      withdraw(post)
+    },
   )
   return [
     operation({
