@@ -86,8 +86,11 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
   if (value === null || Object.isFrozen(value)) return value
   if (depth > depthMax)
     throw invalidArgument(field, 'circular or too deep', `JSON of at most ${depthMax} levels`)
-  if (Array.isArray(value)) for (const each of value) frozenJson(field, each, depth + 1)
-  else if (isRecord(value)) for (const key in value) frozenJson(field, value[key], depth + 1)
+  if (Array.isArray(value)) {
+    for (const each of value)
+      if (frozenJson(field, each, depth + 1) === undefined)
+        throw invalidArgument(`an item in ${field}`, each, 'JSON')
+  } else if (isRecord(value)) for (const key in value) frozenJson(field, value[key], depth + 1)
   else throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
   return Object.freeze(value)
 }

@@ -49,7 +49,7 @@ export const actorLimits = {
   /** A repeat must arrive while the receipt of the first attempt exists. */
   timeoutMsMax: 60_000,
   /** A host hangs up on a caller that was silent for so long, so no request is older than this. */
-  silenceMsMax: 15_000,
+  silenceMsMax: 10_000,
   receiptMs: 75_000,
   /** A method or `wake` that takes longer is given up. */
   methodMsMax: 60_000,

@@ -5,10 +5,12 @@ export interface Actor<State extends object, Memory = undefined> {
   readonly id: string
   /** Grows whenever the actor moves to another host. Send it along with effects outside the store. */
   readonly token: number
-  /** The stored parts, with this call's changes. Treat the values as frozen: only {@link Actor.set} stores anything. */
+  /** The stored parts, with this call's changes. The values are frozen: only {@link Actor.set} stores anything. */
   readonly state: Readonly<State>
   /** Lives while the actor is awake. It is not stored, and not rolled back. */
   readonly memory: Memory
+  /** Fires if the method is given up while it runs, because the actor moves. Its changes are discarded, and the call runs again elsewhere. */
+  readonly lost: AbortSignal
   /** Replaces one part; `undefined` deletes it. All changes of a call are stored together, or none if it throws. */
   set<Part extends keyof State>(part: Part, value: State[Part]): void
   /** Calls an actor of the same kind once this call's changes are stored: once, even if a host dies. Nobody gets the result. */
@@ -38,9 +40,9 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
 }
 
 export interface ActorHostOptions {
-  /** Where other processes reach this host. Default `127.0.0.1:0`. */
+  /** Where other processes reach this host. Default `127.0.0.1:0`. Beyond loopback, the traffic is encrypted. */
   readonly listen?: string
-  /** The address that others dial, if it is not the one in `listen`. */
+  /** The address that others dial, if it is not the one in `listen`. Port 0 stands for the port that was bound. */
   readonly advertise?: string
   /** The actors of a dead host wake elsewhere within about this time. Default '5s'. */
   readonly ttl?: Duration
@@ -48,13 +50,14 @@ export interface ActorHostOptions {
   readonly idle?: Duration
   /** Beyond this number, the actors that were used least recently go to sleep. Default 100,000. */
   readonly awakeMax?: number
+  /** Closes the host. */
   readonly signal?: AbortSignal
 }
 
 export interface ActorCallOptions {
   /** A repeated call with the same key, within a minute, gets the first result and changes nothing. Default: one for each call. */
   readonly key?: string
-  /** The call is tried again for so long, while its actor moves. Default 15,000. */
+  /** The call is tried again for so long, while its actor moves. Default 15,000, at most 60,000. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }

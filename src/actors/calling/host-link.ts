@@ -60,6 +60,8 @@ export class HostLink {
       return call.refuse(error)
     }
     if (this.#channel !== undefined) {
+      // The host had no reason to speak while nothing was asked.
+      if (this.#sent.size === 0) this.#silentChecks = 0
       this.#sent.set(call.number, call)
       this.#channel.send(json)
     } else {

@@ -3,12 +3,11 @@ import { refusal } from '../../contracts/errors.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
-import { messageJson } from '../wire.ts'
 import { Cell, type Partition } from './cell.ts'
 import { Loader } from './loader.ts'
-import { receiptLine, receiptName } from './receipts.ts'
+import { receiptName } from './receipts.ts'
 import { Turn, type TurnRules } from './turn.ts'
-import { type Answer, fitsBeside, Write } from './write.ts'
+import { type Answer, Write } from './write.ts'
 import { Writer } from './writer.ts'
 
 export interface StageOptions {
@@ -24,10 +23,10 @@ export interface StageOptions {
 export interface Running {
   readonly cell: Cell
   readonly request: Request | undefined
+  readonly turn: Turn | undefined
   readonly sinceMs: number
 }
 
-const nothing = { operations: 0, bytes: 0, receiptBytes: 0 }
 /** So many go to sleep in one turn of the event loop, at most. */
 const sleepsMax = 10_000
 
@@ -86,7 +85,7 @@ export class Stage {
     this.#sleepOldest(sleepsMax, this.#tick - idleTicks - 1)
     const nowMs = this.#parts.world.clock.monotonicMs()
     for (const running of this.running) {
-      const { cell, request, sinceMs } = running
+      const { cell, request, turn, sinceMs } = running
       if (nowMs - sinceMs < actorLimits.methodMsMax || cell.lastWrite !== undefined) continue
       const what = `'${request?.method ?? 'wake'}' of the actor '${cell.id}'`
       const error = refusal(
@@ -97,17 +96,21 @@ export class Stage {
       this.running.delete(running)
       request?.refuse(error)
       this.#drop(cell, request === undefined ? error : undefined)
+      if (turn !== undefined) Turn.lose(turn, error.message)
     }
   }
 
   /** Discards a method of a closed partition. Its call runs again at the next owner. */
   abandon(running: Running): void {
-    if (this.running.delete(running)) running.request?.again(false)
+    if (!this.running.delete(running)) return
+    running.request?.again(false)
+    if (running.turn !== undefined) Turn.lose(running.turn, 'the actor has left this host')
   }
 
   /** Ends the actors of closed partitions. Their writes must have been stored. */
-  dropClosed(): void {
-    for (const cell of this.#cells.values()) if (!cell.partition.isOpen) this.#drop(cell)
+  dropAll(partitions: readonly Partition[]): void {
+    const closed = new Set(partitions)
+    for (const cell of this.#cells.values()) if (closed.has(cell.partition)) this.#drop(cell)
   }
 
   close(): void {
@@ -127,13 +130,14 @@ export class Stage {
   }
 
   #admit(id: string, partition: Partition): Cell {
-    const { awakeMax } = this.#options
-    const excess = this.#cells.size + 1 - awakeMax
-    // Several at once: the search for the oldest passes the gaps that the last ones left.
-    if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick)
     const cell = new Cell(id, partition, this.#parts.kind.defaults, this.#tick)
+    // First, because a `sleep` function may call this very actor.
     this.#cells.set(id, cell)
     this.#loader.add(cell)
+    const { awakeMax } = this.#options
+    const excess = this.#cells.size - awakeMax
+    // Several at once: the search for the oldest passes the gaps that the last ones left.
+    if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick)
     return cell
   }
 
@@ -171,14 +175,14 @@ export class Stage {
       return this.#drop(cell, error)
     }
     if (!isThenable(memory)) return awoke(memory)
-    const running = this.#note(cell, undefined)
+    const running = this.#note(cell)
     Promise.resolve(memory)
       .finally(() => this.running.delete(running))
       .then(awoke, (error: unknown) => this.#drop(cell, error))
   }
 
-  #note(cell: Cell, request: Request | undefined): Running {
-    const running = { cell, request, sinceMs: this.#parts.world.clock.monotonicMs() }
+  #note(cell: Cell, request?: Request, turn?: Turn): Running {
+    const running = { cell, request, turn, sinceMs: this.#parts.world.clock.monotonicMs() }
     this.running.add(running)
     return running
   }
@@ -215,9 +219,9 @@ export class Stage {
       return this.#finish(cell, request, turn, true, error)
     }
     if (!isThenable(result)) return this.#finish(cell, request, turn, false, result)
-    const running = this.#note(cell, request)
+    const running = this.#note(cell, request, turn)
     const end = (isThrown: boolean, value: unknown): void => {
-      if (!this.running.delete(running)) return void Turn.end(turn)
+      if (!this.running.delete(running)) return
       this.#finish(cell, request, turn, isThrown, value)
       this.#runQueued(cell)
     }
@@ -233,38 +237,16 @@ export class Stage {
     let answer: Answer = { request, isThrown, value, json: undefined, receipt: undefined }
     if (!isThrown && (write ?? request.key ?? request.mailKey) !== undefined) {
       try {
-        answer = this.#keep(write ?? new Write(cell), request, value)
+        answer = this.#writer.keep(write ?? new Write(cell), request, value)
         cell.state = turn.state
       } catch (error) {
         answer = { ...answer, isThrown: true, value: error }
       }
     }
-    if (answer.isThrown && request.mailKey !== undefined) this.#keep(new Write(cell), request, undefined)
+    if (answer.isThrown && request.mailKey !== undefined)
+      this.#writer.keep(new Write(cell), request, undefined)
     cell.phase = 'idle'
     this.#writer.answer(cell, answer)
-  }
-
-  /** Hands the changes of a call to the writer, with what keeps the call from running twice. Throws before it changes anything. */
-  #keep(write: Write, request: Request, value: unknown): Answer {
-    const { index, receipts } = write.cell.partition
-    const json = request.mailKey === undefined ? messageJson('the result', value) : ''
-    const receipt = request.mailKey === undefined ? receiptName(request) : undefined
-    if (receipt === undefined) write.put(request.mailKey as string, undefined)
-    else {
-      const line = receiptLine(index, receipt, json)
-      write.addReceipts(line, Buffer.byteLength(line))
-    }
-    const { room } = this.#writer
-    if (!fitsBeside(write, nothing, room)) {
-      throw refusal(
-        'too-large',
-        `'${request.method}' stores ${write.operations} parts and tells in ${write.bytes} bytes, its result included; ` +
-          `one call may store ${room.operations} in ${room.bytes} bytes, with a result of ${room.receiptBytes}`,
-      )
-    }
-    if (receipt !== undefined) receipts.set(receipt, json)
-    this.#writer.add(write)
-    return { request, isThrown: false, value, json, receipt }
   }
 
   /** Its waiting calls fail with the error, or are sent again if there is none. */

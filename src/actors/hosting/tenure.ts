@@ -213,8 +213,7 @@ export class Tenure implements Receiver {
   }
 
   async #release(indexes: readonly number[]): Promise<void> {
-    const { store, world, kind } = this.#parts
-    const { txnOperationsMax } = limitsOf(store.capabilities)
+    const { txnOperationsMax } = limitsOf(this.#parts.store.capabilities)
     const partitions = indexes
       .slice(0, txnOperationsMax)
       .flatMap((index) => this.#partitions.get(index) ?? [])
@@ -222,14 +221,25 @@ export class Tenure implements Receiver {
     await this.#drain(partitions, Infinity)
     if (this.ended.aborted) return
     for (const { index } of partitions) this.#partitions.delete(index)
-    this.#stage.dropClosed()
+    this.#stage.dropAll(partitions)
+    try {
+      // If one of the keys has gone already, the others must still be freed.
+      if (!(await this.#free(partitions))) for (const partition of partitions) await this.#free([partition])
+    } catch (error) {
+      this.end(errorText(error))
+    }
+  }
+
+  async #free(partitions: readonly Partition[]): Promise<boolean> {
+    const { store, world, kind } = this.#parts
     const owned = partitions.map(({ index, token }) => ({ key: kind.keys.owner(index), value: token }))
-    await insist(world, this.ended, () =>
+    const { succeeded } = await insist(world, this.ended, () =>
       store.txn({
         compare: owned.map((each) => ({ target: 'createRevision', op: '=', ...each })),
         then: owned.map(({ key }) => ({ op: 'delete', key })),
       }),
-    ).catch((error: unknown) => this.end(errorText(error)))
+    )
+    return succeeded
   }
 
   /** When it resolves in time, nothing of these partitions waits for the store, and no method of theirs will store anything. */

@@ -1,4 +1,5 @@
 import { byteStringFromText } from '../../base/bytes.ts'
+import { LazySignal } from '../../base/lazy-signal.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { checkedName } from '../../coordination/names.ts'
 import type { MailRecord } from '../actor-keys.ts'
@@ -21,6 +22,7 @@ export class Turn implements Actor<AnyState, unknown> {
   readonly #rules: TurnRules
   #state: AnyState
   #write: Write | undefined
+  #lost: LazySignal | undefined
   #isOver = false
 
   constructor(cell: Cell, rules: TurnRules) {
@@ -33,6 +35,16 @@ export class Turn implements Actor<AnyState, unknown> {
   static end(turn: Turn): Write | undefined {
     turn.#isOver = true
     return turn.#write
+  }
+
+  static lose(turn: Turn, why: string): void {
+    turn.#lost ??= new LazySignal()
+    turn.#lost.abort(refusal('lost', `the changes of this method of '${turn.id}' are discarded: ${why}`))
+  }
+
+  get lost(): AbortSignal {
+    this.#lost ??= new LazySignal()
+    return this.#lost.signal
   }
 
   get id(): string {
@@ -71,6 +83,7 @@ export class Turn implements Actor<AnyState, unknown> {
   }
 
   #put(what: string, key: string, json: string | undefined): void {
+    if (this.#lost?.fired !== undefined) throw this.#lost.fired.reason
     if (this.#isOver)
       throw refusal(
         'closed',

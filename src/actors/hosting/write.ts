@@ -55,8 +55,6 @@ export class Write implements Size {
   receiptBytes = 0
   /** It has been sent, and takes no more changes. */
   isSealed = false
-  /** The store refused a batch with it, so it goes by itself. */
-  isAlone = false
   /** It sets a part whose every value must reach the store. */
   isWatched = false
   /** The same actor's next write, which starts when this one is stored. */
