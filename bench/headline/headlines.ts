@@ -2,6 +2,7 @@ import { cacheHeadline } from './cache/cache-headline.ts'
 import type { Headline } from './headline.ts'
 import { partitionHeadline } from './partition/partition-headline.ts'
 import { resilienceHeadline } from './resilience/resilience-headline.ts'
+import { ringHeadline } from './ring/ring-headline.ts'
 import { schedulerHeadline } from './scheduler/scheduler-headline.ts'
 import { tracingHeadline } from './tracing/tracing-headline.ts'
 import { trafficHeadline } from './traffic/traffic-headline.ts'
@@ -11,6 +12,7 @@ export const headlines = {
   partition: partitionHeadline,
   traffic: trafficHeadline,
   cache: cacheHeadline,
+  ring: ringHeadline,
   resilience: resilienceHeadline,
   scheduler: schedulerHeadline,
   tracing: tracingHeadline,

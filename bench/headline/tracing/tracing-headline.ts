@@ -343,7 +343,7 @@ function comparisonOf({ trials, traces }: Run): Comparison {
     const own = trials.filter(({ fault }) => fault.cause === cause)
     return own.length === 0
       ? []
-      : row(`  ${causes[cause]}, ${own.length} times`, (way) => percent(share(own, way)))
+      : row(`  ${causes[cause]} (${own.length})`, (way) => percent(share(own, way)))
   })
   return {
     summary: {
