@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { benchAgora, benchAgoraSize } from './areas/agora.ts'
 import { benchCache } from './areas/cache.ts'
 import { benchCacheSize } from './areas/cache-size.ts'
 import { benchChord } from './areas/chord.ts'
@@ -36,7 +37,7 @@ import { benchTopic } from './areas/topic.ts'
 import { benchTopicSize } from './areas/topic-size.ts'
 import { benchTransactions } from './areas/transactions.ts'
 import { benchWatchers } from './areas/watchers.ts'
-import { type BenchOptions, parseOptions, usage } from './options.ts'
+import { type AgoraOptions, type BenchOptions, parseOptions, usage } from './options.ts'
 import { ourCluster } from './our-cluster.ts'
 import type { AreaResult } from './report.ts'
 import { etcd } from './peers/etcd-cluster.ts'
@@ -57,6 +58,8 @@ const peers = { etcd, nats } as const
 
 function run(options: BenchOptions, print: (text: string) => void): Promise<AreaResult> {
   const { area, peer } = options
+  if (area === 'agora') return benchAgora(options.agora as AgoraOptions, print)
+  if (area === 'agora-size') return benchAgoraSize(options.agora as AgoraOptions, print)
   if (area === 'engines') return benchEngines(options, print)
   if (area === 'protocols') return benchProtocols(options, print)
   if (area === 'front-doors') return benchFrontDoors(options, print)

@@ -40,6 +40,16 @@ describe('options of a benchmark', () => {
     expect(() => doorsOf('--peer', 'etcd', '--operation', 'set')).toThrow(/--operation is set.*put, get, txn/)
   })
 
+  test('Agora runs for seconds or minutes, and its flags are refused elsewhere', () => {
+    expect(parseOptions(['agora']).agora).toMatchObject({ agents: 1_000_000, rate: 10_000, seconds: 60 })
+    expect(parseOptions(['agora', '--minutes', '30', '--faults']).agora).toMatchObject({
+      seconds: 1_800,
+      hasFaults: true,
+    })
+    expect(() => parseOptions(['agora', '--seconds', '5', '--faults'])).toThrow(/--seconds is 5.*from 10/)
+    expect(() => parseOptions(['store', '--faults'])).toThrow(/--faults is of area agora/)
+  })
+
   test('a failover is measured over five kills by default', () => {
     expect(parseOptions(['failover']).rounds).toBe(5)
   })

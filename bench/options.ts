@@ -39,6 +39,8 @@ export const areas = [
   'files',
   'files-size',
   'start-up',
+  'agora',
+  'agora-size',
 ] as const
 export type Area = (typeof areas)[number]
 
@@ -64,6 +66,19 @@ export interface DoorWork {
   readonly operations: readonly DoorOperation[]
 }
 
+export interface AgoraOptions {
+  readonly agents: number
+  /** Interactions a second. */
+  readonly rate: number
+  /** Counted, after the ramp. */
+  readonly seconds: number
+  readonly hasFaults: boolean
+  readonly isHttpOnly: boolean
+  readonly hasProfiles: boolean
+  /** Kept after the run. Default: a temporary one. */
+  readonly dataFolder: string | undefined
+}
+
 export interface BenchOptions {
   readonly area: Area
   readonly peer: Peer
@@ -83,6 +98,8 @@ export interface BenchOptions {
   readonly engines: readonly EngineName[] | undefined
   /** Of area `front-doors`. */
   readonly doors?: readonly DoorWork[]
+  /** Of areas `agora` and `agora-size`. */
+  readonly agora?: AgoraOptions
   readonly json: boolean
   /** Measure only one side. Without it, both in turn. */
   readonly only: 'ours' | 'peer' | undefined
@@ -128,6 +145,17 @@ Areas
   gateway             requests and WebSocket echoes per CPU second, beside nginx, HAProxy and four proxies for Node.js
   start-up            time to import and be ready, memory and installed size, beside BullMQ and etcd3
   config-push         a configuration written: time until 1 and 1,000 readers have it (ours only)
+  agora               Agora's agents on three nodes, two workers and two gateways: rate, latency, availability, CPU, memory
+  agora-size          a hundredth, a tenth and all of the agents at one rate: time to fill and to start, memory, CPU
+
+Options of agora and agora-size
+  --agents N         default 1000000
+  --rate N           interactions a second (default 10000; agora-size 5000)
+  --seconds N, --minutes N  counted after the ramp (default 60 s; agora-size 30 s)
+  --faults           kill -9 the leader, a worker and a gateway, and start each again
+  --http             no links: every request is plain HTTP
+  --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
+  --profile          of agora: write a CPU profile of each process to .cache/agora-profiles
 
 Options
   --peer NAME        what to measure beside: ${peers.join(', ')} (default ${peers[0]}; NATS takes puts only)
@@ -160,6 +188,20 @@ const texts = {
   only: { type: 'string' },
 } as const
 
+const agoraFlags = {
+  agents: { type: 'string' },
+  rate: { type: 'string' },
+  data: { type: 'string' },
+  faults: { type: 'boolean' },
+  http: { type: 'boolean' },
+  profile: { type: 'boolean' },
+} as const
+
+type AgoraValues = Partial<
+  Record<'agents' | 'rate' | 'data' | 'seconds' | 'minutes', string> &
+    Record<'faults' | 'http' | 'profile', boolean>
+>
+
 interface Defaults {
   readonly clients: string
   readonly seconds: string
@@ -182,7 +224,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
-    options: { ...texts, json: { type: 'boolean', default: false } },
+    options: { ...texts, ...agoraFlags, json: { type: 'boolean', default: false } },
   })
   const area = oneOf('area', positionals[0], areas)
   const isOfDoors = area === 'front-doors'
@@ -208,8 +250,33 @@ export function parseOptions(args: readonly string[]): BenchOptions {
         ? undefined
         : values.engine.split(',').map((each) => oneOf('--engine', each, engineNames)),
     only: values.only === undefined ? undefined : oneOf('--only', values.only, ['ours', 'peer'] as const),
+    ...agoraOf(area, values),
     json: values.json,
   }
+}
+
+function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
+  const isOfSizes = area === 'agora-size'
+  const foreign = area === 'agora' ? [] : isOfSizes ? ['data', 'profile'] : Object.keys(agoraFlags)
+  const misplaced = foreign.find((name) => name in values)
+  if (misplaced !== undefined) throw new RangeError(`--${misplaced} is of area agora, not of ${area}`)
+  if (area !== 'agora' && !isOfSizes) return {}
+  const { agents = '1000000', rate = isOfSizes ? '5000' : '10000', seconds, minutes, faults = false } = values
+  if (seconds !== undefined && minutes !== undefined)
+    throw new RangeError('give --seconds or --minutes, not both')
+  const agora = {
+    agents: wholeNumber('--agents', agents, 10_000_000, isOfSizes ? 1_000 : 10),
+    rate: wholeNumber('--rate', rate, 100_000, 10),
+    seconds:
+      minutes === undefined
+        ? wholeNumber('--seconds', seconds ?? (isOfSizes ? '30' : '60'), 3_600, faults ? 10 : 1)
+        : 60 * wholeNumber('--minutes', minutes, 1_440),
+    hasFaults: faults,
+    isHttpOnly: values.http ?? false,
+    hasProfiles: values.profile ?? false,
+    dataFolder: values.data,
+  }
+  return { agora }
 }
 
 function operationsOf(

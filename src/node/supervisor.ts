@@ -136,6 +136,13 @@ export class Supervisor {
     this.#spawn(supervised)
   }
 
+  /** Takes a process that has done its work off the list. */
+  forget(name: string): void {
+    const { state } = this.#find(name)
+    if (state !== 'stopped') throw new AlthingError('conflict', `${name} is ${state}`)
+    this.#processes.delete(name)
+  }
+
   /** Resolves when the process has ended. */
   exited(name: string): Promise<void> {
     return this.#find(name).exited

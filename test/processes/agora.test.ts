@@ -1,10 +1,14 @@
-// Agora as `npm start` runs it, with few agents: what the death of one worker does to the sessions of the others.
+// Agora as `npm start` runs it, with few agents: what the death of a process does to sessions and to writes.
+import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
+import type { RunFigures } from '../../bench/agora/figures.ts'
+import type { Fault } from '../../bench/agora/run.ts'
 import { agoraScript, Child, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { NodeCluster } from './support/node-cluster.ts'
-import { removeScratchFolders } from './support/scratch-folder.ts'
+import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
+const benchScript = fileURLToPath(new URL('../../dist/bench/main.js', import.meta.url))
 const agents = 60
 const workerNames = ['worker-1', 'worker-2', 'worker-3'] as const
 
@@ -67,3 +71,19 @@ async function connectedAgain(load: Child, afterLine: number): Promise<void> {
 function reconnectsOf(line: string): number {
   return Number(/reconnects (\d+)/.exec(line)?.[1] ?? 0)
 }
+
+test('no acknowledged write is lost or doubled while the leader, a worker and a gateway are killed', async () => {
+  const bench = Child.script(benchScript, [
+    ...['agora', '--agents', '2000', '--rate', '300', '--seconds', '12', '--faults', '--json'],
+    ...['--data', scratchFolder('agora-faults')],
+  ])
+  const { code } = await bench.ended
+  const output = `${bench.lines.join('\n')}\n${bench.errors}`
+  expect(code, output).toBe(0)
+  const { faults, figures } = bench.events.at(-1)?.['setup'] as { faults: Fault[]; figures: RunFigures }
+  expect(faults.map(({ name }) => name.split('-')[0])).toEqual(['node', 'worker', 'gateway'])
+  const { audit } = figures.whole
+  expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })
+  for (const checked of ['posts', 'follows', 'claps', 'retried'])
+    expect(audit[checked], output).toBeGreaterThan(0)
+}, 240_000)

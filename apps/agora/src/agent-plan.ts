@@ -1,92 +1,153 @@
+import type { Corpus } from './corpus.ts'
+import { limits } from './limits.ts'
+import type { Input, Interaction, LoadAgent } from './load-agent.ts'
+import type { Post } from './records.ts'
 import type { SeededRandom } from './seeded-random.ts'
 
-export type Action =
-  | { readonly kind: 'read' }
-  | { readonly kind: 'post' }
-  | { readonly kind: 'follow'; readonly handle: string }
+export interface Action {
+  readonly op: Interaction
+  readonly input: Input
+}
 
-/** Shares of what an agent does when it does something, once it follows a few others. People read far more than they write. */
-const shareOfReads = 0.7
-const shareOfPosts = 0.2
-/** An agent new to the place first finds somebody to read. */
+export interface AgentPlanOptions {
+  readonly corpus: Corpus
+  readonly random: SeededRandom
+  /** So many of the posts that were seen last are remembered. */
+  readonly postsMax: number
+  /** The handle of an agent that exists. */
+  readonly somebody: () => string
+  readonly mayClap: (post: Post) => boolean
+}
+
+/** Of 100 interactions. A third are durable writes. Follows and unfollows are half and half. */
+const mix: readonly (readonly [op: Interaction, share: number])[] = [
+  ['timeline', 37.95],
+  ['clap', 25],
+  ['read', 16],
+  ['profile', 8],
+  ['post', 5],
+  ['follow', 3],
+  ['tag', 1],
+  ['search', 1],
+  ['trends', 1],
+  ['notifications', 1],
+  ['digest', 1],
+  ['tip', 0.04],
+  ['report', 0.01],
+]
+
+/** Of the posts. */
+const shares = { replies: 0.05, mentions: 0.05 }
+/** An agent that follows fewer first finds somebody to read. */
 const firstFollows = 3
-/** Of the posts that it is shown an agent answers so many. */
-const shareAnswered = 0.02
+const timeline: Action = { op: 'timeline', input: { limit: 10 } }
 
-/** Who follows whom among all agents of a run: what popularity is drawn from. */
-export class Popularity {
-  /** Every handle once, and once more for each follower: a draw from it is preferential attachment (Barabási and Albert, 1999). */
-  readonly #tickets: string[] = []
-  readonly #ticketsMax: number
+/** What agents do. They clap for and read what timelines have shown, so mostly posts that are new and whose authors are popular. */
+export class AgentPlan {
+  /** Of the posts. */
+  pictureShare = 0
+  readonly #options: AgentPlanOptions
+  readonly #posts: Post[] = []
+  #postsSeen = 0
+  /** One that was at the top of a timeline, and that nobody has looked at since. */
+  #picture: string | undefined
 
-  constructor(ticketsMax = 1_000_000) {
-    this.#ticketsMax = ticketsMax
+  constructor(options: AgentPlanOptions) {
+    this.#options = options
   }
 
-  joined(handle: string): void {
-    this.#add(handle)
+  /** The timeline, if the action that was drawn has nothing to act on. */
+  next(agent: LoadAgent): Action {
+    const isNew = agent.following !== undefined && agent.following.length < firstFollows
+    const first = isNew && this.#options.random.float() < 0.5 ? this.#follow(agent) : undefined
+    return first ?? this.#actionOf(this.#draw(), agent) ?? timeline
   }
 
-  followed(handle: string): void {
-    this.#add(handle)
+  sawTimeline(posts: readonly Post[]): void {
+    const post = this.#options.random.pick(posts)
+    if (post !== undefined) this.saw(post)
+    this.#picture ??= posts[0]?.picture
   }
 
-  /** Somebody, the more likely the more followers they have; `undefined` when ten draws gave only `except`. */
-  draw(random: SeededRandom, except: ReadonlySet<string>): string | undefined {
-    for (let tries = 0; tries < 10; tries++) {
-      const handle = random.pick(this.#tickets)
-      if (handle !== undefined && !except.has(handle)) return handle
+  saw(post: Post): void {
+    this.#posts[this.#postsSeen++ % this.#options.postsMax] = post
+  }
+
+  #draw(): Interaction {
+    let draw = this.#options.random.float() * 100
+    for (const [op, share] of mix) {
+      draw -= share
+      if (draw < 0) return op
+    }
+    return 'timeline'
+  }
+
+  #actionOf(op: Interaction, agent: LoadAgent): Action | undefined {
+    const { corpus, random, somebody } = this.#options
+    switch (op) {
+      case 'timeline':
+        return timeline
+      case 'post':
+        return this.#post(agent)
+      case 'follow':
+        return this.#follow(agent)
+      case 'profile':
+        return { op, input: { handle: somebody() } }
+      case 'tag':
+        return { op, input: { tag: corpus.tag(random) } }
+      case 'search':
+        return { op, input: { q: corpus.word(random) } }
+      case 'read':
+        return this.#look(agent) ?? this.#onPost(op, agent, {})
+      case 'clap':
+        return this.#onPost(op, agent, {})
+      case 'tip':
+        return this.#onPost(op, agent, { credits: 1 })
+      case 'report':
+        return this.#onPost(op, agent, { reason: 'spam' })
+      default:
+        return { op, input: {} }
+    }
+  }
+
+  #onPost(op: Interaction, agent: LoadAgent, more: Input): Action | undefined {
+    for (let draws = 0; draws < 4; draws++) {
+      const post = this.#options.random.pick(this.#posts)
+      if (post === undefined || post.author === agent.handle) continue
+      if (op !== 'clap' || this.#options.mayClap(post)) return { op, input: { post: post.id, ...more } }
     }
     return undefined
   }
 
-  #add(handle: string): void {
-    if (this.#tickets.length < this.#ticketsMax) this.#tickets.push(handle)
-  }
-}
-
-/** What one agent does and when. The same seed gives the same decisions in the same circumstances. */
-export class AgentPlan {
-  readonly #random: SeededRandom
-  readonly #popularity: Popularity
-  readonly #meanPauseMs: number
-  readonly #followsMax: number
-  /** Itself and whom it follows. */
-  readonly #known: Set<string>
-
-  constructor(
-    handle: string,
-    random: SeededRandom,
-    popularity: Popularity,
-    options: { readonly meanPauseMs: number; readonly followsMax: number },
-  ) {
-    this.#random = random
-    this.#popularity = popularity
-    this.#meanPauseMs = options.meanPauseMs
-    this.#followsMax = options.followsMax
-    this.#known = new Set([handle])
+  #look(agent: LoadAgent): Action | undefined {
+    const path = this.#picture
+    if (path === undefined || agent.way !== 'socket' || this.#options.random.float() > 0.1) return undefined
+    this.#picture = undefined
+    return { op: 'picture', input: { path } }
   }
 
-  /** Until the next action, at most ten times the mean. */
-  pauseMs(): number {
-    return Math.min(this.#meanPauseMs * 10, this.#random.exponential(this.#meanPauseMs))
+  #post(agent: LoadAgent): Action {
+    const { corpus, random, somebody } = this.#options
+    const text = corpus.postAt(agent.passage++)
+    if (random.float() < this.pictureShare) return { op: 'upload', input: { text } }
+    const draw = random.float()
+    const answered = draw < shares.replies ? random.pick(this.#posts) : undefined
+    if (answered !== undefined)
+      return { op: 'post', input: { text: `@${answered.author} ${text}`, replyTo: answered.id } }
+    return { op: 'post', input: { text: draw > 1 - shares.mentions ? `@${somebody()} ${text}` : text } }
   }
 
-  next(): Action {
-    const follows = this.#known.size - 1
-    const draw = this.#random.float()
-    if (follows >= firstFollows && draw < shareOfReads) return { kind: 'read' }
-    if (follows >= firstFollows && draw < shareOfReads + shareOfPosts) return { kind: 'post' }
-    const handle = follows < this.#followsMax ? this.#popularity.draw(this.#random, this.#known) : undefined
-    return handle === undefined ? { kind: 'post' } : { kind: 'follow', handle }
-  }
-
-  followed(handle: string): void {
-    this.#known.add(handle)
-    this.#popularity.followed(handle)
-  }
-
-  answersPushed(): boolean {
-    return this.#random.float() < shareAnswered
+  /** One change at a time, so that it is known to change something. */
+  #follow(agent: LoadAgent): Action | undefined {
+    const { random, somebody } = this.#options
+    const { following = [] } = agent
+    if (agent.isChangingFollows) return undefined
+    if (following.length >= limits.followsMax || (following.length > firstFollows && random.float() < 0.5))
+      return { op: 'unfollow', input: { handle: random.pick(following) as string } }
+    for (let draws = 0; draws < 4; draws++) {
+      const handle = somebody()
+      if (handle !== agent.handle && !following.includes(handle)) return { op: 'follow', input: { handle } }
+    }
+    return undefined
   }
 }

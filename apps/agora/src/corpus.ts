@@ -4,13 +4,22 @@ import { limits } from './limits.ts'
 import type { SeededRandom } from './seeded-random.ts'
 import { topicsLengthMax, withTopics } from './topics.ts'
 
+/** Leaves room for a mention, and for the hashtags. */
+const passageLengthMax = limits.postLengthMax - '@ '.length - limits.handleLengthMax - topicsLengthMax
+
 /** Real text, cut into posts. */
 export class Corpus {
-  readonly #passages: readonly string[]
+  /** No two are the same. */
+  readonly #posts: readonly string[]
+  readonly #tags: readonly string[]
+  readonly #words: readonly string[]
 
   constructor(passages: readonly string[]) {
     if (passages.length === 0) throw new Error('the corpus has no passage')
-    this.#passages = passages
+    this.#posts = [...new Set(passages.map((passage) => withTopics(shorten(passage, passageLengthMax))))]
+    const all = this.#posts.join(' ')
+    this.#tags = all.match(/(?<= #)[a-z]+/g) ?? ['agora']
+    this.#words = all.match(/(?<= )[a-z]{6,20}(?= )/g) ?? ['agora']
   }
 
   /** The text files of `corpus/`, one passage a line. */
@@ -22,13 +31,22 @@ export class Corpus {
 
   /** A passage, or as many whole sentences of one as a post may hold, with hashtags. */
   post(random: SeededRandom): string {
-    return withTopics(shorten(random.pick(this.#passages) as string, limits.postLengthMax - topicsLengthMax))
+    return this.postAt(random.below(this.#posts.length))
   }
 
-  /** The opening sentence of a passage, as an answer to somebody. */
-  reply(random: SeededRandom, to: string): string {
-    const sentence = sentencesOf(random.pick(this.#passages) as string)[0] as string
-    return shorten(`@${to} ${sentence}`, limits.postLengthMax)
+  /** The posts in turn, over and over. */
+  postAt(turn: number): string {
+    return this.#posts[turn % this.#posts.length] as string
+  }
+
+  /** Drawn as often as posts have it. */
+  tag(random: SeededRandom): string {
+    return random.pick(this.#tags) as string
+  }
+
+  /** A word to search for. */
+  word(random: SeededRandom): string {
+    return random.pick(this.#words) as string
   }
 }
 

@@ -1,7 +1,14 @@
 import { LatencyHistogram } from './latency-histogram.ts'
+import { interactions, type LoadRequest } from './load-agent.ts'
+import type { AuditResult } from './load-audit.ts'
+import type { LoadLine } from './load-line.ts'
 
-export const operations = ['register', 'connect', 'follow', 'post', 'read', 'upload', 'picture'] as const
+const signIns = ['register', 'connect', 'attach'] as const
+export const operations = [...interactions, ...signIns] as const
 export type OperationName = (typeof operations)[number]
+
+const slowMs = 1_000
+const kindsMax = 50
 
 export interface LatencySummary {
   readonly count: number
@@ -11,133 +18,214 @@ export interface LatencySummary {
   readonly max: number
 }
 
-/** What a run has shown. Times in milliseconds. */
-export interface LoadSummary {
+type Counts = Readonly<Record<string, number>>
+
+/** What the run knows at its end, and the report does not. */
+export interface RunFacts {
   readonly agents: number
-  /** With an open socket when the run was stopped. */
+  /** Online when the run was stopped. */
   readonly connected: number
   readonly seconds: number
+  /** Of the pushes that a sample of the agents should have got. */
+  readonly pushSample: { readonly arrived: number; readonly missed: number }
+  readonly audit: AuditResult
+}
+
+/** What a run has shown. Times in milliseconds. */
+export interface LoadSummary extends RunFacts {
+  /** Interactions, answered or not. */
   readonly requests: number
   readonly requestsPerSecond: number
-  /** Of all requests, connections included. */
+  readonly writes: number
+  /** Of all interactions, from the time they were due. */
   readonly latency: LatencySummary
+  /** Of those that succeeded, and of signing in. */
   readonly operations: Readonly<Record<OperationName, LatencySummary>>
-  /** By kind: a status with its code (`503 unavailable`), or what the connection said (`ECONNRESET`). */
-  readonly errors: Readonly<Record<string, number>>
+  readonly transports: { readonly link: number; readonly http: number }
+  /** By operation and code: `clap: not-found`. */
+  readonly errors: Counts
   readonly errorShare: number
-  /** Posts that reached followers over their sockets. */
+  /** Attempts that were repeated, by the reason. */
+  readonly retries: Counts
+  /** Attempts to come online that failed, by the reason. They are not interactions. */
+  readonly signInErrors: Counts
+  /** How late the load was in sending: the most of each tick. */
+  readonly lag: LatencySummary
+  /** Posts that reached followers. */
   readonly pushed: number
+  readonly pushDelay: LatencySummary
+  /** Of links and of agents' own sockets. */
   readonly reconnects: number
-  /** Of the requests whose node is known, the share answered by the node of the agent's socket; 1 when none is known. */
+  /** Of the HTTP requests of agents with a socket, the share answered by the node of that socket; 1 when none is known. */
   readonly sessionsKept: number
   readonly sessionRequests: number
-  /** Requests by the node that answered. */
-  readonly nodes: Readonly<Record<string, number>>
+  /** HTTP requests by the node that answered. */
+  readonly nodes: Counts
+}
+
+class Second {
+  due = 0
+  answered = 0
+  writes = 0
+  errors = 0
+  retries = 0
+  pushed = 0
+  lagMsMax = 0
+  readonly latency = new LatencyHistogram()
+  readonly pushDelay = new LatencyHistogram()
+  readonly trouble = new Map<number, [atMs: number, slow: number, failed: number]>()
+}
+
+/** Counts by kind. Kinds come from outside: past the bound they share one name. */
+class Tally {
+  total = 0
+  readonly #counts = new Map<string, number>()
+
+  add(kind: string): void {
+    const name = this.#counts.has(kind) || this.#counts.size < kindsMax ? kind : 'other'
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+    this.total += 1
+  }
+
+  /** The most frequent first. */
+  get counts(): Counts {
+    return Object.fromEntries([...this.#counts].sort(([, a], [, b]) => b - a))
+  }
 }
 
 /** Counts of a run, and of its current second. */
 export class LoadReport {
-  readonly #latencies = new Map<OperationName, LatencyHistogram>(
+  reconnects = 0
+  sockets = 0
+  pushed = 0
+  readonly #operations = new Map<string, LatencyHistogram>(
     operations.map((name) => [name, new LatencyHistogram()]),
   )
-  readonly #errors = new Map<string, number>()
-  readonly #nodes = new Map<string, number>()
-  #second = new LatencyHistogram()
-  #secondErrors = 0
-  #errorCount = 0
+  readonly #latency = new LatencyHistogram()
+  readonly #pushDelay = new LatencyHistogram()
+  readonly #lag = new LatencyHistogram()
+  readonly #errors = new Tally()
+  readonly #retries = new Tally()
+  readonly #signInErrors = new Tally()
+  readonly #nodes = new Tally()
+  readonly #transports = { link: 0, http: 0 }
+  #second = new Second()
+  #writes = 0
   #sessionRequests = 0
   #sessionKept = 0
-  pushed = 0
-  reconnects = 0
-  connected = 0
 
-  succeeded(operation: OperationName, ms: number): void {
-    this.#latencies.get(operation)?.add(ms)
-    this.#second.add(ms)
+  get sessionsKept(): number {
+    return this.#sessionRequests === 0 ? 1 : this.#sessionKept / this.#sessionRequests
   }
 
-  failed(kind: string): void {
-    // Kinds come from outside: past the bound they share one name.
-    const name = this.#errors.has(kind) || this.#errors.size < 50 ? kind : 'other'
-    this.#errors.set(name, (this.#errors.get(name) ?? 0) + 1)
-    this.#errorCount += 1
-    this.#secondErrors += 1
+  due(count: number, lagMs: number): void {
+    this.#second.due += count
+    this.#second.lagMsMax = Math.max(this.#second.lagMsMax, lagMs)
+    this.#lag.add(lagMs)
+  }
+
+  succeeded(request: LoadRequest, nowMs: number, isWrite: boolean): void {
+    const ms = nowMs - request.dueMs
+    this.#operations.get(request.op)?.add(ms)
+    this.#second.latency.add(ms)
+    this.#second.answered += 1
+    if (isWrite) this.#second.writes += 1
+    if (request.isOnLink) this.#transports.link += 1
+    else this.#transports.http += 1
+    if (ms > slowMs) this.#troubleOf(request)[1] += 1
+  }
+
+  failed(request: LoadRequest, nowMs: number, code: string): void {
+    this.#errors.add(`${request.op}: ${code}`)
+    this.#second.latency.add(nowMs - request.dueMs)
+    this.#second.errors += 1
+    this.#troubleOf(request)[2] += 1
+  }
+
+  retried(code: string): void {
+    this.#retries.add(code)
+    this.#second.retries += 1
+  }
+
+  signedIn(how: (typeof signIns)[number], ms: number): void {
+    this.#operations.get(how)?.add(ms)
+  }
+
+  notSignedIn(code: string): void {
+    this.#signInErrors.add(code)
+  }
+
+  gotPush(agents: number, delayMs: number): void {
+    this.pushed += agents
+    this.#second.pushed += agents
+    this.#second.pushDelay.add(delayMs)
   }
 
   /** A request of an agent whose socket is on `session` was answered by `node`. */
   answeredBy(node: string | undefined, session: string | undefined): void {
     if (node === undefined) return
-    this.#nodes.set(node, (this.#nodes.get(node) ?? 0) + 1)
+    this.#nodes.add(node)
     if (session === undefined) return
     this.#sessionRequests += 1
     if (node === session) this.#sessionKept += 1
   }
 
-  /** One line for the second that has passed, and starts the next. */
-  line(second: number): string {
-    const now = this.#second
-    const errors = this.#secondErrors
-    this.#second = new LatencyHistogram()
-    this.#secondErrors = 0
-    const kept = (this.#kept() * 100).toFixed(1)
-    return (
-      `${String(second).padStart(4)}s  ${String(now.count).padStart(6)} req/s  p50 ${shown(now.percentile(50))}  ` +
-      `p99 ${shown(now.percentile(99))}  errors ${errors}  connected ${this.connected}  ` +
-      `pushed ${this.pushed}  kept ${kept}%  reconnects ${this.reconnects}`
-    )
+  /** Ends the second, and starts the next. */
+  line(facts: Pick<LoadLine, 'atMs' | 'process' | 'online' | 'isJoining'>): LoadLine {
+    const { latency, pushDelay, trouble, lagMsMax, ...counts } = this.#second
+    this.#second = new Second()
+    this.#latency.merge(latency)
+    this.#pushDelay.merge(pushDelay)
+    this.#writes += counts.writes
+    return {
+      ...facts,
+      ...counts,
+      sockets: this.sockets,
+      histogram: latency.toJSON(),
+      pushDelay: pushDelay.toJSON(),
+      lagMsMax: Math.round(lagMsMax),
+      trouble: [...trouble.values()],
+    }
   }
 
-  summary(run: {
-    readonly agents: number
-    readonly connected: number
-    readonly seconds: number
-  }): LoadSummary {
-    const all = new LatencyHistogram()
-    for (const histogram of this.#latencies.values()) all.merge(histogram)
-    const requests = all.count + this.#errorCount
+  /** Of the seconds that have ended. */
+  summary(run: RunFacts): LoadSummary {
+    const requests = this.#latency.count
     return {
       ...run,
       requests,
       requestsPerSecond: Math.round((requests / run.seconds) * 10) / 10,
-      latency: summaryOf(all),
+      writes: this.#writes,
+      latency: summaryOf(this.#latency),
       operations: Object.fromEntries(
-        [...this.#latencies].map(([name, histogram]) => [name, summaryOf(histogram)]),
+        [...this.#operations].map(([name, histogram]) => [name, summaryOf(histogram)]),
       ) as Record<OperationName, LatencySummary>,
-      errors: Object.fromEntries([...this.#errors].sort(([, a], [, b]) => b - a)),
-      errorShare: requests === 0 ? 0 : this.#errorCount / requests,
+      transports: this.#transports,
+      errors: this.#errors.counts,
+      errorShare: requests === 0 ? 0 : this.#errors.total / requests,
+      retries: this.#retries.counts,
+      signInErrors: this.#signInErrors.counts,
+      lag: summaryOf(this.#lag),
       pushed: this.pushed,
+      pushDelay: summaryOf(this.#pushDelay),
       reconnects: this.reconnects,
-      sessionsKept: this.#kept(),
+      sessionsKept: this.sessionsKept,
       sessionRequests: this.#sessionRequests,
-      nodes: Object.fromEntries([...this.#nodes].sort(([a], [b]) => (a < b ? -1 : 1))),
+      nodes: this.#nodes.counts,
     }
   }
 
-  #kept(): number {
-    return this.#sessionRequests === 0 ? 1 : this.#sessionKept / this.#sessionRequests
+  #troubleOf({ dueMs }: LoadRequest): [atMs: number, slow: number, failed: number] {
+    const atMs = secondOf(dueMs)
+    const trouble = this.#second.trouble.get(atMs) ?? [atMs, 0, 0]
+    this.#second.trouble.set(atMs, trouble)
+    return trouble
   }
 }
 
-/** For people. */
-export function renderSummary(summary: LoadSummary): string {
-  const rows = operations.map((name) => {
-    const { count, p50, p90, p99, max } = summary.operations[name]
-    const times = [p50, p90, p99, max].map((ms) => shown(ms).padStart(9)).join('')
-    return `  ${name.padEnd(10)}${String(count).padStart(9)}${times}`
-  })
-  const errors = Object.entries(summary.errors).map(([kind, count]) => `  ${kind}: ${count}`)
-  const nodes = Object.entries(summary.nodes).map(([node, count]) => `  ${node}: ${count}`)
-  return [
-    `${summary.agents} agents (${summary.connected} connected at the end), ${summary.seconds.toFixed(1)} s`,
-    `${summary.requests} requests, ${summary.requestsPerSecond}/s; posts pushed: ${summary.pushed}`,
-    `sessions kept on their node: ${(summary.sessionsKept * 100).toFixed(2)}% of ${summary.sessionRequests} requests; reconnects: ${summary.reconnects}`,
-    `  ${'request'.padEnd(10)}${['count', 'p50', 'p90', 'p99', 'max'].map((name) => name.padStart(9)).join('')}`,
-    ...rows,
-    `errors: ${(summary.errorShare * 100).toFixed(3)}%`,
-    ...errors,
-    'requests by node:',
-    ...nodes,
-  ].join('\n')
+/** The end of the wall clock's second that a time of `performance.now()` lies in. */
+export function secondOf(ms: number): number {
+  return (Math.floor((performance.timeOrigin + ms) / 1_000) + 1) * 1_000
 }
 
 function summaryOf(histogram: LatencyHistogram): LatencySummary {
@@ -149,8 +237,4 @@ function summaryOf(histogram: LatencyHistogram): LatencySummary {
     p99: round(histogram.percentile(99)),
     max: round(histogram.max),
   }
-}
-
-function shown(ms: number): string {
-  return ms < 100 ? `${ms.toFixed(1)}ms` : `${Math.round(ms)}ms`
 }

@@ -1,121 +1,122 @@
-import { setMaxListeners } from 'node:events'
 import { parseArgs } from 'node:util'
-import { setTimeout as wait } from 'node:timers/promises'
-import { Pool } from 'undici'
-import { AgentPlan, Popularity } from './agent-plan.ts'
+import { request } from 'undici'
 import { Corpus } from './corpus.ts'
-import { limits } from './limits.ts'
-import { LoadAgent } from './load-agent.ts'
-import { LoadReport, renderSummary } from './load-report.ts'
-import { nameOf } from './names.ts'
-import { SeededRandom } from './seeded-random.ts'
+import { Flags } from './flags.ts'
+import { handleForm } from './forms.ts'
+import type { LoadLine } from './load-line.ts'
+import { LoadRun } from './load-run.ts'
+import { shapeOf } from './load-shape.ts'
+import { renderLine, renderSummary } from './load-text.ts'
+import { agentsMax, Population } from './population.ts'
 
-const usage = `Agora's load: N agents with real connections and real text, through the gateway.
+const flags: Flags = new Flags(`Agora's load: agents with real connections and real text, through the gateway.
 
-  --url URL         of the gateway, such as http://127.0.0.1:7480
-  --agents N        1..20000, default 1000
+  --url URL[,URL]   of the gateways, such as http://127.0.0.1:7480
+  --agents N        1..${agentsMax}, default 1000; those that Agora does not know register
+  --rate N          interactions a second; most agents then share links
+  --pause MS        without --rate: mean time between an agent's actions, default 5000
   --seconds S       default 30; 0 runs until it is told to stop
-  --pause MS        mean time between an agent's actions, default 5000
-  --join-rate N     agents that come each second, default 200
+  --part I/N        this is one of N processes, which share the agents and the rates; default 1/1
+  --join-rate N     agents that come each second at the start; default 200, or so many that it takes 25 s
+  --links N         links of this process, default 2; best as many as there are workers
+  --http            no links: every request is plain HTTP
   --pictures N      so many percent of the posts have a picture, default 0
   --prefix TEXT     the agents are TEXT0, TEXT1, …; default: names, the same for the same seed, so that they go on as the same agents
   --seed N          default 1
   --json            the summary as one JSON object on the last line, and no line each second
-`
+  --lines           as --json, with one JSON line each second
+  --wall URL        also sends those lines to URL/reports
+`)
 
-const { values } = parseArgs({
-  options: {
-    url: { type: 'string', default: '' },
-    agents: { type: 'string', default: '1000' },
-    seconds: { type: 'string', default: '30' },
-    pause: { type: 'string', default: '5000' },
-    'join-rate': { type: 'string', default: '200' },
-    pictures: { type: 'string', default: '0' },
-    prefix: { type: 'string' },
-    seed: { type: 'string', default: '1' },
-    json: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
+const values = flags.read(() =>
+  parseArgs({
+    options: {
+      url: { type: 'string', multiple: true, default: [''] },
+      agents: { type: 'string', default: '1000' },
+      rate: { type: 'string' },
+      pause: { type: 'string', default: '5000' },
+      seconds: { type: 'string', default: '30' },
+      part: { type: 'string', default: '1/1' },
+      'join-rate': { type: 'string' },
+      links: { type: 'string', default: '2' },
+      http: { type: 'boolean', default: false },
+      pictures: { type: 'string', default: '0' },
+      prefix: { type: 'string' },
+      seed: { type: 'string', default: '1' },
+      json: { type: 'boolean', default: false },
+      lines: { type: 'boolean', default: false },
+      wall: { type: 'string' },
+      help: { type: 'boolean', default: false },
+    },
+  }),
+)
+const urls = values.url.flatMap((each) => each.split(',')).map((each) => originOf('url', each))
+const wall = values.wall === undefined ? undefined : originOf('wall', values.wall)
+const agents = flags.whole('agents', values.agents, 1, agentsMax)
+const seconds = flags.number('seconds', values.seconds, 0, 1_000_000)
+const [part = 0, parts = 0] = /^\d+\/\d+$/.test(values.part) ? values.part.split('/').map(Number) : []
+if (part < 1 || part > parts || parts > agents)
+  flags.fail(`--part ${values.part} is not I/N, with I from 1 to N, and N at most the number of agents`)
+const population = new Population({
+  agents,
+  seed: flags.whole('seed', values.seed, 0, 2 ** 32 - 1),
+  prefix: values.prefix,
+})
+if (![0, agents - 1].every((index) => handleForm.safeParse(population.handleOf(index)).success))
+  flags.fail(`--prefix ${values.prefix} gives no handles: 2 to 32 of a-z, 0-9, - and _`)
+const shape = shapeOf({
+  agents,
+  rate: values.rate === undefined ? undefined : flags.number('rate', values.rate, 1, 1_000_000),
+  pauseMs: flags.number('pause', values.pause, 1, 3_600_000),
+  joinRate:
+    values['join-rate'] === undefined ? undefined : flags.number('join-rate', values['join-rate'], 1, 10_000),
+  isHttpOnly: values.http,
+  part: part - 1,
+  parts,
+})
+
+let second = 0
+const run: LoadRun = new LoadRun({
+  urls,
+  population,
+  shape,
+  links: flags.whole('links', values.links, 1, 64),
+  pictureShare: flags.number('pictures', values.pictures, 0, 100) / 100,
+  corpus: await Corpus.load(),
+  onLine: (line) => {
+    if (values.lines) process.stdout.write(`${JSON.stringify(line)}\n`)
+    else if (!values.json) process.stdout.write(`${renderLine(++second, line, run.report)}\n`)
+    if (wall !== undefined) void tell(wall, line)
   },
 })
-if (values.help) {
-  process.stdout.write(usage)
-  process.exit(0)
-}
-const url = URL.canParse(values.url) ? new URL(values.url).origin : fail(`--url ${values.url} is no URL`)
-const agents = numberOf('agents', 1, 20_000)
-const seconds = numberOf('seconds', 0, 1_000_000)
-const meanPauseMs = numberOf('pause', 1, 3_600_000)
-const joinRate = numberOf('join-rate', 1, 10_000)
-const pictures = { share: numberOf('pictures', 0, 100) / 100 }
-const seed = numberOf('seed', 0, 2 ** 32 - 1)
-const handleOf = (index: number): string => {
-  if (values.prefix !== undefined) return `${values.prefix}${index}`
-  return seed === 1 ? nameOf(index) : `s${seed}-${nameOf(index)}`
-}
-
-const corpus = await Corpus.load()
-const report = new LoadReport()
-const popularity = new Popularity()
-const stop = new AbortController()
-// Every agent listens.
-setMaxListeners(0, stop.signal)
-const dispatcher = new Pool(url, { connections: Math.min(agents, 256), pipelining: 1, connectTimeout: 5_000 })
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stop.abort())
-
-let connectedAtEnd = 0
-stop.signal.addEventListener('abort', () => {
-  connectedAtEnd = report.connected
+await new Promise((resolve) => {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, resolve)
+  if (seconds > 0) setTimeout(resolve, seconds * 1_000)
 })
 
-const begunMs = performance.now()
-const elapsed = (): number => (performance.now() - begunMs) / 1_000
-const ticker = setInterval(() => {
-  if (!values.json) process.stdout.write(`${report.line(Math.round(elapsed()))}\n`)
-}, 1_000)
-const deadline = seconds === 0 ? undefined : setTimeout(() => stop.abort(), seconds * 1_000)
+const summary = await run.stop()
+const isGood =
+  summary.requests > 0 && summary.errorShare < 1 && summary.audit.lost + summary.audit.doubled === 0
+const text = values.json || values.lines ? JSON.stringify(summary) : `\n${renderSummary(summary)}`
+process.stdout.write(`${text}\n`, () => process.exit(isGood ? 0 : 1))
 
-await Promise.all(Array.from({ length: agents }, (_, i) => play(i)))
-
-clearInterval(ticker)
-clearTimeout(deadline)
-const summary = report.summary({ agents, connected: connectedAtEnd, seconds: elapsed() })
-await dispatcher.destroy()
-process.stdout.write(values.json ? `${JSON.stringify(summary)}\n` : `\n${renderSummary(summary)}\n`)
-process.exit(summary.requests > 0 && summary.errorShare < 1 ? 0 : 1)
-
-async function play(index: number): Promise<void> {
-  const handle = handleOf(index)
-  const random = new SeededRandom(seed * 1_000_003 + index)
-  await wait((index / joinRate) * 1_000, undefined, { signal: stop.signal }).catch(() => {})
-  const agent = new LoadAgent({
-    handle,
-    token: `agora-load-token-${handle}`,
-    url,
-    dispatcher,
-    corpus,
-    pictures,
-    random,
-    plan: new AgentPlan(handle, random, popularity, { meanPauseMs, followsMax: limits.followsMax }),
-    report,
-    signal: stop.signal,
-  })
-  if (stop.signal.aborted || !(await agent.register())) return
-  popularity.joined(handle)
-  await agent.run()
+/** A wall that is away misses the line. The load goes on. */
+async function tell(origin: string, line: LoadLine): Promise<void> {
+  const headers = { 'content-type': 'application/json' }
+  const options = {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(line),
+    signal: AbortSignal.timeout(3_000),
+  } as const
+  await request(`${origin}/reports`, options)
+    .then(({ body }) => body.dump())
+    .catch(() => {})
 }
 
-function numberOf(
-  name: 'agents' | 'seconds' | 'pause' | 'join-rate' | 'pictures' | 'seed',
-  min: number,
-  max: number,
-): number {
-  const value = Number(values[name])
-  if (!Number.isFinite(value) || value < min || value > max)
-    fail(`--${name} ${values[name]} is not in ${min}..${max}`)
-  return value
-}
-
-function fail(problem: string): never {
-  process.stderr.write(`${problem}\n\n${usage}`)
-  process.exit(2)
+function originOf(name: string, given: string): string {
+  const isHttp = URL.canParse(given) && /^https?:$/.test(new URL(given).protocol)
+  return isHttp
+    ? new URL(given).origin
+    : flags.fail(`--${name} ${given} is no URL, such as http://127.0.0.1:7480`)
 }

@@ -1,15 +1,14 @@
 import { once } from 'node:events'
-import { Pool, request } from 'undici'
+import { request } from 'undici'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { createGateway, type Gateway } from 'althing/traffic'
 import { createNodeWorld, NodeHttpProxyHost, NodeLogger } from 'althing/world'
-import { AgentPlan, Popularity } from './agent-plan.ts'
 import { open } from './althing.ts'
 import { Corpus } from './corpus.ts'
-import { LoadAgent } from './load-agent.ts'
-import { LoadReport } from './load-report.ts'
-import { SeededRandom } from './seeded-random.ts'
+import { LoadRun } from './load-run.ts'
+import { shapeOf } from './load-shape.ts'
+import { Population } from './population.ts'
 import { WorkerServer } from './worker-server.ts'
 
 type Althing = Awaited<ReturnType<typeof open>>
@@ -251,45 +250,33 @@ describe('workers that come and go', () => {
     })
   })
 
-  test('agents of the load driver keep their sessions, and the report says so', async () => {
-    const report = new LoadReport()
-    const popularity = new Popularity()
-    const stop = new AbortController()
-    const dispatcher = new Pool(url, { connections: 8 })
-    const corpus = await Corpus.load()
-    const agents = Array.from({ length: 10 }, async (_, i) => {
-      const random = new SeededRandom(i)
-      const handle = `agent${i}`
-      const plan = new AgentPlan(handle, random, popularity, { meanPauseMs: 5, followsMax: 100 })
-      const signal = stop.signal
-      const agent = new LoadAgent({
-        handle,
-        token: tokenOf(handle),
-        url,
-        dispatcher,
-        corpus,
-        pictures: { share: 0 },
-        random,
-        plan,
-        report,
-        signal,
-      })
-      expect(await agent.register()).toBe(true)
-      popularity.joined(handle)
-      await agent.run()
+  test.each([
+    ['with sockets of their own', { pauseMs: 50 }],
+    ['on links', { pauseMs: 1, rate: 400 }],
+  ])('agents of the load register and act %s, and keep their sessions', async (_, pace) => {
+    const agents = 20
+    let writes = 0
+    const run = new LoadRun({
+      urls: [url],
+      population: new Population({ agents, seed: 1 }),
+      shape: shapeOf({ agents, ...pace, part: 0, parts: 1 }),
+      corpus: await Corpus.load(),
+      links: 2,
+      pictureShare: 0,
+      onLine: (line) => {
+        writes += line.writes
+      },
     })
-    await expect
-      .poll(() => report.summary({ agents: 10, connected: 0, seconds: 1 }).sessionRequests, patient)
-      .toBeGreaterThan(200)
-    await expect.poll(() => report.pushed, patient).toBeGreaterThan(0)
-    stop.abort()
-    await Promise.all(agents)
-    await dispatcher.close()
-    const summary = report.summary({ agents: 10, connected: 0, seconds: 1 })
+    await expect.poll(() => writes > 150 && run.report.pushed > 0, patient).toBe(true)
+    const summary = await run.stop()
+    expect(summary).toMatchObject({
+      sessionsKept: 1,
+      reconnects: 0,
+      audit: { lost: 0, doubled: 0, unanswered: 0 },
+    })
     expect(summary.errors).toEqual({})
-    expect(summary.sessionsKept).toBe(1)
-    expect(summary.reconnects).toBe(0)
-    for (const name of ['register', 'connect', 'follow', 'post', 'read'] as const)
+    expect('rate' in pace ? summary.transports.link : summary.sessionRequests).toBeGreaterThan(200)
+    for (const name of ['register', 'follow', 'post', 'timeline', 'clap', 'read'] as const)
       expect(summary.operations[name].count).toBeGreaterThan(0)
   })
 })

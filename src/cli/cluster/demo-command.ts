@@ -1,25 +1,26 @@
 import { existsSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
-import { freePorts } from '../../node/free-ports.ts'
-import { commandScript, LocalCluster } from '../../node/local-cluster.ts'
+import { LocalCluster } from '../../node/local-cluster.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
+import { AgoraProcesses, agoraScript } from './agora-processes.ts'
 import { startWall } from './demo-wall.ts'
-import { readyTimeoutMs } from './up-command.ts'
 
 const takes = {
   '--nodes <number>': ['nodes of the cluster', '3'],
   '--workers <number>': ['processes that serve Agora', '2'],
+  '--gateways <number>': ['gateways before them', '1'],
+  '--loads <number>': ['processes that play the agents', '1'],
   '--agents <number>': ['simulated users of Agora', '1000'],
+  '--rate <number>': 'requests a second of all agents together, in place of --pause',
   '--pause <duration>': ['average time between the actions of an agent', '10s'],
-  '--pictures <number>': ['percent of the posts that have a picture', '5'],
+  '--pictures <number>': 'percent of the posts that have a picture (default: 5, and less at a high --rate)',
   '--data <folder>': ['folder for the data', './data/demo'],
   '--duration <duration>': 'stop after this time',
 } as const
@@ -27,30 +28,44 @@ const takes = {
 interface Demo {
   readonly nodes: number
   readonly workers: number
+  readonly gateways: number
+  readonly loads: number
   readonly agents: number
+  readonly rate: number | undefined
   readonly pauseMs: number
   readonly pictures: number
   readonly dataFolder: string
   readonly endAfterMs?: number
 }
 
+/** A node reads all agents from its disk before it is ready. */
+const readyTimeoutMs = 180_000
+
 /** Throws `invalid-argument`, before anything is started. */
-function demoOf({ nodes, workers, agents, pause, pictures, data, duration }: Typed<typeof takes>): Demo {
-  const percent = wholeNumber('--pictures', pictures, 0)
-  if (percent > 100) throw invalidArgument('--pictures', pictures, 'at most 100')
+function demoOf(typed: Typed<typeof takes>): Demo {
+  const agents = upTo('--agents', typed.agents, 10_000_000)
+  const rate = typed.rate === undefined ? undefined : upTo('--rate', typed.rate, 1_000_000)
+  // One interaction in twenty is a post. So this is a picture every 2 s at most.
+  const somePictures = Math.min(5, 1_000 / (rate ?? 1))
   return {
-    nodes: wholeNumber('--nodes', nodes),
-    workers: wholeNumber('--workers', workers),
-    agents: wholeNumber('--agents', agents),
-    pauseMs: durationMs('--pause', pause),
-    pictures: percent,
-    dataFolder: data,
-    endAfterMs: durationMs('--duration', duration),
+    nodes: wholeNumber('--nodes', typed.nodes),
+    workers: wholeNumber('--workers', typed.workers),
+    gateways: wholeNumber('--gateways', typed.gateways),
+    loads: upTo('--loads', typed.loads, agents),
+    agents,
+    rate,
+    pauseMs: durationMs('--pause', typed.pause),
+    pictures: typed.pictures === undefined ? somePictures : upTo('--pictures', typed.pictures, 100, 0),
+    dataFolder: typed.data,
+    endAfterMs: durationMs('--duration', typed.duration),
   }
 }
 
-const agora = (script: string): string =>
-  fileURLToPath(new URL(`../../../apps/agora/src/${script}.js`, import.meta.url))
+function upTo(flag: string, given: string, max: number, min = 1): number {
+  const value = wholeNumber(flag, given, min)
+  if (value > max) throw invalidArgument(flag, given, `at most ${max}`)
+  return value
+}
 
 /** `althing demo`: cluster, gateway, console, and Agora with a modest load, until Ctrl-C. What `npm start` runs. */
 export function registerDemoCommand(program: Command): void {
@@ -59,7 +74,7 @@ export function registerDemoCommand(program: Command): void {
 }
 
 async function demo(options: Typed<typeof takes>): Promise<void> {
-  if (!existsSync(agora('worker')))
+  if (!existsSync(agoraScript('worker')))
     throw new AlthingError('not-found', 'this build has no Agora: run `npm run build` in a checkout')
   const asked = demoOf(options)
   const { nodes, dataFolder } = asked
@@ -78,13 +93,16 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
 async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<void> {
   await withProgress(`Starting ${asked.nodes} nodes`, true, () => cluster.ready(readyTimeoutMs))
   const wallUrl = await startWall(cluster, asked.agents)
-  const gatewayUrl = await withProgress('Starting Agora and the gateway', true, () =>
-    startAgora(cluster, asked),
-  )
+  const agora = new AgoraProcesses(cluster)
+  await withProgress(`Adding ${asked.agents} agents`, true, () => agora.populate(asked.agents))
+  await withProgress('Starting Agora and the gateway', true, async () => {
+    await agora.startWorkers(asked.workers)
+    await agora.startGateways(asked.gateways, 7480)
+  })
   process.stdout.write(
     [
       '',
-      `Agora     ${gatewayUrl}`,
+      `Agora     ${agora.gatewayUrls.join(' ')}`,
       `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
       `Wall      ${wallUrl}`,
       '          Watch the cluster carry the load, and make faults by click.',
@@ -98,65 +116,22 @@ async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<vo
       '',
     ].join('\n'),
   )
-  startLoad(cluster, gatewayUrl, asked)
+  const loads = startLoads(agora, wallUrl, asked)
   const over = asked.endAfterMs === undefined ? [] : [after(world, asked.endAfterMs)]
-  await Promise.race([endedEarly(cluster, 'load'), ...over])
+  await Promise.race([...loads.map((name) => agora.endedEarly(name)), ...over])
 }
 
-async function startAgora(cluster: LocalCluster, { workers }: Demo): Promise<string> {
-  const { supervisor, url } = cluster
-  const started = Array.from({ length: workers }, (_, i) => {
-    const name = `worker-${i + 1}`
-    return firstLine((onLine) =>
-      supervisor.add({
-        name,
-        kind: 'worker',
-        script: agora('worker'),
-        args: ['--store', url, '--profiles', `${url}?shards=agora.profiles`, '--id', name],
-        onLine,
-      }),
-    )
+/** Each load tells each second how it does. On a terminal that stays on one line, so that the addresses stay in sight. */
+function startLoads(agora: AgoraProcesses, wallUrl: string, asked: Demo): string[] {
+  const { agents, rate, pauseMs, pictures, loads } = asked
+  const pace = rate === undefined ? ['--pause', pauseMs] : ['--rate', rate]
+  const args = ['--agents', agents, ...pace, '--pictures', pictures, '--wall', wallUrl].map(String)
+  return agora.startLoads(loads, args, (told, name) => {
+    const { isTTY, columns } = process.stdout
+    const line = loads === 1 ? told : `${name} of ${loads}: ${told}`
+    const isProgress = isTTY && /^ *\d+s /.test(told)
+    process.stdout.write(isProgress ? `\r\u001b[2K${line.slice(0, columns - 1)}` : `${line}\n`)
   })
-  const exits = Array.from({ length: workers }, (_, i) => endedEarly(cluster, `worker-${i + 1}`))
-  await Promise.race([Promise.all(started), ...exits])
-  const [port] = await freePorts(1, 7480)
-  const listen = `127.0.0.1:${port}`
-  const listening = firstLine((onLine) =>
-    supervisor.add({
-      name: 'gateway',
-      kind: 'gateway',
-      script: commandScript,
-      args: ['gateway', '--url', url, '--service', 'agora', '--listen', listen, '--traces'],
-      onLine,
-    }),
-  )
-  await Promise.race([listening, endedEarly(cluster, 'gateway')])
-  return `http://${listen}`
-}
-
-/** The load tells each second how it does. On a terminal that stays on one line, so that the addresses stay in sight. */
-function startLoad(cluster: LocalCluster, gatewayUrl: string, { agents, pauseMs, pictures }: Demo): void {
-  const args = ['--url', gatewayUrl, '--agents', String(agents), '--seconds', '0', '--pause', String(pauseMs)]
-  cluster.supervisor.add({
-    name: 'load',
-    kind: 'load',
-    script: agora('load'),
-    args: [...args, '--pictures', String(pictures)],
-    onLine: (line) => {
-      const { isTTY, columns } = process.stdout
-      const isProgress = isTTY && /^ *\d+s /.test(line)
-      process.stdout.write(isProgress ? `\r\u001b[2K${line.slice(0, columns - 1)}` : `${line}\n`)
-    },
-  })
-}
-
-function firstLine(start: (onLine: (line: string) => void) => void): Promise<void> {
-  return new Promise((resolve) => start(() => resolve()))
-}
-
-async function endedEarly(cluster: LocalCluster, name: string): Promise<never> {
-  await cluster.supervisor.exited(name)
-  throw new AlthingError('unavailable', `${name} has stopped; see ${cluster.supervisor.logFile(name)}`)
 }
 
 function after(world: World, delayMs: number): Promise<'over'> {

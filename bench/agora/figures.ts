@@ -1,0 +1,64 @@
+import type { LoadSummary } from '../../apps/agora/src/load-report.ts'
+import { sum } from './process-meter.ts'
+import type { Measured } from './run.ts'
+
+export const kinds = ['node', 'worker', 'gateway', 'load'] as const
+
+export type RunFigures = ReturnType<typeof figuresOf>
+
+/** Shares are in percent. */
+export function figuresOf({ counted, usage, summaries }: Measured) {
+  const { answered, due, failed, slow, seconds } = counted
+  const ofKind = (kind: string) => [...usage.values()].filter((each) => each.kind === kind)
+  const byKind = (figure: (kind: string) => number) =>
+    Object.fromEntries(kinds.map((kind) => [kind, figure(kind)])) as Record<(typeof kinds)[number], number>
+  const cpuSeconds = byKind((kind) => sum(ofKind(kind).map((each) => each.cpuSeconds)))
+  const allSeconds = sum(Object.values(cpuSeconds))
+  const total = (of: (summary: LoadSummary) => number): number => sum(summaries.map(of))
+  const merged = (of: (summary: LoadSummary) => Readonly<Record<string, number>>): Record<string, number> => {
+    const counts: Record<string, number> = {}
+    for (const [name, count] of summaries.flatMap((each) => Object.entries(of(each))))
+      counts[name] = (counts[name] ?? 0) + count
+    return counts
+  }
+  return {
+    rate: answered / seconds,
+    writeShare: (100 * counted.writes) / answered,
+    latency: counted.latency,
+    errorShare: (100 * failed) / due,
+    answeredWithinSecond: 100 * (1 - (failed + slow) / due),
+    goodSeconds: 100 * (1 - counted.badSeconds / seconds),
+    cpuMicroseconds: byKind((kind) => (cpuSeconds[kind as keyof typeof cpuSeconds] * 1e6) / answered),
+    perCpuSecond: answered / allSeconds,
+    perCpuSecondWithoutLoad: answered / (allSeconds - cpuSeconds.load),
+    coresUsed: allSeconds / seconds,
+    residentMebibytes: byKind((kind) => sum(ofKind(kind).map((each) => each.residentBytes)) / 2 ** 20),
+    /** These are of the ramp too. */
+    whole: {
+      operations: merged(({ operations }) =>
+        Object.fromEntries(Object.entries(operations).map(([name, { count }]) => [name, count])),
+      ),
+      transports: merged((each) => each.transports),
+      errors: merged((each) => each.errors),
+      retries: merged((each) => each.retries),
+      signInErrors: merged((each) => each.signInErrors),
+      pushSample: merged((each) => each.pushSample),
+      audit: merged(({ audit: { findings: _, ...counts } }) => counts),
+      findings: summaries.flatMap(({ audit }) => audit.findings),
+      isAuditClean: total(({ audit }) => audit.lost + audit.doubled + audit.unanswered) === 0,
+    },
+  }
+}
+
+/** Whether each is met. */
+export function goalsOf(figures: RunFigures, rate: number): Record<string, boolean> {
+  return {
+    [`${rate.toLocaleString('en-US')} interactions a second`]: figures.rate >= rate,
+    '30 % durable writes': figures.writeShare >= 30,
+    'p99 under 100 ms': figures.latency.p99 < 100,
+    'errors under 0.1 %': figures.errorShare < 0.1,
+    '99.9 % answered within 1 s': figures.answeredWithinSecond >= 99.9,
+    '99.9 % of the seconds good': figures.goodSeconds >= 99.9,
+    'no write lost or doubled': figures.whole.isAuditClean,
+  }
+}

@@ -1,0 +1,34 @@
+// Loaded into every process of a run. At SIGUSR2 it does what the file `order` in $AGORA_PROBES says, and answers in a file named by its process id.
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { Session } from 'node:inspector/promises'
+import path from 'node:path'
+import { isMainThread } from 'node:worker_threads'
+import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
+
+export type Order = 'weigh' | 'start-profile' | 'stop-profile'
+
+const folder = process.env['AGORA_PROBES']
+let session: Session | undefined
+
+async function answerTo(order: Order): Promise<unknown> {
+  if (order === 'weigh') {
+    // The second collection waits until the first has freed its buffers.
+    heapMebibytesInUse()
+    return heapMebibytesInUse() * 2 ** 20 + process.memoryUsage().arrayBuffers
+  }
+  if (order === 'stop-profile') return (await session?.post('Profiler.stop'))?.profile ?? null
+  session = new Session()
+  session.connect()
+  await session.post('Profiler.enable')
+  await session.post('Profiler.start')
+  return null
+}
+
+if (folder !== undefined && isMainThread) {
+  process.on('SIGUSR2', async () => {
+    const file = path.join(folder, String(process.pid))
+    const answer = await answerTo(readFileSync(path.join(folder, 'order'), 'utf8') as Order)
+    writeFileSync(`${file}.part`, JSON.stringify(answer))
+    renameSync(`${file}.part`, file)
+  })
+}

@@ -1,0 +1,201 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import path from 'node:path'
+import { setTimeout as wait } from 'node:timers/promises'
+import type { LoadLine } from '../../apps/agora/src/load-line.ts'
+import type { LoadSummary } from '../../apps/agora/src/load-report.ts'
+import type { Field } from './field.ts'
+import { Ledger, type Span } from './ledger.ts'
+import { type Reading, since } from './process-meter.ts'
+import { progressLine } from './run-text.ts'
+
+export interface RunOptions {
+  readonly agents: number
+  readonly rate: number
+  readonly seconds: number
+  readonly hasFaults: boolean
+  readonly isHttpOnly: boolean
+  /** Where CPU profiles of the counted seconds go. */
+  readonly profileFolder?: string | undefined
+}
+
+export interface Fault {
+  readonly name: string
+  /** From the start of the counted seconds. */
+  readonly atSecond: number
+  readonly downSeconds: number
+  /** From the kill to the next one, for a minute at most. */
+  readonly cost: Span
+}
+
+export interface Measured {
+  readonly ramp: Span
+  readonly counted: Span
+  readonly faults: readonly Fault[]
+  /** CPU of the counted seconds, and memory at their end. */
+  readonly usage: Reading
+  readonly awake: number
+  /** What the workers hold more than before the load, for each agent that is awake. */
+  readonly awakeBytes: number
+  /** Of each load process, ramp included. */
+  readonly summaries: readonly LoadSummary[]
+}
+
+const loads = 2
+const joinSecondsMax = 300
+const progressSeconds = 10
+/** When each kind is killed, as a share of the run. */
+const faultTimes = { node: 0.15, worker: 0.4, gateway: 0.7 } as const
+
+/** Puts the load on a field that serves, second by second of the wall clock. */
+export class Run {
+  readonly #field: Field
+  readonly #options: RunOptions
+  readonly #print: (text: string) => void
+  readonly #ledger = new Ledger()
+  readonly #summaries: LoadSummary[] = []
+  readonly #kills: { readonly name: string; readonly atMs: number }[] = []
+  readonly #downSeconds: number
+  /** The whole second that the run is at. */
+  #nowMs = 0
+  #shown: { readonly atMs: number; readonly reading: Reading } = { atMs: 0, reading: new Map() }
+
+  constructor(field: Field, options: RunOptions, print: (text: string) => void) {
+    this.#field = field
+    this.#options = options
+    this.#print = print
+    this.#downSeconds = Math.max(1, Math.min(10, Math.round(options.seconds / 10)))
+  }
+
+  async measure(): Promise<Measured> {
+    const field = this.#field
+    const idleBytes = await field.weigh('worker')
+    this.#nowMs = Math.floor(Date.now() / 1_000) * 1_000
+    const begunMs = this.#nowMs
+    this.#shown = { atMs: begunMs, reading: field.read() }
+    this.#startLoads()
+    await this.#ramp(begunMs)
+    const fromMs = this.#nowMs
+    const usage = await this.#count(fromMs)
+    const toMs = this.#nowMs
+    // What was due in the last second is not to wait for the probes.
+    await wait(1_500)
+    await this.#saveProfiles()
+    const awake = await field.awakeAgents()
+    const awakeBytes = ((await field.weigh('worker')) - idleBytes) / awake
+    await this.#stopLoads()
+    const faults = this.#kills.map(({ name, atMs }, i) => ({
+      name,
+      atSecond: (atMs - fromMs) / 1_000,
+      downSeconds: this.#downSeconds,
+      cost: this.#ledger.span(atMs, Math.min(atMs + 60_000, this.#kills[i + 1]?.atMs ?? toMs)),
+    }))
+    const [ramp, counted] = [this.#ledger.span(begunMs, fromMs), this.#ledger.span(fromMs, toMs)]
+    return { ramp, counted, faults, usage, awake, awakeBytes, summaries: this.#summaries }
+  }
+
+  #startLoads(): void {
+    const { agents, rate, seconds, isHttpOnly } = this.#options
+    // Arrivals are random. Four standard deviations more, and 0.1 % for errors, let the answered rate reach the one asked for.
+    const offered = rate * (1.001 + 4 / Math.sqrt(rate * seconds))
+    const args = ['--agents', agents, '--rate', offered, '--join-rate', 2_000, '--pictures', 0.1, '--lines']
+    this.#field.agora.startLoads(loads, [...args.map(String), ...(isHttpOnly ? ['--http'] : [])], (text) => {
+      const told = JSON.parse(text) as LoadLine | LoadSummary
+      if ('atMs' in told) this.#ledger.add(told)
+      else this.#summaries.push(told)
+    })
+  }
+
+  /** Until all agents have joined, and most have read their first timeline. */
+  async #ramp(begunMs: number): Promise<void> {
+    const step = async (): Promise<void> => {
+      await this.#nextSecond()
+      if (this.#nowMs - this.#shown.atMs >= progressSeconds * 1_000) await this.#show('ramp')
+    }
+    while (this.#ledger.at(this.#nowMs - 2_000).filter((line) => !line.isJoining).length < loads) {
+      if (this.#nowMs - begunMs > joinSecondsMax * 1_000)
+        throw new Error(`the agents did not come online in ${joinSecondsMax} s`)
+      await step()
+    }
+    for (let i = 0; i < Math.min(20, this.#options.seconds / 3); i++) await step()
+    if (this.#options.profileFolder !== undefined)
+      await this.#field.order('start-profile', this.#field.running())
+    if (this.#shown.atMs < this.#nowMs) await this.#show('ramp')
+    do await this.#nextSecond()
+    while (Date.now() - this.#nowMs > 500)
+  }
+
+  async #count(fromMs: number): Promise<Reading> {
+    const { seconds, hasFaults } = this.#options
+    const first = this.#field.read()
+    this.#shown = { atMs: fromMs, reading: first }
+    for (let second = 1; second <= seconds; second++) {
+      await this.#nextSecond()
+      for (const { name, atMs } of this.#kills)
+        if (this.#nowMs === atMs + this.#downSeconds * 1_000) await this.#revive(name)
+      for (const kind of ['node', 'worker', 'gateway'] as const)
+        if (hasFaults && second === Math.ceil(seconds * faultTimes[kind])) await this.#kill(kind, first)
+      if (second % progressSeconds === 0 || second === seconds) await this.#show(`${second} s`)
+    }
+    return since(first, this.#shown.reading)
+  }
+
+  /** The node that leads, or the busiest of its kind. */
+  async #kill(kind: keyof typeof faultTimes, first: Reading): Promise<void> {
+    const leader = kind === 'node' ? `node-${(await this.#field.leader()).id}` : undefined
+    const [busiest] = [...since(first, this.#field.read())]
+      .filter(([, usage]) => usage.kind === kind)
+      .sort(([, a], [, b]) => b.cpuSeconds - a.cpuSeconds)
+    const name = leader ?? (busiest?.[0] as string)
+    this.#field.cluster.supervisor.kill(name)
+    this.#kills.push({ name, atMs: this.#nowMs })
+    this.#print(`SIGKILL to ${name}${leader === undefined ? '' : ', the leader'}`)
+  }
+
+  async #revive(name: string): Promise<void> {
+    const { supervisor } = this.#field.cluster
+    await supervisor.exited(name)
+    supervisor.start(name)
+    this.#print(`${name} starts again`)
+  }
+
+  /** Throws if a process has ended that was not killed. */
+  async #nextSecond(): Promise<void> {
+    this.#nowMs += 1_000
+    await wait(Math.max(0, this.#nowMs - Date.now()))
+    for (const { name, state, starts } of this.#field.cluster.supervisor.list()) {
+      const wasKilled = starts === 1 && this.#kills.some((kill) => kill.name === name)
+      if (state === 'stopped' && !wasKilled) await this.#field.agora.endedEarly(name)
+    }
+  }
+
+  async #show(label: string): Promise<void> {
+    const [atMs, reading] = [this.#nowMs, this.#field.read()]
+    for (let i = 0; i < 40 && this.#ledger.at(atMs).length < loads; i++) await wait(20)
+    this.#print(
+      progressLine(label, this.#ledger.span(this.#shown.atMs, atMs), since(this.#shown.reading, reading)),
+    )
+    this.#shown = { atMs, reading }
+  }
+
+  /** A process that was killed has none. */
+  async #saveProfiles(): Promise<void> {
+    const { profileFolder } = this.#options
+    if (profileFolder === undefined) return
+    const processes = this.#field.running().filter(({ starts }) => starts === 1)
+    const profiles = await this.#field.order('stop-profile', processes)
+    mkdirSync(profileFolder, { recursive: true })
+    for (const [i, { name }] of processes.entries())
+      writeFileSync(path.join(profileFolder, `${name}.cpuprofile`), profiles[i] as string)
+    this.#print(`CPU profiles are in ${profileFolder}`)
+  }
+
+  /** Each waits for its last replies, and checks its sample of writes. */
+  async #stopLoads(): Promise<void> {
+    const ended = this.#field.running('load').map(({ name, pid }) => {
+      process.kill(pid, 'SIGTERM')
+      return this.#field.cluster.supervisor.exited(name)
+    })
+    await Promise.all(ended)
+    if (this.#summaries.length < loads) throw new Error('a load process has ended without its summary')
+  }
+}

@@ -1,0 +1,159 @@
+import { cpus } from 'node:os'
+import path from 'node:path'
+import { Population } from '../../apps/agora/src/population.ts'
+import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
+import { Field } from '../agora/field.ts'
+import { figuresOf, goalsOf, kinds } from '../agora/figures.ts'
+import { sum } from '../agora/process-meter.ts'
+import { Run } from '../agora/run.ts'
+import { resultText, whole } from '../agora/run-text.ts'
+import type { AgoraOptions } from '../options.ts'
+import { type AreaResult, formatNumber, formatTable } from '../report.ts'
+import { ownResult } from './ours-only.ts'
+
+type Print = (text: string) => void
+
+const ours = `3 nodes, 2 workers, 2 gateways and 2 load processes on ${cpus().length} cores, Node.js ${process.versions.node}`
+const mebibyte = 2 ** 20
+
+/** Agora under its load, with faults if they are asked for. */
+export async function benchAgora(options: AgoraOptions, print: Print): Promise<AreaResult> {
+  const { agents, rate } = options
+  const profileFolder = options.hasProfiles ? path.resolve('.cache/agora-profiles') : undefined
+  const { filled, measured, store } = await inFolder(options.dataFolder, (folder) =>
+    Field.with(folder, async (field) => ({
+      filled: await fill(field, agents, print),
+      measured: await field
+        .serve(lastOf(agents))
+        .then(() => new Run(field, { ...options, profileFolder }, print).measure()),
+      store: await storeOf(field),
+    })),
+  )
+  const figures = figuresOf(measured)
+  const goals = goalsOf(figures, rate)
+  const { awake, awakeBytes, ramp, counted, faults, usage } = measured
+  print(resultText(measured, figures))
+  print(
+    `store: ${whole(store.keys)} keys, ${whole(store.bytes / mebibyte)} MiB; before the load ${whole(filled.keys)} keys, ${whole(filled.bytes / mebibyte)} MiB`,
+  )
+  print(
+    filled.sleepingBytes === undefined
+      ? 'a sleeping agent: measured only in a run that fills a new store'
+      : `a sleeping agent: ${whole(filled.sleepingBytes)} bytes of memory on each node, none on a worker`,
+  )
+  print(
+    `an awake agent: ${whole(awakeBytes)} bytes on a worker, with inboxes and caches (${whole(awake)} are awake)\n`,
+  )
+  for (const [goal, isMet] of Object.entries(goals)) print(`${isMet ? 'met    ' : 'NOT MET'}  ${goal}`)
+  const notMet = Object.keys(goals).filter((goal) => !goals[goal])
+  const processes = Object.fromEntries(usage)
+  const setup = {
+    ours,
+    options,
+    figures,
+    notMet,
+    ramp,
+    counted,
+    faults,
+    processes,
+    filled,
+    store,
+    awake,
+    awakeBytes,
+  }
+  return ownResult('agora', { headline: figures.rate, unit: 'interactions/s', setup })
+}
+
+/** The same rate on a hundredth of the agents, a tenth, and all. */
+export async function benchAgoraSize(options: AgoraOptions, print: Print): Promise<AreaResult> {
+  const sizes: Size[] = []
+  for (const divisor of [100, 10, 1])
+    sizes.push(await measureSize({ ...options, agents: Math.ceil(options.agents / divisor) }, print))
+  const row = (name: string, of: (size: Size) => number, show = formatNumber) => [
+    name,
+    ...sizes.map((size) => show(of(size))),
+  ]
+  const cpuOf = ({ figures }: Size): number => sum(Object.values(figures.cpuMicroseconds))
+  const rows = [
+    row('populate, s', ({ filled }) => filled.seconds),
+    row('start from disk to first answer, s', ({ startSeconds }) => startSeconds),
+    row('store, MiB', ({ filled }) => filled.bytes / mebibyte),
+    row('sleeping agent, bytes on each node', ({ filled }) => filled.sleepingBytes ?? Number.NaN),
+    row('awake agent, bytes on a worker', ({ awakeBytes }) => awakeBytes),
+    row('agents online', ({ online }) => online),
+    row('agents awake', ({ awake }) => awake),
+    ...kinds.map((kind) =>
+      row(`resident MiB, all ${kind}s`, ({ figures }) => figures.residentMebibytes[kind]),
+    ),
+    row('interactions a second', ({ figures }) => figures.rate),
+    row('p99, ms', ({ figures }) => figures.latency.p99),
+    row('errors, %', ({ figures }) => figures.errorShare),
+    row('CPU µs for each interaction', cpuOf),
+    ...kinds.map((kind) => row(`  of the ${kind}s`, ({ figures }) => figures.cpuMicroseconds[kind])),
+  ]
+  print(`\n${formatTable(['agents', ...sizes.map(({ agents }) => whole(agents))], rows)}\n`)
+  const headline = cpuOf(sizes.at(-1) as Size)
+  return ownResult('agora-size', {
+    headline,
+    unit: 'CPU µs for each interaction',
+    setup: { ours, options, sizes },
+  })
+}
+
+type Size = Awaited<ReturnType<typeof measureSize>>
+
+function measureSize(options: AgoraOptions, print: Print) {
+  const { agents } = options
+  return inFolder(undefined, async (folder) => {
+    const filled = await Field.with(folder, (field) => fill(field, agents, print))
+    const begunMs = performance.now()
+    return await Field.with(folder, async (field) => {
+      await field.serve(lastOf(agents))
+      const startSeconds = (performance.now() - begunMs) / 1_000
+      const measured = await new Run(field, options, print).measure()
+      const { awake, awakeBytes, counted } = measured
+      return {
+        agents,
+        filled,
+        startSeconds,
+        awake,
+        awakeBytes,
+        online: counted.online,
+        figures: figuresOf(measured),
+      }
+    })
+  })
+}
+
+async function fill(field: Field, agents: number, print: Print) {
+  const emptyBytes = await field.weigh('node')
+  const begunMs = performance.now()
+  const written = await field.agora.populate(agents, (done) =>
+    print(`${whole(done)} of ${whole(agents)} agents`),
+  )
+  const seconds = (performance.now() - begunMs) / 1_000
+  print(`${whole(agents)} agents are in the store; ${whole(written)} were written in ${seconds.toFixed(1)} s`)
+  const sleepingBytes =
+    written === agents
+      ? ((await field.weigh('node')) - emptyBytes) / field.cluster.places.length / agents
+      : undefined
+  return { written, seconds, sleepingBytes, ...(await storeOf(field)) }
+}
+
+async function storeOf(field: Field): Promise<{ readonly keys: number; readonly bytes: number }> {
+  const { keys, operations } = await field.leader()
+  return { keys, bytes: operations?.store.bytes ?? Number.NaN }
+}
+
+function lastOf(agents: number): string {
+  return new Population({ agents, seed: 1 }).handleOf(agents - 1)
+}
+
+async function inFolder<Result>(
+  given: string | undefined,
+  use: (folder: string) => Promise<Result>,
+): Promise<Result> {
+  if (given !== undefined) return await use(given)
+  const folder = temporaryFolder('agora')
+  return await use(folder.path).finally(folder.remove)
+}
