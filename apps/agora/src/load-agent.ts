@@ -123,5 +123,6 @@ export function codeOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const status = /^Unexpected server response: (\d{3})$/.exec(error.message)?.[1]
   if (status !== undefined) return status
+  if (error.message.includes('timed out')) return 'timeout'
   return 'code' in error && typeof error.code === 'string' ? error.code : error.name
 }
