@@ -2,7 +2,7 @@ import { lateModule } from '../base/late-module.ts'
 import { refusal } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { CallOptions } from '../contracts/store.ts'
-import { traceMethods, untraced } from '../contracts/tracing.ts'
+import { currentOperation, isTraced, traceMethods, traceOperation, untraced } from '../contracts/tracing.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
 import { Service, type ServiceOptions } from '../coordination/service.ts'
 import { ActorKind, type AnyOptions } from './actor-kind.ts'
@@ -83,9 +83,18 @@ class OpenActors {
     this.#onClosed = onClosed
   }
 
-  call(id: string, method: string, input?: unknown, options?: ActorCallOptions): Promise<unknown> {
-    if (this.#caller !== undefined) return this.#caller.call(id, method, input, options)
-    return this.#load().then((caller) => caller.call(id, method, input, options))
+  /** A span costs more than a whole call. So a call is an operation only in the course of another one, and this is no method for `traceMethods`. */
+  readonly call = (
+    id: string,
+    method: string,
+    input?: unknown,
+    options?: ActorCallOptions,
+  ): Promise<unknown> => {
+    if (!isTraced() || currentOperation() === undefined) return this.#call(id, method, input, options)
+    const attributes = { 'althing.actor.id': id, 'althing.actor.method': method }
+    return traceOperation({ name: 'althing.actors.call', subject: this.name, attributes }, () =>
+      this.#call(id, method, input, options),
+    )
   }
 
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {
@@ -115,6 +124,11 @@ class OpenActors {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  #call(id: string, method: string, input: unknown, options: ActorCallOptions | undefined): Promise<unknown> {
+    if (this.#caller !== undefined) return this.#caller.call(id, method, input, options)
+    return this.#load().then((caller) => caller.call(id, method, input, options))
   }
 
   async #close(): Promise<void> {
