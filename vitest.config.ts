@@ -56,6 +56,7 @@ const slow = [
   'src/shards/{convergent/**,sharded-store.test.ts}',
   'src/files/naive-twin.test.ts',
   'src/files/buckets/**',
+  'src/actors/actor-calls.test.ts',
   'src/node/s3/s3-endpoint.test.ts',
   'src/cli/simulator/**',
   'src/{cli,node/http}/files/**',

@@ -18,6 +18,7 @@ interface Row {
 
 const nothing = () => undefined
 const chat = { state: () => 0, receive: nothing }
+const idle = { state: {}, methods: { nothing } }
 const nightly = { schedule: '0 3 * * *', run: nothing }
 const address = '127.0.0.1:1'
 
@@ -27,6 +28,10 @@ const copying =
     flow.from(topics.topic('from')).to(topics.topic('to'))
 
 const rows: Record<BlockName, Row> = {
+  actors: {
+    use: ({ actors }, name, call) => actors.open(name, idle).host(call),
+    handles: ({ actors }) => [actors.open('a', idle), actors.open('b', idle).host()],
+  },
   atomics: { use: ({ atomics }, name, call) => atomics.value(name).set(1, call) },
   barriers: {
     use: ({ barriers }, name, call) => barriers.wait(name, { parties: 1, ...call }),

@@ -37,6 +37,7 @@ import { FileService } from 'althing/files'
 import { createIdempotency, withLock } from 'althing/hono'
 import { AlthingModule, Cron } from 'althing/nest'
 import { openShardedStore, ShardService } from 'althing/shards'
+import { ActorService } from 'althing/actors'
 import { aggregates, StreamService } from 'althing/streams'
 import { TransactionService } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
@@ -159,6 +160,15 @@ describe('an option that is `undefined` counts as not given, by', () => {
       const { id } = (await shards.describe('a')).shards[0] ?? expect.unreachable()
       expect(await shards.split('a', id, none('SplitOptions'))).toBe(id + 1)
       await store.close()
+    })
+  })
+
+  test('actors', async () => {
+    await simulated(async (world, store) => {
+      await using service = new ActorService({ ...none('ActorServiceOptions'), store, world })
+      const actors = service.open('a', { ...none('ActorsOptions'), state: {}, methods: { get: () => 1 } })
+      await actors.host(none('ActorHostOptions'))
+      expect(await actors.call('b', 'get', undefined, none('ActorCallOptions'))).toBe(1)
     })
   })
 

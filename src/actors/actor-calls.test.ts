@@ -259,6 +259,20 @@ describe('the store', () => {
     })
   })
 
+  test('is not kept waiting by callers that each wait for their answer', async () => {
+    await simulate(async (app) => {
+      const counters = openCounters(app)
+      await counters.host()
+      const timeOf = async (callers: number): Promise<number> => {
+        const startMs = app.world.clock.monotonicMs()
+        for (let round = 0; round < 200; round++)
+          await Promise.all(idsOf(callers).map((id) => counters.call(id, 'add', 1)))
+        return app.world.clock.monotonicMs() - startMs
+      }
+      expect((await timeOf(5)) / (await timeOf(1))).toBeLessThan(1.5)
+    })
+  })
+
   test('shows every value of a watched part', async () => {
     await simulate(async (app) => {
       const counters = openCounters(app, { watched: ['count'] })

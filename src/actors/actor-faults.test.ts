@@ -110,14 +110,14 @@ describe('a write', () => {
   })
 
   test('of a former owner is refused by the store', async () => {
-    await simulate(async (app, bed) => {
+    await simulate(async (app) => {
       let late: (() => Promise<TxnReply>) | undefined
       const change = onWrites((send) => {
         late = send
         return new Promise(() => {})
       })
       const first = openCounters(change(app))
-      const host = await first.host({ ttl: '2s' })
+      await first.host()
       void failureOf(first.call('a', 'add', 1, { timeoutMs: 500 }))
       await eventually(app.world, () => expect(late).toBeDefined())
       // The former owner's lease lives on, so only the comparison of the owner can stop its write.
@@ -131,9 +131,7 @@ describe('a write', () => {
         ],
       })
       expect(await late?.()).toMatchObject({ succeeded: false })
-      await host.close()
-      await spawnHost(bed, 'second')
-      expect(await first.call('a', 'get')).toBe(0)
+      expect(await storedCount(app.store, 'a')).toBeUndefined()
     })
   })
 
@@ -272,11 +270,11 @@ describe('a host', () => {
     await simulate(async (app) => {
       const older = new ActorService(app).open('counters', { state: {}, methods: { get: () => 0 } })
       const host = await older.host()
+      const gate = createDeferred<undefined>()
       const counters = openCounters(app, {
         partitions: 64,
         wake: ({ id }) => (id === 'b' ? gate.promise : undefined),
       })
-      const gate = createDeferred<undefined>()
       await expect(counters.call('a', 'add', 1)).rejects.toMatchObject({ code: 'not-found', outcome: 'none' })
       await host.close()
       const newer = await counters.host()
@@ -296,14 +294,15 @@ describe('the connection to a host', () => {
   test('may break under a call, which counts once', async () => {
     await simulate(async (app, bed) => {
       await spawnHost(bed, 'host')
-      let breaks = 0
+      let frames = 0
       const counters = openCounters(
         onFrames(app, (frame, connection) => {
           connection.send(frame)
-          if (byteStringFromBytes(frame).includes('"add"') && breaks++ < 3) connection.close()
+          // The first frame of a connection is its hello.
+          if ([2, 4, 6].includes(++frames)) connection.close()
         }),
       )
-      expect([await counters.call('a', 'add', 1), await counters.call('a', 'get'), breaks]).toEqual([1, 1, 4])
+      expect([await counters.call('a', 'add', 1), await counters.call('a', 'get'), frames]).toEqual([1, 1, 9])
     })
   })
 

@@ -1,4 +1,5 @@
 import { type Area, areas, type FuzzTarget } from './fuzz-target.ts'
+import { actorTargets } from './targets/actor-targets.ts'
 import { blobTargets } from './targets/blob-targets.ts'
 import { convergentTargets } from './targets/convergent-targets.ts'
 import { logTargets, snapshotTargets } from './targets/disk-targets.ts'
@@ -19,6 +20,7 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...dnsTargets(),
     ...partitionTargets(),
     ...streamTargets(),
+    ...actorTargets(),
     ...fileTargets(),
     ...shardTargets(),
     ...convergentTargets(),

@@ -60,6 +60,7 @@ export async function describeRecipesOn(name: string, runner: BedRunner, concurr
     await import('../../src/transactions/transactions.test.ts')
     await import('../../src/coordination/shared-reads.test.ts')
     await import('../../src/compute/compute.test.ts')
+    await import('../../src/actors/actors.test.ts')
     await import('../../src/cache/cache.test.ts')
     await import('../../src/cache/cache-operations.test.ts')
     await import('../../src/frameworks/sessions/session-store.test.ts')

@@ -15,14 +15,24 @@ export interface BatcherOptions<Item> {
 
 export const laneCount = 4
 /** Fewer items than this in one round trip are no load. */
-const loadCountMin = 4
+const loadCountMin = 3
+/** After so many lingers in a row that gathered nothing late, there is none for a while. */
+const missesMax = 3
+const restMs = 200
 
-/** Gathers work for the store. Without load an item leaves at the end of the turn; under load, batches grow and become fewer. */
+/**
+ * Gathers work for the store. Without load an item leaves at the end of the turn; under load, batches grow and become fewer.
+ *
+ * Callers that each wait for their last answer look like load, but lingering only slows them down. They show by arriving early in each linger.
+ */
 export class Batcher<Item> {
   readonly #options: BatcherOptions<Item>
   readonly #items: Item[] = []
   readonly #freeLanes = Array.from({ length: laneCount }, (_, index) => laneCount - 1 - index)
   #linger: Timer | undefined
+  #addedMs = 0
+  #misses = 0
+  #restUntilMs = 0
   #isDue = false
 
   constructor(options: BatcherOptions<Item>) {
@@ -31,6 +41,7 @@ export class Batcher<Item> {
 
   add(item: Item): void {
     this.#items.push(item)
+    if (this.#linger !== undefined) this.#addedMs = this.#options.world.clock.monotonicMs()
     this.#startSoon()
   }
 
@@ -65,15 +76,19 @@ export class Batcher<Item> {
     this.#linger = undefined
     await this.#options.run(items, lane)
     this.#freeLanes.push(lane)
-    // Callers that each wait for their last answer were all in this batch. Lingering would gather nothing more from them.
-    const isLoaded = this.#items.length > 0 && this.#items.length + items.length >= loadCountMin
-    const leftMs = startMs + lingerMs - world.clock.monotonicMs()
-    if (isLoaded && leftMs >= 1) {
-      this.#linger ??= world.timers.after(leftMs, () => {
-        this.#linger = undefined
-        this.#startSoon()
-      })
-    }
+    if (this.#items.length + items.length >= loadCountMin) this.#lingerUntil(startMs + lingerMs)
     this.#startSoon()
+  }
+
+  #lingerUntil(endMs: number): void {
+    const { clock, timers } = this.#options.world
+    const nowMs = clock.monotonicMs()
+    if (endMs - nowMs < 1 || nowMs < this.#restUntilMs) return
+    this.#linger ??= timers.after(endMs - nowMs, () => {
+      this.#linger = undefined
+      this.#misses = this.#addedMs > (nowMs + endMs) / 2 ? 0 : this.#misses + 1
+      if (this.#misses >= missesMax) this.#restUntilMs = endMs + restMs
+      this.#startSoon()
+    })
   }
 }

@@ -120,7 +120,7 @@ function isSilent({ heardMs, channel }: Guest, nowMs: number): boolean {
   return nowMs - heardMs > (channel === undefined ? helloMsMax : actorLimits.silenceMsMax)
 }
 
-function isRequest(fields: readonly unknown[]): fields is WireRequest {
+export function isRequest(fields: readonly unknown[]): fields is WireRequest {
   return (
     Number.isSafeInteger(fields[0]) &&
     typeof fields[1] === 'number' &&

@@ -66,7 +66,7 @@ const newline = 10
 const zero = 48
 
 /** Most lines are of other partitions, so only the wanted ones become text. */
-function readRecord(record: Buffer, wanted: ReadonlyMap<number, Receipts>): void {
+export function readRecord(record: Buffer, wanted: ReadonlyMap<number, Receipts>): void {
   for (let at = 0; at < record.length; ) {
     const end = record.indexOf(newline, at)
     if (end < 0) return

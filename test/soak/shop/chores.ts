@@ -22,6 +22,21 @@ type Chore = (althing: Althing, name: string, signal: AbortSignal) => Promise<un
 
 /** What each instance does in turn with every other block. A new block does not compile until it has a place in the shop. */
 export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
+  async actors({ actors }, name, signal) {
+    await using shelves = actors.open('shelves', {
+      state: { visits: 0 },
+      partitions: 4,
+      methods: {
+        visit(self) {
+          self.set('visits', self.state.visits + 1)
+          return self.state.visits
+        },
+      },
+    })
+    await shelves.host({ signal })
+    const visit = () => shelves.call('front', 'visit', undefined, { key: name, signal })
+    assert.equal(await visit(), await visit())
+  },
   async atomics({ atomics }) {
     const visits = atomics.value<number>('visits')
     const before = (await visits.get()) ?? 0

@@ -1,0 +1,32 @@
+import { isRequest } from '../../../src/actors/hosting/host-port.ts'
+import { readRecord, receiptLine, Receipts } from '../../../src/actors/hosting/receipts.ts'
+import { Channel, errorJson, errorOfWire } from '../../../src/actors/wire.ts'
+import { refusal } from '../../../src/contracts/errors.ts'
+import type { FuzzTarget } from '../fuzz-target.ts'
+
+/** What callers and hosts of actors read of each other, and what a host reads of its predecessor. */
+export function actorTargets(): FuzzTarget[] {
+  const channel = new Channel(undefined as never, undefined as never, 'host', undefined)
+  const errors = [refusal('conflict', 'taken', { by: 1 }), Object.assign(new RangeError('no'), { code: 'E' })]
+  const frames = [
+    '[[1,0,7,"a","add","k",0,1000,0,{"by":1}]]',
+    ...errors.map((each) => `[[1,1,${errorJson(each)}]]`),
+  ]
+  const readFrame = (input: Buffer): string => {
+    const messages = channel.read(input)
+    if (messages === undefined) return 'refused'
+    if (messages.every(isRequest)) return 'requests'
+    return messages.every(([, , value]) => errorOfWire(value) instanceof Error) ? 'replies' : 'no error'
+  }
+  const readReceipts = (input: Buffer): string => {
+    const receipts = new Receipts()
+    readRecord(input, new Map([[12, receipts]]))
+    return receipts.get('a.1') === undefined ? 'absent' : 'found'
+  }
+  const record = receiptLine(3, 'b.2', '') + receiptLine(12, 'a.1', '{"größe":1}')
+  const like = { area: 'wire', share: 1, inputBytesMax: 400 } as const
+  return [
+    { ...like, name: 'actor-frame', seeds: frames.map((frame) => Buffer.from(frame)), run: readFrame },
+    { ...like, name: 'actor-receipts', seeds: [Buffer.from(record)], run: readReceipts },
+  ]
+}
