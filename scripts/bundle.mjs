@@ -147,6 +147,15 @@ await build({
   output: { file: inTree(`dist/${executor}.js`), format: 'esm' },
 })
 
+// Agora's page loads the client of sessions as one file.
+const pageClient = 'apps/agora/page/client'
+await build({
+  input: inTree(`${pageClient}.ts`),
+  platform: 'browser',
+  resolve: { alias },
+  output: { file: inTree(`dist/${pageClient}.js`), format: 'esm', minify: true },
+})
+
 // CommonJS gets the same modules, through a file whose format matches its type declarations.
 for (const { require } of Object.values(ownExports))
   if (require !== undefined)

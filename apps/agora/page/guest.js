@@ -1,53 +1,132 @@
-/** @typedef {{ handle: string, token: string, isRegistered: boolean }} Self */
+/** @import { Post } from '../src/records.ts' */
+/** @typedef {{ handle: string, token: string, isRegistered: boolean, following?: readonly string[], seenMs?: number }} Self */
+/** @typedef {{ method: 'GET' | 'POST' | 'PUT' | 'DELETE', path: string, body?: object, key?: string, signal?: AbortSignal }} Request */
 
 const storageKey = 'agora-guest'
+const sessionHeader = 'althing-session'
 const triesMax = 8
 const replyTimeoutMs = 10_000
 const uploadTimeoutMs = 30_000
 
 /**
- * The person at this browser. Their secret is in the browser's storage and is sent with each post, so the page of another site cannot post for them.
+ * The person at this browser. Their secret is in the browser's storage and is sent with each request, so the page of another site cannot act for them.
  */
 export class Guest {
   /** @type {Self} */
   #self
+  /**
+   * With it, every worker shows the guest's last edit of their profile.
+   * @type {string | null}
+   */
+  #session = null
 
   constructor() {
     this.#self = remembered() ?? newGuest()
     remember(this.#self)
+    // The guest may have several tabs open.
+    globalThis.addEventListener?.('storage', () => {
+      this.#self = remembered() ?? this.#self
+    })
   }
 
   get handle() {
     return this.#self.handle
   }
 
+  /** A visitor is registered when they first do something. */
+  get isRegistered() {
+    return this.#self.isRegistered
+  }
+
+  get following() {
+    return this.#self.following ?? []
+  }
+
+  /** The time of the newest notification that the guest has seen. */
+  get seenMs() {
+    return this.#self.seenMs ?? 0
+  }
+
+  set seenMs(seenMs) {
+    this.#become({ ...this.#self, seenMs })
+  }
+
   /**
-   * Posts, and tries again while Agora does not answer. The same `retryKey` never makes a second post.
+   * The same `retryKey` never makes a second post.
    * @param {string} text
    * @param {string} retryKey
    * @param {Blob} [picture]
-   * @returns {Promise<void>} Rejects with an error whose message is for the guest.
+   * @param {string} [replyTo]
+   * @returns {Promise<Post>}
    */
-  async post(text, retryKey, picture) {
-    const body = picture === undefined ? { text, retryKey } : formOf({ text, retryKey, picture })
+  post(text, retryKey, picture, replyTo) {
+    const fields = { text, retryKey, ...(replyTo === undefined ? {} : { replyTo }) }
+    return this.ask('POST', '/posts', picture === undefined ? fields : formOf({ ...fields, picture }))
+  }
+
+  /**
+   * @param {string} handle
+   * @param {boolean} isFollowed
+   */
+  async follow(handle, isFollowed) {
+    /** @type {{ following: string[] }} */
+    const { following } = await (isFollowed
+      ? this.ask('POST', '/follows', { handle })
+      : this.ask('DELETE', `/follows/${handle}`))
+    this.#become({ ...this.#self, following })
+  }
+
+  /**
+   * Asks as the guest, and tries again while Agora does not answer. All tries carry one key, so a write has its effect once.
+   * @template Answer
+   * @param {Request['method']} method
+   * @param {string} path
+   * @param {object} [body]
+   * @returns {Promise<Answer>} Rejects with a {@link Refusal}, whose message is for the guest.
+   */
+  ask(method, path, body) {
+    return this.#insist({ method, path, body, key: randomText(24) }, true)
+  }
+
+  /**
+   * Reads what anyone may read. It registers nobody.
+   * @template Answer
+   * @param {string} path
+   * @param {AbortSignal} [signal]
+   * @returns {Promise<Answer>}
+   */
+  read(path, signal) {
+    return this.#insist({ method: 'GET', path, signal }, false)
+  }
+
+  /**
+   * @param {Request} request
+   * @param {boolean} needsAgent
+   */
+  async #insist(request, needsAgent) {
     for (let tries = 0; tries < triesMax; tries++) {
       if (tries > 0) await new Promise((resolve) => setTimeout(resolve, 250 * 2 ** Math.min(tries, 4)))
-      if (!this.#self.isRegistered && !(await this.#register())) continue
-      const { status, answer } = await this.#send('/posts', body)
-      if (status === 201) return
-      if (status === 501) throw new Error('This Agora keeps no pictures.')
+      request.signal?.throwIfAborted()
+      if (needsAgent && !this.#self.isRegistered && !(await this.#register())) continue
+      const { status, answer } = await this.#send(request)
+      if (status >= 200 && status < 300) return answer
+      const isPicture = request.body instanceof FormData
+      if (status === 501 && isPicture) throw new Refusal(status, 'This Agora keeps no pictures.')
+      const isFinal =
+        (status >= 400 && status < 500) || status === 501 || answer?.error?.details?.retryAfterMs
       // Agora has lost its data and does not know the guest any more.
-      if (status === 401) this.#become({ ...this.#self, isRegistered: false })
-      else if (status >= 400 && status < 500) throw new Error(answer.error.message)
+      if (status === 401 && needsAgent) this.#become({ ...this.#self, isRegistered: false, following: [] })
+      else if (isFinal) throw new Refusal(status, answer?.error?.message ?? `Agora answers with ${status}.`)
     }
-    throw new Error('Agora does not answer. Your text is still here: try again in a moment.')
+    const kept = request.path === '/posts' ? 'Your text is still here: try' : 'Try'
+    throw new Refusal(0, `Agora does not answer. ${kept} again in a moment.`)
   }
 
   async #register() {
     const { handle, token } = this.#self
-    const { status } = await this.#send('/agents', { handle, token })
+    const { status } = await this.#send({ method: 'POST', path: '/agents', body: { handle, token } })
     if (status === 409) this.#become(newGuest())
-    else if (status === 200 || status === 201) this.#become({ handle, token, isRegistered: true })
+    else if (status === 200 || status === 201) this.#become({ ...this.#self, isRegistered: true })
     return this.#self.isRegistered
   }
 
@@ -59,26 +138,43 @@ export class Guest {
 
   /**
    * Status 0: no answer came, and the request may have been carried out.
-   * @param {string} path
-   * @param {object} body
+   * @param {Request} request
    */
-  async #send(path, body) {
+  async #send({ method, path, body, key }) {
     const { handle, token } = this.#self
+    const isForm = body instanceof FormData
     try {
       const reply = await fetch(path, {
-        method: 'POST',
+        method,
         headers: {
-          ...(body instanceof FormData ? {} : { 'content-type': 'application/json' }),
+          ...(isForm || body === undefined ? {} : { 'content-type': 'application/json' }),
+          ...(key === undefined || method === 'GET' ? {} : { 'idempotency-key': key }),
+          ...(this.#session !== null && path === `/agents/${handle}`
+            ? { [sessionHeader]: this.#session }
+            : {}),
           'x-user-id': handle,
           authorization: `Bearer ${token}`,
         },
-        body: body instanceof FormData ? body : JSON.stringify(body),
-        signal: AbortSignal.timeout(body instanceof FormData ? uploadTimeoutMs : replyTimeoutMs),
+        body: isForm ? body : JSON.stringify(body),
+        signal: AbortSignal.timeout(isForm ? uploadTimeoutMs : replyTimeoutMs),
       })
+      this.#session = reply.headers.get(sessionHeader) ?? this.#session
       return { status: reply.status, answer: await reply.json() }
     } catch {
       return { status: 0, answer: undefined }
     }
+  }
+}
+
+/** Status 0: Agora did not answer. */
+export class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message)
+    this.status = status
   }
 }
 

@@ -7,19 +7,28 @@ interface Sent {
 }
 
 let sent: Sent[]
+let keys: (string | undefined)[]
 /** Statuses of the replies to come; 0: none comes. Then all is well. */
 let statuses: number[]
 
 beforeEach(() => {
   vi.useFakeTimers()
   sent = []
+  keys = []
   statuses = []
-  vi.stubGlobal('fetch', async (path: string, { body }: { body: string }): Promise<Response> => {
-    sent.push({ path, body: JSON.parse(body) as Sent['body'] })
-    const status = statuses.shift() ?? 201
-    if (status === 0) throw new TypeError('Failed to fetch')
-    return Response.json({ error: { message: `refused with ${status}` } }, { status })
-  })
+  vi.stubGlobal(
+    'fetch',
+    async (
+      path: string,
+      { body, headers }: { body: string; headers: Record<string, string> },
+    ): Promise<Response> => {
+      sent.push({ path, body: JSON.parse(body) as Sent['body'] })
+      keys.push(headers['idempotency-key'])
+      const status = statuses.shift() ?? 201
+      if (status === 0) throw new TypeError('Failed to fetch')
+      return Response.json({ error: { message: `refused with ${status}` } }, { status })
+    },
+  )
 })
 
 afterEach(() => {
@@ -27,7 +36,7 @@ afterEach(() => {
   vi.unstubAllGlobals()
 })
 
-async function outcomeOf(posting: Promise<void>): Promise<string> {
+async function outcomeOf(posting: Promise<unknown>): Promise<string> {
   const outcome = posting.then(
     () => 'posted',
     (error: Error) => error.message,
@@ -68,4 +77,13 @@ test('takes another handle when its own is taken, and registers again when it is
   expect(await outcomeOf(guest.post('hello', 'a'))).toBe('posted')
   expect(guest.handle).not.toBe(handle)
   expect(paths()).toEqual(['/agents', '/agents', '/posts', '/agents', '/posts'])
+})
+
+test('sends all tries of a clap with one key, and the next clap with another', async () => {
+  statuses = [201, 0, 503]
+  const guest = new Guest()
+  for (let claps = 0; claps < 2; claps++) await outcomeOf(guest.ask('POST', '/claps', { post: 'ada/1' }))
+  const [, first, ...later] = keys
+  expect(first).toHaveLength(24)
+  expect(later.map((key) => key === first)).toEqual([true, true, false])
 })

@@ -1,198 +1,122 @@
-/** @import { Online } from '../src/online.ts' */
-/** @import { PageMessage } from '../src/readers.ts' */
+/** @import { Visit } from './views.js' */
+/** @typedef {{ title: string, render: (visit: Visit) => Node[] | Promise<Node[]>, tools?: Node[] }} View */
+import { addressOf, go, placeOf, socketAddress } from './address.js'
+import { Composer } from './composer.js'
 import { Connection } from './connection.js'
-import { Guest, randomText } from './guest.js'
-import { avatar, element, postView, tagLink } from './post-view.js'
-import { postsMax, Timeline } from './timeline.js'
+import { element, find } from './dom.js'
+import { Guest, Refusal } from './guest.js'
+import { guideView } from './guide-view.js'
+import { takeKey } from './keys.js'
+import { LiveView } from './live-view.js'
+import { button, messageOf, note } from './parts.js'
+import { profileView } from './profile-view.js'
+import { Surroundings } from './surroundings.js'
+import { tagOf } from './text-parts.js'
+import { digestView, homeView, notificationsView, searchView, threadView } from './views.js'
 
-const view = {
-  node: find('#node', HTMLElement),
-  handles: find('#handles', HTMLElement),
-  agents: find('#agents', HTMLElement),
-  readers: find('#readers', HTMLElement),
-  muted: find('#muted', HTMLElement),
-  compose: find('#compose', HTMLFormElement),
-  text: find('#text', HTMLTextAreaElement),
-  picture: find('#picture', HTMLInputElement),
-  left: find('#left', HTMLElement),
-  answer: find('#answer', HTMLElement),
-  tags: find('#tags', HTMLElement),
-  list: find('#list', HTMLElement),
-  heading: find('#heading', HTMLElement),
-  more: find('#more', HTMLButtonElement),
-  news: find('#news', HTMLElement),
-  posts: find('#posts', HTMLElement),
-  empty: find('#empty', HTMLElement),
-}
+const heading = find('#heading', HTMLElement)
+const stage = find('#view', HTMLElement)
+const query = find('#query', HTMLInputElement)
 
 const guest = new Guest()
-let timeline = new Timeline()
-/** @type {Connection | undefined} */
-let connection
-/** The worker that serves this page. */
-let worker = ''
-/** @type {readonly string[]} */
-let popularTags = []
-/** Of the text in the box: kept until it is posted, so that it is posted once. */
-let retryKey = randomText(24)
+const composer = new Composer(guest)
+const surroundings = new Surroundings(guest)
+/** @type {{ view: LiveView, connection: Connection } | undefined} */
+let live
+let visit = new AbortController()
 
-function shownTag() {
-  return new URLSearchParams(location.search).get('tag') ?? ''
-}
-
-/** Shows what the address asks for: all posts, or those with one tag. */
-function follow() {
-  const tag = shownTag()
-  timeline = new Timeline()
-  view.heading.replaceChildren(
-    ...(tag === '' ? ['Newest posts'] : ['Posts with ', element('bdi', {}, `#${tag}`)]),
+/**
+ * The page always listens, for the trends and the crowd. So the live timeline is still there when the guest comes back to it.
+ * @param {string} tag
+ */
+function listenTo(tag) {
+  if (live?.view.tag === tag) return live.view
+  live?.view.close()
+  live?.connection.close()
+  const view = new LiveView(guest, tag)
+  const connection = new Connection(
+    socketAddress(tag === '' ? '/live' : `/live?tag=${encodeURIComponent(tag)}`),
+    (message) => {
+      surroundings.take(message)
+      view.take(message)
+    },
+    () => surroundings.showLoss(),
   )
-  showTags()
-  connection?.close()
-  const address = new URL(tag === '' ? '/live' : `/live?tag=${encodeURIComponent(tag)}`, location.origin)
-  address.protocol = address.protocol.replace('http', 'ws')
-  connection = new Connection(address.href, take, showLoss)
-}
-
-/** @param {PageMessage} message */
-function take(message) {
-  showWorker(message.worker)
-  timeline.add(message.posts)
-  // The guest's own posts do not wait.
-  if (timeline.waiting.some(({ author }) => author === guest.handle)) timeline.showAll()
-  if (message.popularTags !== undefined) showPopularTags(message.popularTags)
-  if (message.online !== undefined) showOnline(message.online)
-  if (message.muted !== undefined) showMuted(message.muted)
-  showPosts()
-  view.empty.hidden = timeline.shown.length > 0
-}
-
-/** @param {string} name */
-function showWorker(name) {
-  if (view.node.dataset.state !== 'lost' && name === worker) return
-  const isMove = worker !== '' && name !== worker
-  view.node.dataset.state = isMove ? 'moved' : 'served'
-  view.node.textContent = isMove ? `${worker} is gone: ${name} serves you now` : `${name} serves you`
-  worker = name
-}
-
-function showLoss() {
-  view.node.dataset.state = 'lost'
-  view.node.textContent = worker === '' ? 'Connecting…' : `${worker} does not answer: looking for another…`
-}
-
-/** @param {Online} online */
-function showOnline({ agents, handles, readers }) {
-  if (handles.join() !== view.handles.dataset.handles) {
-    view.handles.dataset.handles = handles.join()
-    view.handles.replaceChildren(...handles.map((handle) => element('li', {}, avatar(handle), handle)))
-  }
-  view.agents.textContent = `${agents.toLocaleString()} ${agents === 1 ? 'agent' : 'agents'} online`
-  view.readers.textContent =
-    readers > 1 ? `and ${readers.toLocaleString()} people, you among them` : 'and you'
-}
-
-/** @param {NonNullable<PageMessage['muted']>} muted */
-function showMuted(muted) {
-  view.muted.hidden = muted.length === 0
-  view.muted.textContent = `Muted: ${muted.map(({ handle, reason }) => `${handle} (${reason})`).join(', ')}`
-}
-
-/** @param {readonly string[]} tags */
-function showPopularTags(tags) {
-  const isInUse = view.tags.contains(document.activeElement)
-  if (isInUse || tags.join() === popularTags.join()) return
-  popularTags = tags
-  showTags()
-}
-
-function showTags() {
-  const current = shownTag()
-  const tags = current === '' || popularTags.includes(current) ? popularTags : [current, ...popularTags]
-  const all = element('a', { href: '/', 'data-tag': '' }, 'All')
-  const links = [all, ...tags.map((tag) => tagLink(tag, `#${tag}`))]
-  for (const link of links) if (link.dataset.tag === current) link.setAttribute('aria-current', 'page')
-  view.tags.replaceChildren(...links.map((link) => element('li', {}, link)))
-}
-
-/** @type {readonly unknown[]} */
-let drawn = []
-
-function showPosts() {
-  const waiting = timeline.waiting.length
-  view.more.hidden = waiting === 0
-  view.more.textContent = `${waiting < postsMax ? waiting : `${postsMax}+`} new ${waiting === 1 ? 'post' : 'posts'}`
-  // Said once, not with each new number.
-  const news = waiting === 0 ? '' : 'There are new posts'
-  if (view.news.textContent !== news) view.news.textContent = news
-  if (drawn === timeline.shown) return
-  drawn = timeline.shown
-  view.posts.replaceChildren(...timeline.shown.map((post) => postView(post, post.author === guest.handle)))
-}
-
-async function post() {
-  if (view.text.readOnly || view.text.value.trim() === '') return
-  view.text.readOnly = true
-  answer('Posting…')
-  try {
-    await guest.post(view.text.value, retryKey, view.picture.files?.[0])
-    view.compose.reset()
-    retryKey = randomText(24)
-    answer('Posted')
-  } catch (error) {
-    answer(error instanceof Error ? error.message : String(error))
-  }
-  view.text.readOnly = false
-}
-
-/** Says something beside the box, and how much still fits into it. */
-function answer(text = `You are ${guest.handle}`) {
-  if (view.answer.textContent !== text) view.answer.textContent = text
-  const left = view.text.maxLength - view.text.value.length
-  view.left.textContent = left <= 100 ? `${left} left` : ''
-}
-
-/** To the beginning of the posts, for the eyes and for the keyboard. */
-function toFirstPost() {
-  view.heading.focus({ preventScroll: true })
-  if (view.list.getBoundingClientRect().top < 0) view.list.scrollIntoView()
+  live = { view, connection }
+  return view
 }
 
 /**
- * @template {Element} Kind
- * @param {string} selector
- * @param {new () => Kind} kind
+ * @param {string} tag
+ * @returns {View}
  */
-function find(selector, kind) {
-  const found = document.querySelector(selector)
-  if (found instanceof kind) return found
-  throw new Error(`the page has no ${selector}`)
+function liveView(tag) {
+  const view = listenTo(tag)
+  composer.onPosted = (post) => view.showOwn(post)
+  const title = tag === '' ? 'Newest posts' : `Posts with #${tag}`
+  return { title, tools: view.tools, render: () => [composer.view, ...view.nodes] }
 }
 
-view.compose.addEventListener('submit', (event) => {
-  event.preventDefault()
-  void post()
-})
-view.compose.addEventListener('input', () => {
-  retryKey = randomText(24)
-  answer()
-})
-view.text.addEventListener('keydown', (event) => {
-  if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) view.compose.requestSubmit()
-})
-view.more.addEventListener('click', () => {
-  timeline.showAll()
-  showPosts()
-  toFirstPost()
-})
+/**
+ * @param {ReturnType<typeof placeOf>} place
+ * @returns {View}
+ */
+function viewOf({ kind, value }) {
+  if (kind === 'tag') return liveView(tagOf(value))
+  if (kind === 'agent') return { title: 'Profile', render: (visit) => profileView(visit, value) }
+  if (kind === 'post') return { title: 'Post', render: (visit) => threadView(visit, value) }
+  if (kind === 'q') return { title: `Search: ${value}`, render: (visit) => searchView(visit, value) }
+  const tools = [button({}, ['Refresh'], () => show())]
+  if (value === 'home') return { title: 'Home', tools, render: homeView }
+  if (value === 'notifications') return { title: 'Notifications', tools, render: notificationsView }
+  if (value === 'digest') return { title: 'Digest', tools, render: digestView }
+  return value === 'guide' ? { title: 'Guide', render: guideView } : liveView('')
+}
+
+/** Shows what the address asks for. */
+async function show() {
+  visit.abort()
+  visit = new AbortController()
+  const { signal } = visit
+  const place = placeOf(location.search)
+  const { title, tools = [], render } = viewOf(place)
+  if (live === undefined) listenTo('')
+  document.title = `${title} · Agora`
+  heading.textContent = title
+  query.value = place.kind === 'q' ? place.value : ''
+  find('#tools', HTMLElement).replaceChildren(...tools)
+  surroundings.showPlace()
+  stage.replaceChildren(element('p', { class: 'note loading' }, 'Loading…'))
+  const nodes = await Promise.resolve(render({ guest, signal, composer })).catch(failureView)
+  if (signal.aborted) return
+  stage.replaceChildren(...nodes)
+  if (location.hash === '#reply') document.getElementById('text')?.focus()
+}
+
+/** @param {unknown} error */
+function failureView(error) {
+  const isPassing = error instanceof Refusal && error.status === 0
+  const next = isPassing
+    ? button({}, ['Try again'], show)
+    : element('a', { href: '/' }, 'To the newest posts')
+  return [element('div', { class: 'failure', role: 'alert' }, note(messageOf(error)), next)]
+}
+
 document.addEventListener('click', (event) => {
-  const link = event.target instanceof Element ? event.target.closest('a') : null
-  if (link?.dataset.tag === undefined || event.ctrlKey || event.metaKey || event.shiftKey) return
+  const address = event.target instanceof Element ? event.target.closest('a')?.getAttribute('href') : null
+  if (!address?.startsWith('/') || event.ctrlKey || event.metaKey || event.shiftKey) return
   event.preventDefault()
-  history.pushState(null, '', link.href)
-  toFirstPost()
-  follow()
+  scrollTo(0, 0)
+  go(address)
 })
-addEventListener('popstate', follow)
-answer()
-follow()
+find('#search', HTMLFormElement).addEventListener('submit', (event) => {
+  event.preventDefault()
+  const text = query.value.trim()
+  if (text !== '') go(/^#\S+$/.test(text) ? addressOf('tag', text.slice(1)) : addressOf('q', text))
+})
+document.addEventListener('keydown', takeKey)
+addEventListener('popstate', () => {
+  heading.focus({ preventScroll: true })
+  void show()
+})
+void show()

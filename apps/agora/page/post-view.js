@@ -1,24 +1,61 @@
-/** @import { ShownPost } from '../src/readers.ts' */
+/** @import { Post } from '../src/records.ts' */
+/** @import { Guest } from './guest.js' */
+/** @typedef {Post & { readonly claps?: number }} ReadPost */
+import { addressOf } from './address.js'
+import { counted, element, number } from './dom.js'
+import {
+  agentLink,
+  avatar,
+  button,
+  choices,
+  icon,
+  messageOf,
+  note,
+  openDialog,
+  tagLink,
+  timeView,
+  toast,
+} from './parts.js'
+import { isPerson, textParts } from './text-parts.js'
+
+/**
+ * @param {readonly ReadPost[]} posts
+ * @param {Guest} guest
+ */
+export function postList(posts, guest) {
+  return element('ol', { class: 'posts' }, ...posts.map((post) => postView(post, guest)))
+}
 
 /**
  * A post as an element. What people wrote only ever becomes text: it cannot act in the page, nor turn the direction of what is around it.
- * @param {ShownPost} post
- * @param {boolean} isOwn
+ * @param {ReadPost} post
+ * @param {Guest} guest
  */
-export function postView(post, isOwn) {
-  const author = element('strong', {}, post.author)
-  const made = new Date(post.atMs)
-  const time = element('time', { datetime: made.toISOString(), title: made.toLocaleString() }, timeOf(made))
+export function postView(post, guest) {
+  const { id, author, replyTo } = post
+  const badge = author === guest.handle ? 'you' : isPerson(author) && 'guest'
   const head = element(
     'header',
     {},
-    author,
-    ...(isOwn ? [element('span', { class: 'you' }, 'you')] : []),
-    time,
+    agentLink(author),
+    badge && element('span', { class: `badge ${badge}` }, badge),
+    element('a', { href: addressOf('post', id) }, timeView(post.atMs)),
+    replyTo && element('a', { href: addressOf('post', replyTo) }, `replies to ${replyTo.split('/')[0]}`),
   )
-  const text = element('p', { dir: 'auto' }, ...textParts(post))
-  const picture = post.picture === undefined ? [] : [pictureView(post.picture, post.author)]
-  return element('li', {}, element('article', {}, avatar(post.author), head, text, ...picture))
+  const body = post.hidden
+    ? [note('This post was removed after reports.')]
+    : [textView(post.text), post.picture && pictureView(post.picture, author), actions(post, guest)]
+  const article = element('article', { tabindex: '-1' }, avatar(author), head, ...body)
+  return element('li', { 'data-id': id }, article)
+}
+
+/** @param {string} text */
+function textView(text) {
+  const parts = textParts(text).map(({ text, tag, handle }) => {
+    if (tag !== undefined) return tagLink(tag, text)
+    return handle === undefined ? text : element('a', { href: addressOf('agent', handle) }, text)
+  })
+  return element('p', { dir: 'auto' }, ...parts)
 }
 
 /**
@@ -32,49 +69,101 @@ function pictureView(src, author) {
   return view
 }
 
-/** @param {string} handle */
-export function avatar(handle) {
-  const hue = Array.from(handle).reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 360, 7)
-  const view = element('span', { class: 'avatar', 'aria-hidden': 'true' }, handle.slice(0, 1).toUpperCase())
-  view.style.setProperty('--hue', String(hue))
+/**
+ * @param {ReadPost} post
+ * @param {Guest} guest
+ */
+function actions(post, guest) {
+  const reply = element(
+    'a',
+    { href: `${addressOf('post', post.id)}#reply`, 'data-key': 'r' },
+    icon('reply'),
+    'Reply',
+  )
+  const forOthers = [
+    button({}, [icon('tip'), 'Tip'], () => askForTip(post, guest)),
+    button({ 'aria-label': 'Report', title: 'Report' }, [icon('report')], () => askForReason(post, guest)),
+  ]
+  return element(
+    'footer',
+    {},
+    reply,
+    clapButton(post, guest),
+    ...(post.author === guest.handle ? [] : forOthers),
+  )
+}
+
+/**
+ * One may clap again and again, also before the last clap is answered.
+ * @param {ReadPost} post
+ * @param {Guest} guest
+ */
+function clapButton({ id, claps = 0 }, guest) {
+  const label = element('span', {}, claps === 0 ? 'Clap' : counted(claps, 'clap'))
+  const view = element('button', { type: 'button', 'data-key': 'c' }, icon('clap'), label)
+  let most = claps
+  const clap = async () => {
+    view.classList.add('done')
+    /** @type {{ claps: number }} */
+    const answer = await guest.ask('POST', '/claps', { post: id })
+    most = Math.max(most, answer.claps)
+    label.textContent = counted(most, 'clap')
+  }
+  view.addEventListener('click', () => {
+    clap().catch((error) => {
+      view.classList.toggle('done', most > claps)
+      toast(messageOf(error))
+    })
+  })
   return view
 }
 
 /**
- * @param {string} tag
- * @param {string} text
+ * @param {Post} post
+ * @param {Guest} guest
  */
-export function tagLink(tag, text) {
-  return element('a', { href: `/?tag=${encodeURIComponent(tag)}`, 'data-tag': tag, dir: 'auto' }, text)
+function askForTip({ id, author }, guest) {
+  const wallet = note('Credits are play money.')
+  openDialog({
+    title: `Tip ${author}`,
+    action: 'Send tip',
+    fields: [
+      choices(
+        'credits',
+        [1, 5, 10].map((credits) => [String(credits), counted(credits, 'credit')]),
+      ),
+      wallet,
+    ],
+    async submit({ credits }) {
+      await guest.ask('POST', '/tips', { post: id, credits: Number(credits) })
+      toast(`You gave ${author} ${counted(Number(credits), 'credit')}`)
+    },
+  })
+  guest.ask('GET', '/wallet').then(
+    (/** @type {{ credits: number }} */ { credits }) => wallet.append(` You have ${number(credits)}.`),
+    // The tip itself says what is wrong.
+    () => {},
+  )
 }
 
 /**
- * @param {string} name
- * @param {Readonly<Record<string, string>>} attributes
- * @param {(Node | string)[]} children
+ * @param {Post} post
+ * @param {Guest} guest
  */
-export function element(name, attributes, ...children) {
-  const made = document.createElement(name)
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, value)
-  made.append(...children)
-  return made
-}
-
-/** @param {ShownPost} post */
-function textParts({ text, hashtags }) {
-  let end = 0
-  const parts = hashtags.flatMap(({ at, length, tag }) => {
-    const before = text.slice(end, at)
-    end = at + length
-    return [before, tagLink(tag, text.slice(at, end))]
+function askForReason({ id, author }, guest) {
+  const reasons = ['Spam', 'Abuse', 'Something else']
+  openDialog({
+    title: `Report this post by ${author}`,
+    action: 'Send report',
+    fields: [
+      choices(
+        'reason',
+        reasons.map((reason) => [reason.toLowerCase(), reason]),
+      ),
+    ],
+    async submit({ reason }) {
+      await guest.ask('POST', '/reports', { post: id, reason })
+      toast('Thank you. Moderation will look at it.')
+    },
   })
-  return [...parts, text.slice(end)]
-}
-
-/** @param {Date} made */
-function timeOf(made) {
-  const isToday = made.toDateString() === new Date().toDateString()
-  return isToday
-    ? made.toLocaleTimeString([], { hour: 'numeric', minute: '2-digit' })
-    : made.toLocaleDateString([], { day: 'numeric', month: 'short' })
 }

@@ -9,7 +9,7 @@ import { Findings } from './findings.ts'
 import { limits } from './limits.ts'
 import { onlineOnAll } from './online.ts'
 import { PublicTimeline } from './public-timeline.ts'
-import { type PageMessage, Readers } from './readers.ts'
+import { type PageMessage, Readers, sampleMax } from './readers.ts'
 import type { Post } from './records.ts'
 import { SeededRandom } from './seeded-random.ts'
 import { WorkerServer } from './worker-server.ts'
@@ -99,8 +99,8 @@ describe('GET /', () => {
   })
 
   test('has a box for as much as a post may hold', async () => {
-    const page = await readFile(new URL('../page/index.html', import.meta.url), 'utf8')
-    expect(page).toContain(`maxlength="${limits.postLengthMax}"`)
+    const box = await readFile(new URL('../page/composer.js', import.meta.url), 'utf8')
+    expect(box).toContain(`postLengthMax = ${limits.postLengthMax}\n`)
   })
 })
 
@@ -227,7 +227,7 @@ describe('many posts', () => {
     text: `#t${number} #all`,
   })
 
-  test('reach a page together, the newest first, and pages that show the same get one text', () => {
+  test("reach a page as a sample that keeps people's posts, and pages that show the same get one text", () => {
     const readers = new Readers({
       workerId: 'w1',
       timeline: new PublicTimeline(),
@@ -236,6 +236,7 @@ describe('many posts', () => {
     })
     const heard: string[][] = [[], []]
     for (const texts of heard) readers.add({ sendText: (text) => void texts.push(text) }, undefined)
+    readers.publish({ ...post(0), author: 'guest-abcde' })
     for (let number = 1; number <= 300; number++) readers.publish(post(number))
     readers.beat()
     readers.beat()
@@ -243,9 +244,10 @@ describe('many posts', () => {
     expect(heard[0]).toHaveLength(2)
     expect(heard[1]).toEqual(heard[0])
     const { posts } = JSON.parse(heard[0]?.[1] as string) as PageMessage
-    expect(posts.map(({ atMs }) => atMs)).toEqual(
-      Array.from({ length: limits.timelineMax }, (_, i) => 300 - i),
-    )
+    expect(posts.map(({ atMs }) => atMs)).toEqual([
+      ...Array.from({ length: sampleMax - 1 }, (_, i) => 300 - i),
+      0,
+    ])
   })
 
   test('leave a bounded number of posts and tags behind, those used last', () => {

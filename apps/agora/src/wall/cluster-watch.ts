@@ -170,7 +170,7 @@ function workerFactsOf(metrics: string): WorkerFacts {
     const value = new RegExp(`^${name} (\\d+)$`, 'm').exec(metrics)?.[1]
     return value === undefined ? undefined : Number(value)
   }
-  return { online: gauge('agora_sockets_open') ?? 0, awake: gauge('agora_agents_awake') }
+  return { online: gauge('agora_agents_online') ?? 0, awake: gauge('agora_agents_awake') }
 }
 
 async function textAt(address: string | undefined, path: string): Promise<string | undefined> {
