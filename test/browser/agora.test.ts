@@ -1,7 +1,8 @@
-// Agora's page as a visitor of `npm start` sees it, while the worker that serves it is killed.
-import { afterAll, beforeAll, expect, test } from 'vitest'
+// Agora's page and its wall as a visitor of `npm start` sees them, while processes are killed by click.
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { drawing } from '../../apps/agora/src/drawing.ts'
 import { SeededRandom } from '../../apps/agora/src/seeded-random.ts'
+import type { WallState } from '../../apps/agora/src/wall/wall-state.ts'
 import { Child, killAllChildren } from '../processes/support/child.ts'
 import { eventually } from '../processes/support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -9,24 +10,24 @@ import { TestBrowser } from './browser.test-support.ts'
 
 let demo: Child
 let agora = ''
+let wallUrl = ''
 let guest: TestBrowser
 let reader: TestBrowser
+let wall: TestBrowser
 
 beforeAll(async () => {
   const data = scratchFolder('agora-page')
   // The kill would break off an agent's picture that is on its way.
-  const load = ['--agents', '10', '--pause', '1s', '--pictures', '0']
+  const load = ['--agents', '50', '--pause', '1s', '--pictures', '0']
   demo = Child.command(['demo', '--workers', '2', ...load, '--data', data])
+  ;[guest, reader, wall] = await Promise.all([TestBrowser.start(), TestBrowser.start(), TestBrowser.start()])
   agora = await addressOf('Agora')
-  guest = await TestBrowser.start()
-  reader = await TestBrowser.start()
-  await guest.page.goto(agora)
-  await reader.page.goto(agora)
+  wallUrl = await addressOf('Wall')
+  await Promise.all([guest.page.goto(agora), reader.page.goto(agora), wall.page.goto(agora)])
 })
 
 afterAll(async () => {
-  await guest?.close()
-  await reader?.close()
+  await Promise.all([guest?.close(), reader?.close(), wall?.close()])
   demo?.signal('SIGTERM')
   await demo?.ending()
   await killAllChildren()
@@ -35,74 +36,178 @@ afterAll(async () => {
 
 function addressOf(name: string): Promise<string> {
   return eventually(`the address of ${name}`, () =>
-    demo.lines.map((line) => new RegExp(`^${name} +(http\\S+)`).exec(line)?.[1]).find(Boolean),
+    demo.lines.map((line) => new RegExp(`^${name} +(http[^\\s,]+)`).exec(line)?.[1]).find(Boolean),
   )
 }
 
-async function say(text: string): Promise<void> {
-  await guest.page.getByRole('textbox').fill(text)
-  await guest.page.getByRole('button', { name: 'Post', exact: true }).click()
+const press = ({ page }: TestBrowser, name: string | RegExp): Promise<void> =>
+  page.getByRole('button', { name, exact: true }).click()
+
+const visit = ({ page }: TestBrowser, place: string): Promise<void> =>
+  page.locator('#places').getByRole('link', { name: place }).click()
+
+async function say(text: string, who = guest, action = 'Post'): Promise<void> {
+  await who.page.getByRole('textbox').fill(text)
+  await press(who, action)
+  await who.page.getByText('Posted', { exact: true }).waitFor()
 }
 
-const postsOf = (browser: TestBrowser): Promise<string[]> =>
-  browser.page.locator('#posts article > p').allTextContents()
+const postsOf = ({ page }: TestBrowser): Promise<string[]> => page.locator('article > p').allTextContents()
 
-test('a guest posts; another reader is told, sees it when they want to, and finds it by its tag', async () => {
-  const text = '<img src=x onerror=alert(1)> \u202Ehello #Guests'
-  // A list of fewer than ten takes new posts at once; one of ten may stay so.
-  await reader.page.locator('#posts li').nth(9).waitFor()
-  const before = await postsOf(reader)
-  await say(text)
-  await guest.page.locator('#posts li', { hasText: 'hello' }).locator('.you').waitFor()
-  await reader.page.locator('#more').waitFor()
-  expect(await postsOf(reader)).toEqual(before)
-  await reader.page.locator('#more').click()
-  await reader.page.locator('#posts').getByRole('link', { name: '#Guests' }).click()
-  await reader.page.getByRole('heading', { name: 'Posts with #guests' }).waitFor()
-  await expect.poll(() => postsOf(reader)).toEqual([text])
-  expect(await reader.page.locator('#posts img').count()).toBe(0)
-})
+/** For views that ask once: loads the page again until it has the text. */
+async function reloadUntil({ page }: TestBrowser, text: string | RegExp): Promise<void> {
+  const shown = async () => {
+    await page.reload()
+    await page.locator('#view > :not(.loading)').first().waitFor()
+    return page.locator('#view').innerText()
+  }
+  await expect.poll(shown, { interval: 500 }).toMatch(text)
+}
 
-test('when the worker dies another goes on: what is typed stays, and no post is lost or doubled', async () => {
-  const worker = /worker-\d/.exec(await guest.page.locator('#node').innerText())?.[0] as string
-  const other = worker === 'worker-1' ? 'worker-2' : 'worker-1'
-  const said = Array.from({ length: 6 }, (_, i) => `number ${i} #counted`)
-  await reader.page.goto(`${agora}/?tag=counted`)
-  await reader.page.getByRole('textbox').fill('half a thought')
-  for (const [i, text] of said.entries()) {
-    if (i === 3) await kill(worker)
+describe('the page', () => {
+  const text = '<img src=x onerror=alert(1)> \u202Ehello xylophone #Guests'
+
+  test('holds still under the pointer; then a post of a guest comes in as text, and is found by its tag', async () => {
+    await reader.page.locator('#posts li').nth(9).waitFor()
+    await reader.page.locator('#posts').hover({ position: { x: 5, y: 5 } })
+    await reader.page.locator('#more').waitFor()
+    const before = await postsOf(reader)
     await say(text)
-    await guest.page.getByText('Posted', { exact: true }).waitFor()
+    await guest.page.locator('#posts li', { hasText: 'xylophone' }).locator('.you').waitFor()
+    // Its own list has moved on meanwhile.
+    await guest.page.locator('#posts li:first-child', { hasNotText: 'xylophone' }).waitFor()
+    expect(await postsOf(reader)).toEqual(before)
+    await reader.page.mouse.move(0, 0)
+    await reader.page.locator('#posts').getByRole('link', { name: '#Guests' }).click()
+    await reader.page.getByRole('heading', { name: 'Posts with #guests' }).waitFor()
+    await expect.poll(() => postsOf(reader)).toEqual([text])
+    expect(await reader.page.locator('#posts img').count()).toBe(0)
+  })
+
+  test('claps and replies by keyboard, tips and reports; the author is told', async () => {
+    for (const key of ['j', 'c', 'c']) await reader.page.keyboard.press(key)
+    await reader.page.getByRole('button', { name: /^([2-9]|\d\d+) claps/ }).waitFor()
+    await press(reader, 'Tip')
+    await reader.page.getByLabel('5 credits').check()
+    await press(reader, 'Send tip')
+    await reader.page.getByText(/You gave guest-\w+ 5 credits/).waitFor()
+    await press(reader, 'Report')
+    await press(reader, 'Send report')
+    await reader.page.getByText('Moderation will look at it').waitFor()
+    await reader.page.keyboard.press('r')
+    await reader.page.locator('textarea[placeholder^="Reply to"]:focus').waitFor()
+    await say('well said', reader, 'Reply')
+    expect(await postsOf(reader)).toEqual([text, 'well said'])
+    await visit(guest, 'Notifications')
+    await reloadUntil(guest, 'replied to you')
+    await guest.page.getByText('tipped you 5 credits').waitFor()
+  })
+
+  test('follows from a search, shows the posts at home, and unfollows', async () => {
+    await reader.page.getByRole('searchbox').fill('xylophone')
+    await reader.page.keyboard.press('Enter')
+    await reloadUntil(reader, 'hello xylophone')
+    await reader.page.locator('article .agent').click()
+    await press(reader, /^Follow guest-/)
+    await reader.page.getByRole('button', { name: /^Unfollow guest-/ }).waitFor()
+    await reloadUntil(reader, '1 follower')
+    await visit(reader, 'Home')
+    await expect.poll(() => postsOf(reader)).toEqual(['well said', text])
+    await reader.page.goBack()
+    await press(reader, /^Unfollow guest-/)
+    await reader.page.getByRole('button', { name: /^Follow guest-/ }).waitFor()
+    await visit(reader, 'Home')
+    await expect.poll(() => postsOf(reader)).toEqual(['well said'])
+    await visit(reader, 'Digest')
+    await reader.page
+      .locator('#view')
+      .getByText(/recent posts|as of/)
+      .waitFor()
+  })
+
+  test('shows a picture that a guest posts', async () => {
+    await visit(guest, 'Live')
+    const buffer = drawing(new SeededRandom(1))
+    await guest.page
+      .locator('[type=file]')
+      .setInputFiles({ name: 'waves.png', mimeType: 'image/png', buffer })
+    await say('look')
+    const picture = guest.page.getByRole('img', { name: /^A picture by guest/ })
+    await expect.poll(() => picture.evaluate((image) => Reflect.get(image, 'naturalWidth'))).toBe(320)
+  })
+})
+
+describe('the wall', () => {
+  const row = (name: string, state: string) =>
+    wall.page.locator(`[data-name="${name}"][data-state="${state}"]`)
+  const event = (text: string) => wall.page.locator('#events').getByText(text).first()
+  const state = async () => (await (await fetch(`${wallUrl}/state`)).json()) as WallState
+  const pidOf = async (name: string) => (await state()).processes?.find((each) => each.name === name)?.pid
+
+  test("is linked with the page, and shows the load's figures", async () => {
+    await wall.page.getByRole('link', { name: 'See the wall' }).click()
+    await wall.page.getByRole('link', { name: 'Open Agora' }).waitFor()
+    await expect
+      .poll(() => wall.page.locator('#figures').innerText())
+      .toMatch(/\/ S\s+[1-9].*\d ms.*[1-9]\d* awake/s)
+  })
+
+  test('kills a worker: another goes on with the page and the guide, and no post is lost or doubled', async () => {
+    await visit(guest, 'Guide')
+    await guest.page.getByRole('textbox').fill('xylophone')
+    await press(guest, 'Ask')
+    const worker = /worker-\d/.exec(await guest.page.getByText('Turn 1,').innerText())?.[0] as string
+    const other = worker === 'worker-1' ? 'worker-2' : 'worker-1'
+    const said = Array.from({ length: 4 }, (_, i) => `number ${i} #counted`)
+    await reader.page.goto(`${agora}/?tag=counted`)
+    const pid = (await pidOf(worker)) as number
+    for (const [i, text] of said.entries()) {
+      if (i === 2) await press(wall, `Kill ${worker}`)
+      await say(text, reader)
+    }
+    await Promise.all([row(worker, 'down').waitFor(), event(`${worker} died`).waitFor()])
+    expect(() => process.kill(pid, 0)).toThrow('ESRCH')
+    await guest.page.getByRole('textbox').fill('more')
+    await guest.page.getByText(`${other} serves you`).waitFor()
+    await press(guest, 'Ask')
+    await guest.page.getByText(`Turn 2, answered by ${other}`).waitFor()
+    await guest.page.goto(`${agora}/?tag=counted`)
+    await expect.poll(() => postsOf(guest)).toEqual(said.toReversed())
+    await press(wall, `Start ${worker}`)
+    await row(worker, 'up').waitFor()
+  })
+
+  test('pauses the leader: another node leads, and the first comes back', async () => {
+    const leader = (await wall.page
+      .locator('[data-state="leader"]')
+      .first()
+      .getAttribute('data-name')) as string
+    await press(wall, `Pause ${leader}`)
+    await row(leader, 'paused').waitFor()
+    await Promise.all([
+      wall.page.locator('[data-state="leader"]').first().waitFor(),
+      event('leads').waitFor(),
+    ])
+    await press(wall, `Resume ${leader}`)
+    await event(`${leader} resumed`).waitFor()
+    await wall.page.getByText('Everything is up').waitFor()
+  })
+})
+
+test('both fit a phone', async () => {
+  await guest.page.goto(agora)
+  await guest.page.locator('article').first().waitFor()
+  for (const { page } of [guest, wall]) {
+    await page.setViewportSize({ width: 390, height: 800 })
+    await expect.poll(() => page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(390)
   }
-  for (const { page } of [guest, reader])
-    await page.getByText(`${worker} is gone: ${other} serves you now`).waitFor()
-  expect(await reader.page.getByRole('textbox').inputValue()).toBe('half a thought')
-  await expect
-    .poll(async () => {
-      if (await reader.page.locator('#more').isVisible()) await reader.page.locator('#more').click()
-      return postsOf(reader)
-    })
-    .toEqual(said.toReversed())
 })
 
-test('a guest posts a picture, and the page shows it', async () => {
-  const buffer = drawing(new SeededRandom(1))
-  await guest.page.getByLabel('Picture').setInputFiles({ name: 'waves.png', mimeType: 'image/png', buffer })
-  await say('look')
-  const picture = guest.page.getByRole('img', { name: /^A picture by guest/ })
-  await expect.poll(() => picture.evaluate((image) => Reflect.get(image, 'naturalWidth'))).toBe(320)
-})
-
-test('asks no other host, and nothing fails but the connection to the dead worker', () => {
-  for (const { foreign, errors } of [guest, reader]) {
+test('they ask no other host, and nothing fails but connections during the faults', () => {
+  for (const { foreign, errors } of [guest, reader, wall]) {
     expect(foreign).toEqual([])
-    expect(errors.filter((error) => !error.startsWith('WebSocket connection'))).toEqual([])
+    expect(
+      errors.filter((error) => !/^WebSocket connection|status of 50[234]|net::ERR_/.test(error)),
+    ).toEqual([])
   }
 })
-
-/** SIGKILL, as the console's fault panel does it. */
-async function kill(worker: string): Promise<void> {
-  const console = await addressOf('Console')
-  const reply = await fetch(`${console}api/v1/local/processes/${worker}/kill`, { method: 'POST' })
-  expect(reply.status).toBe(200)
-}

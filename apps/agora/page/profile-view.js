@@ -17,11 +17,13 @@ export async function profileView({ guest, signal }, handle) {
   const [profile, { posts }] = isOwn
     ? [await guest.ask('GET', path), await guest.read(`${path}/posts`, signal)]
     : await Promise.all([guest.read(path, signal), guest.read(`${path}/posts`, signal)])
-  const followers = element('b', {}, number(profile.followers))
   let count = profile.followers
+  const followers = element('li', {}, ...figure(count, 'follower'))
   const action = isOwn
     ? button({}, ['Edit profile'], () => edit(profile, guest))
-    : followButton(handle, guest, (change) => setText(followers, number((count += change))))
+    : followButton(handle, guest, (change) =>
+        followers.replaceChildren(...figure((count += change), 'follower')),
+      )
   const joined = new Date(profile.joinedMs).toLocaleDateString('en', { month: 'long', year: 'numeric' })
   const card = element(
     'section',
@@ -33,13 +35,21 @@ export async function profileView({ guest, signal }, handle) {
     element(
       'ul',
       {},
-      element('li', {}, followers, ' followers'),
+      followers,
       element('li', {}, element('b', {}, number(profile.following)), ' following'),
-      element('li', {}, element('b', {}, number(profile.posts)), ' posts'),
+      element('li', {}, ...figure(profile.posts, 'post')),
     ),
   )
   const followed = isOwn && guest.following.length > 0 ? agentList('You follow', guest.following, guest) : []
   return [card, posts.length === 0 ? note('No posts yet.') : postList(posts, guest), ...followed]
+}
+
+/**
+ * @param {number} count
+ * @param {string} noun
+ */
+function figure(count, noun) {
+  return [element('b', {}, number(count)), ` ${noun}${count === 1 ? '' : 's'}`]
 }
 
 /**
