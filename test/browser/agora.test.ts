@@ -160,6 +160,8 @@ describe('the wall', () => {
     const other = worker === 'worker-1' ? 'worker-2' : 'worker-1'
     const said = Array.from({ length: 4 }, (_, i) => `number ${i} #counted`)
     await reader.page.goto(`${agora}/?tag=counted`)
+    // What is typed must stay.
+    await guest.page.getByRole('textbox').fill('more')
     const pid = (await pidOf(worker)) as number
     for (const [i, text] of said.entries()) {
       if (i === 2) await press(wall, `Kill ${worker}`)
@@ -167,7 +169,6 @@ describe('the wall', () => {
     }
     await Promise.all([row(worker, 'down').waitFor(), event(`${worker} died`).waitFor()])
     expect(() => process.kill(pid, 0)).toThrow('ESRCH')
-    await guest.page.getByRole('textbox').fill('more')
     await guest.page.getByText(`${other} serves you`).waitFor()
     await press(guest, 'Ask')
     await guest.page.getByText(`Turn 2, answered by ${other}`).waitFor()

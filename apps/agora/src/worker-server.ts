@@ -46,6 +46,8 @@ export interface WorkerServerOptions {
   readonly agentRequestsPerSecond?: number
   /** Share of the requests on links that get a trace. Default 0. */
   readonly linkTraceShare?: number
+  /** The address of the wall, for the page's link to it. */
+  readonly wall?: string | undefined
   /** Default: all. */
   readonly services?: readonly StartService[]
 }
@@ -78,7 +80,7 @@ export class WorkerServer {
     const core = this.#coreOf(agora)
     this.#core = core
     const [findings, timeline] = [new Findings(), new PublicTimeline()]
-    const readers = new Readers({ findings, workerId, timeline, online })
+    const readers = new Readers({ findings, workerId, timeline, online, wall: options.wall })
     this.#readers = readers
     const context = this.#contextOf(findings, timeline)
     this.#services = (options.services ?? services).map((start) => start(context))

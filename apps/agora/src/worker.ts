@@ -20,6 +20,7 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --actors-advertise HOST:PORT  the address that they dial, if it is another
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
+  --wall URL                  the wall, for the page's link to it (or $AGORA_WALL)
   --traces SHARE|off          share of HTTP requests whose trace is kept; default 0.1
   --link-traces SHARE         share of requests on links that are traced; default 0.001
 `
@@ -44,6 +45,7 @@ const values = flags.read(() =>
       'actors-advertise': { type: 'string' },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
+      wall: { type: 'string', default: process.env.AGORA_WALL },
       traces: { type: 'string', default: '0.1' },
       'link-traces': { type: 'string', default: '0.001' },
       help: { type: 'boolean', default: false },
@@ -56,10 +58,13 @@ for (const name of ['listen', 'actors-listen', 'actors-advertise'] as const) {
   if (given !== undefined && !(Number(/^[^:\s]+:(\d{1,5})$/.exec(given)?.[1]) < 65_536))
     flags.fail(`--${name} ${given} is not HOST:PORT`)
 }
+if (values.wall !== undefined && !/^https?:\/\/\S+$/.test(values.wall))
+  flags.fail(`--wall ${values.wall} is no URL, such as http://127.0.0.1:7490`)
 const [host, port] = values.listen.split(':') as [string, string]
 const advertise = values['actors-advertise']
 const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
 const settings = {
+  wall: values.wall,
   actors: {
     listen: values['actors-listen'] ?? `${host}:0`,
     awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
