@@ -20,7 +20,7 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --actors-advertise HOST:PORT  the address that they dial, if it is another
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
-  --wall URL                  the wall, for the page's link to it (or $AGORA_WALL)
+  --wall URL                  the wall, for the page's link to it
   --traces SHARE|off          share of HTTP requests whose trace is kept; default 0.1
   --link-traces SHARE         share of requests on links that are traced; default 0.001
 `
@@ -45,7 +45,7 @@ const values = flags.read(() =>
       'actors-advertise': { type: 'string' },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
-      wall: { type: 'string', default: process.env.AGORA_WALL },
+      wall: { type: 'string' },
       traces: { type: 'string', default: '0.1' },
       'link-traces': { type: 'string', default: '0.001' },
       help: { type: 'boolean', default: false },

@@ -32,7 +32,7 @@ function figuresOf({ run, agents }: WallState, recent: readonly Second[]): Figur
     [
       'Availability',
       or(run.availability, percent),
-      `${counted(run.errors, 'error')} in ${compact(run.answered + run.errors)}`,
+      `${counted(run.errors, 'error')}, ${compact(run.slow)} slow`,
     ],
     ['Agents', or(agents.all, number), `${or(agents.awake, number)} awake`],
     ['Sessions', or(now?.online, number), `on ${or(now?.sockets, (sockets) => counted(sockets, 'socket'))}`],

@@ -32,6 +32,7 @@ const specs: readonly ChartSpec[] = [
     format: number,
     lines: [
       { label: 'retries', of: 'retries', color: 'warn' },
+      { label: 'slow', of: 'slow', color: 'first' },
       { label: 'errors', of: 'errors', color: 'bad' },
     ],
   },

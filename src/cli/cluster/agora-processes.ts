@@ -39,14 +39,14 @@ export class AgoraProcesses {
     return written
   }
 
-  async startWorkers(count: number): Promise<void> {
+  async startWorkers(count: number, args: readonly string[] = []): Promise<void> {
     const { url } = this.#cluster
     const started = Array.from({ length: count }, (_, i) => `worker-${i + 1}`).map((name) =>
       this.#start({
         name,
         kind: 'worker',
         script: agoraScript('worker'),
-        args: ['--store', url, '--profiles', `${url}?shards=agora.profiles`, '--id', name],
+        args: ['--store', url, '--profiles', `${url}?shards=agora.profiles`, '--id', name, ...args],
         onLine: (line) => {
           if (line.startsWith('{"event":"ready"'))
             this.workers.set(name, (JSON.parse(line) as { address: string }).address)

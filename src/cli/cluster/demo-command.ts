@@ -96,7 +96,7 @@ async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<vo
   const agora = new AgoraProcesses(cluster)
   await withProgress(`Adding ${asked.agents} agents`, true, () => agora.populate(asked.agents))
   await withProgress('Starting Agora and the gateway', true, async () => {
-    await agora.startWorkers(asked.workers)
+    await agora.startWorkers(asked.workers, ['--wall', wallUrl])
     await agora.startGateways(asked.gateways, 7480)
   })
   process.stdout.write(

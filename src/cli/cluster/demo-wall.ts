@@ -16,12 +16,7 @@ export function startWall(
       kind: 'wall',
       script,
       args: ['--nodes', nodes, '--control', controlAddress, '--agents', String(agents)],
-      onLine: (line) => {
-        const { url } = JSON.parse(line) as { url: string }
-        // The workers inherit it, for the page's link.
-        process.env.AGORA_WALL = url
-        resolve(url)
-      },
+      onLine: (line) => resolve((JSON.parse(line) as { url: string }).url),
     })
     void supervisor
       .exited('wall')

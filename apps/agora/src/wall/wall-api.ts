@@ -33,7 +33,6 @@ const statuses: Readonly<Partial<Record<ErrorCode, number>>> = {
   'permission-denied': 403,
   'not-found': 404,
   'too-large': 413,
-  overloaded: 503,
   unavailable: 503,
 }
 

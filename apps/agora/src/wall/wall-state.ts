@@ -20,6 +20,8 @@ export interface Second {
   readonly answered: number
   readonly writes: number
   readonly errors: number
+  /** Answered after more than a second. */
+  readonly slow: number
   readonly retries: number
   readonly pushed: number
   readonly online: number
@@ -33,8 +35,9 @@ export interface Second {
 export interface Run {
   readonly answered: number
   readonly errors: number
+  readonly slow: number
   readonly p99Ms: number
-  /** From 0 to 1. Absent before the first request. */
+  /** The share answered within a second, from 0 to 1. Absent before the first request. */
   readonly availability?: number | undefined
 }
 

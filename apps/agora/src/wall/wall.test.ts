@@ -5,14 +5,14 @@ import { LoadHistory, type Report, secondsKept } from './load-history.ts'
 import { createWallApi } from './wall-api.ts'
 import type { SupervisedProcess, WallState } from './wall-state.ts'
 
-function report(process: string, atMs: number, latenciesMs: readonly number[], errors = 0): Report {
+function report(atMs: number, latenciesMs: readonly number[], errors = 0): Report {
   const histogram = new LatencyHistogram()
   for (const ms of latenciesMs) histogram.add(ms)
   const answered = latenciesMs.length
   const counts = { due: answered + errors, answered, errors, writes: 0, retries: 0, pushed: 0 }
   return {
     atMs,
-    process,
+    trouble: [],
     ...counts,
     online: 7,
     sockets: 2,
@@ -30,29 +30,25 @@ describe('the history of the load', () => {
   }
 
   test('adds the processes up, and takes percentiles from all their requests together', () => {
-    const history = historyOf(report('a', 5_000, times(995, 1)), report('b', 5_100, times(5, 900), 250))
+    const history = historyOf(report(5_000, times(995, 1)), report(5_000, times(5, 900), 250))
     const [second] = history.seconds(0, 9_000)
     expect(second).toMatchObject({ at: 5, answered: 1_000, errors: 250, online: 14, sockets: 4 })
     expect(second?.p99Ms).toBeLessThan(1.1)
     expect(history.run).toMatchObject({ answered: 1_000, errors: 250, availability: 0.8 })
   })
 
-  test('shows a steady load as steady, though its timer jitters around the edge of a second', () => {
-    const history = historyOf(
-      ...[1_490, 2_510, 3_480, 4_520, 5_499].map((atMs) => report('a', atMs, times(10, 1))),
-    )
-    expect(history.seconds(0, 9_000).map(({ answered }) => answered)).toEqual(times(5, 10))
-  })
-
-  test('spreads the report of a process that stood still over the time that it covers', () => {
-    const history = historyOf(report('a', 1_000, times(10, 1)), report('a', 4_000, times(30, 1)))
-    expect(history.seconds(0, 9_000).map(({ answered, online }) => [answered, online])).toEqual(
-      times(4, 0).map(() => [10, 7]),
-    )
+  test('counts a slow answer against availability, and puts a late report into its own second', () => {
+    const slow: Report = { ...report(6_000, [1, 1_500]), trouble: [[4_000, 1, 0]] }
+    const history = historyOf(slow, report(5_000, [1, 1]))
+    expect(history.seconds(0, 9_000)).toMatchObject([
+      { at: 5, slow: 0 },
+      { at: 6, slow: 1 },
+    ])
+    expect(history.run.availability).toBe(0.75)
   })
 
   test('keeps half an hour of seconds, and the totals of the whole run', () => {
-    const history = historyOf(report('a', 1_000, [1]), report('a', (secondsKept + 10) * 1_000, [1]))
+    const history = historyOf(report(1_000, [1]), report((secondsKept + 10) * 1_000, [1]))
     expect(history.seconds(0, 9_000)).toEqual([])
     expect(history.run.answered).toBe(2)
   })
@@ -83,7 +79,7 @@ describe("the wall's routes", () => {
 
   test('take a report, and refuse a bad one without counting it', async () => {
     const api = newApi()
-    const good = report('a', Date.now(), [1, 2])
+    const good = report(Date.now(), [1, 2])
     expect((await post(api, '/reports', JSON.stringify(good))).status).toBe(204)
     const refused = await post(api, '/reports', JSON.stringify({ ...good, answered: -1 }))
     expect([refused.status, await refused.text()]).toEqual([400, expect.stringContaining('answered')])
