@@ -58,16 +58,16 @@ export function withoutOptions(measure: () => Promise<Comparison>): Headline['pr
   }
 }
 
-type Name = Pick<Row, 'what' | 'zh' | 'isMain'>
+export type RowName = Pick<Row, 'what' | 'zh' | 'isMain'>
 
 /** The name of a row that the README always shows. */
-export function main(what: string, zh: string): Name {
+export function main(what: string, zh: string): RowName {
   return { what, zh, isMain: true }
 }
 
 /** Makes rows that show the same figure of each naive variant and of ours. */
 export function rowsOf<Side>(naive: readonly Side[], ours: Side) {
-  return (name: string | Name, show: (side: Side) => string, goal?: Goal): Row => ({
+  return (name: string | RowName, show: (side: Side) => string, goal?: Goal): Row => ({
     ...(typeof name === 'string' ? { what: name } : name),
     naive: naive.map((side) => show(side)),
     ours: show(ours),

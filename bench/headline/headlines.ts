@@ -1,3 +1,4 @@
+import { agoraHeadline } from './agora/agora-headline.ts'
 import { cacheHeadline } from './cache/cache-headline.ts'
 import type { Headline } from './headline.ts'
 import { partitionHeadline } from './partition/partition-headline.ts'
@@ -9,6 +10,7 @@ import { trafficHeadline } from './traffic/traffic-headline.ts'
 
 /** In the order in which they run and are shown. */
 export const headlines = {
+  agora: agoraHeadline,
   partition: partitionHeadline,
   traffic: trafficHeadline,
   cache: cacheHeadline,

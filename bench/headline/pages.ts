@@ -15,6 +15,7 @@ const introduction = `# Headline figures
 Each comparison runs a naive variant and Althing on the same work. The [README](../README.md#can-i-trust-it) shows the main figures, and every missed goal.
 
     npm run headline                      # runs all, and writes this page and the README's table
+    npm run headline -- --skip agora      # keeps the figures of a longer run of Agora
     npm run headline -- cache             # runs one, and only prints it
     npm run headline -- cache --write     # also renews its figures here
     npm run headline -- --help            # the options and the length of each

@@ -69,6 +69,11 @@ test('--json prints the run on the last line', async () => {
   })
 })
 
+test('the folder of a run is not saved', async () => {
+  const { saved } = await run(['agora', '--write', '--faults', '--data', '/home/me/run'], { agora: 1 })
+  expect(saved['agora']?.run?.args).toEqual(['--faults', '--data', 'FOLDER'])
+})
+
 test('--skip leaves headlines out, and --pages runs none', () => {
   const names = parseCommand(['--skip', 'cache,tracing']).steps.map(({ name }) => name)
   expect(names).toEqual(headlineNames.filter((name) => name !== 'cache' && name !== 'tracing'))
@@ -79,6 +84,7 @@ test.each([
   ['cash', /"cash", but must be one of: .*cache/],
   ['--skip cash', /"cash", but must be one of/],
   ['cache --seconds 5', /--seconds/],
+  ['agora --minutes 0', /--minutes/],
   ['--trials 5', /--trials/],
   ['tracing --trials 0', /--trials/],
   ['scheduler --seconds soon', /--seconds/],

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest'
+import { type AgoraOptions, parseOptions } from '../../options.ts'
+import { agoraComparison, type AgoraResult } from './agora-headline.ts'
+
+const figures = {
+  rate: 10_000,
+  writeShare: 33,
+  latency: { p50: 5, p99: 99, p999: 800, max: 2_000 },
+  errorShare: 0.002,
+  answeredWithinSecond: 99.9,
+  goodSeconds: 100,
+  perCpuSecond: 5_000,
+  cpuMicroseconds: { node: 50, worker: 100 },
+  residentMebibytes: { node: 900 },
+  whole: { audit: {}, isAuditClean: true },
+}
+
+function compared(args: string, changes = {}) {
+  const options = parseOptions(['agora', ...args.split(' ')]).agora as AgoraOptions
+  const result = { figures: { ...figures, ...changes }, faults: [] } as unknown as AgoraResult
+  const { summary, rows } = agoraComparison(options, result)
+  return { summary, missed: rows.filter(({ goal }) => goal?.isMet === false).map(({ ours }) => ours) }
+}
+
+test('the summary gives the size and length of the run, and says whether it had faults', () => {
+  expect(compared('--minutes 30 --faults').summary.en).toMatch(/^1,000,000 agents for 30 min, while a node/)
+  expect(compared('--agents 500 --seconds 5').summary.en).toBe('500 agents for 5 s, without faults')
+})
+
+test('a lower rate does not lower the goal, and each goal can be missed', () => {
+  expect(compared('--faults').missed).toEqual([])
+  const worse = {
+    rate: 9_999.9,
+    writeShare: 29,
+    latency: { ...figures.latency, p99: 100 },
+    errorShare: 0.1,
+    answeredWithinSecond: 99.8,
+    goodSeconds: 99,
+    whole: { audit: { lost: 1, doubled: 1 }, isAuditClean: false },
+  }
+  expect(compared('--rate 500', worse).missed).toEqual([
+    '9,999',
+    '29 %',
+    '100 ms',
+    '0.1 %',
+    '99.8 %',
+    '99 %',
+    '2',
+  ])
+})
