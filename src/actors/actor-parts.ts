@@ -1,4 +1,5 @@
 import type { Store } from '../contracts/store.ts'
+import type { Operation } from '../contracts/tracing.ts'
 import type { World } from '../contracts/world.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import type { ActorKind } from './actor-kind.ts'
@@ -25,6 +26,8 @@ export interface Request {
   readonly deadlineMs: number
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
+  /** Its span, if the caller is traced. */
+  readonly operation?: Operation | undefined
   /** Names the call among all calls of all processes. */
   serial(): string
   /** Starts the method, in the caller's trace if there is one. */

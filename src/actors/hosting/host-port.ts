@@ -1,6 +1,6 @@
 import { byteStringFromBytes } from '../../base/bytes.ts'
 import { parseTraceparent } from '../../contracts/trace-context.ts'
-import { isTraced, traceOperation } from '../../contracts/tracing.ts'
+import { beginOperation, type Operation } from '../../contracts/tracing.ts'
 import type { Connection, Timer } from '../../contracts/world.ts'
 import type { HostRecord } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
@@ -138,10 +138,10 @@ class RemoteRequest implements Request {
   readonly key: string | undefined
   readonly isRepeat: boolean
   readonly deadlineMs: number
+  readonly operation: Operation | undefined
   readonly #guest: Guest
   readonly #channel: Channel
   readonly #number: number
-  readonly #traceparent: string | 0
 
   constructor(guest: Guest, channel: Channel, wire: WireRequest, nowMs: number) {
     this.#guest = guest
@@ -152,8 +152,15 @@ class RemoteRequest implements Request {
     this.key = wire[5] === 0 ? undefined : wire[5]
     this.isRepeat = wire[6] === 1
     this.deadlineMs = nowMs + wire[7]
-    this.#traceparent = wire[8]
     this.input = wire[9]
+    if (typeof wire[8] !== 'string') return
+    const remote = parseTraceparent(wire[8])
+    this.operation = beginOperation({
+      name: 'althing.actors.serve',
+      subject: guest.kind,
+      kind: 'server',
+      remote,
+    })
   }
 
   serial(): string {
@@ -161,12 +168,7 @@ class RemoteRequest implements Request {
   }
 
   around(work: () => unknown): unknown {
-    if (typeof this.#traceparent !== 'string' || !isTraced()) return work()
-    const remote = parseTraceparent(this.#traceparent)
-    return traceOperation(
-      { name: 'althing.actors.serve', subject: this.#guest.kind, kind: 'server', remote },
-      work,
-    )
+    return this.operation === undefined ? work() : this.operation.run(work)
   }
 
   succeed(result: unknown, json: string | undefined): void {
@@ -178,10 +180,12 @@ class RemoteRequest implements Request {
   }
 
   fail(error: unknown): void {
+    this.operation?.end('failed', error)
     this.#reply(answers.failed, errorJson(error))
   }
 
   refuse(error: unknown): void {
+    this.operation?.end('failed', error)
     this.#reply(answers.refused, errorJson(error))
   }
 
@@ -190,6 +194,7 @@ class RemoteRequest implements Request {
   }
 
   #reply(answer: number, json: string): void {
+    this.operation?.end('succeeded')
     this.#channel.send(json === '' ? `[${this.#number},${answer}]` : `[${this.#number},${answer},${json}]`)
   }
 }

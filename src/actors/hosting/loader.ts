@@ -4,6 +4,7 @@ import { type KeyValue, limitsOf } from '../../contracts/store.ts'
 import { insist } from '../../coordination/insist.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
+import { inTraceOf } from './batch-trace.ts'
 import { Batcher } from './batcher.ts'
 import type { Cell } from './cell.ts'
 
@@ -45,7 +46,8 @@ export class Loader {
 
   async #load(cells: readonly Cell[]): Promise<void> {
     const keys = cells.flatMap((cell) => this.#keysOf(cell))
-    const found = await this.#readTogether(keys).catch(() => undefined)
+    const requests = () => cells.flatMap(({ mailbox = [] }) => mailbox)
+    const found = await inTraceOf(requests, () => this.#readTogether(keys)).catch(() => undefined)
     const partCount = this.#parts.kind.parts.size
     for (const [index, cell] of cells.entries()) {
       if (cell.phase !== 'waking') continue

@@ -2,6 +2,7 @@ import { type AlthingError, refusal } from '../../contracts/errors.ts'
 import { limitsOf } from '../../contracts/store.ts'
 import type { ActorParts, Request } from '../actor-parts.ts'
 import { messageJson } from '../wire.ts'
+import { inTraceOf } from './batch-trace.ts'
 import { Batcher } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
@@ -120,7 +121,8 @@ export class Writer {
 
   async #store(writes: readonly Write[], lane: number): Promise<void> {
     for (const write of writes) write.isSealed = true
-    const end = await this.#committer.commit(writes, lane)
+    const requests = () => writes.flatMap(({ answers }) => answers.map(({ request }) => request))
+    const end = await inTraceOf(requests, () => this.#committer.commit(writes, lane))
     if (this.#options.signal.aborted) return
     if (end === 'stored') for (const write of writes) this.#onStored(write)
     else if (typeof end === 'string') this.#options.lost(end)
