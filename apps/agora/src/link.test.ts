@@ -1,6 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { operationsChannel, type TracedOperation } from 'althing/contracts'
 import { type Althing, open } from './althing.ts'
 import { limits } from './limits.ts'
 import type { Post } from './records.ts'
@@ -219,6 +221,40 @@ test('an agent that asks too often is refused on links and over HTTP, and others
   }
   await expect.poll(refusal, patient).toEqual([429, '1'])
   expect(await link.timeline('bob')).toEqual([])
+})
+
+test('a sampled request is traced to the store, wherever its actor lives, and others make no span', async () => {
+  await althing.close()
+  althing = await open('memory:', { traces: { share: 1 } })
+  const [sampled, unsampled] = [await startWorker({ linkTraceShare: 1 }), await startWorker()]
+  const handles = Array.from({ length: 24 }, (_, i) => `agent${i}`)
+  const [one, two] = [await Client.of(sampled, ...handles), await Client.of(unsampled, ...handles)]
+  const spans: TracedOperation[] = []
+  const listen = (span: unknown) =>
+    void ((span as TracedOperation).outcome && spans.push(span as TracedOperation))
+  subscribe(operationsChannel, listen)
+  onTestFinished(() => void unsubscribe(operationsChannel, listen))
+  for (const as of handles) await two.ask(as, 'post', { text: 'unseen' })
+  expect(spans.filter(({ name }) => /^link|actors.(call|serve)/.test(name))).toEqual([])
+
+  const paths = new Set<string>()
+  const postAll = async () => {
+    for (const as of handles) {
+      await one.ask(as, 'post', { text: 'seen' })
+      const { traceId } = spans.findLast(({ name }) => name === 'link post')?.context ?? {}
+      const names = spans.filter(({ context }) => context?.traceId === traceId).map(({ name }) => name)
+      paths.add([...new Set(names)].reverse().join(' > '))
+    }
+    return [...paths]
+  }
+  await expect
+    .poll(postAll, patient)
+    .toEqual(
+      expect.arrayContaining([
+        expect.stringMatching(/^link post > althing.actors.call > txn \w+$/),
+        expect.stringMatching(/^link post > althing.actors.call > althing.actors.serve > txn \w+$/),
+      ]),
+    )
 })
 
 describe('bad input on a link', () => {

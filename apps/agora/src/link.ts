@@ -24,8 +24,10 @@ interface Request {
   readonly key?: unknown
 }
 
-/** A frame is sent at the end of the turn, or once it has this many characters. */
+/** A frame is sent once it has this many characters, else at the end of the turn. */
 const frameLength = 128 * 1024
+/** On a busy link frames are this far apart, because each costs a system call here, two in the gateway and one in the client. */
+const frameGapMs = 4
 const done = {}
 
 /**
@@ -40,6 +42,7 @@ export class Link implements Conversation, Listener {
   readonly #attaching = new Map<string, Promise<unknown>>()
   #frame = ''
   #isFlushDue = false
+  #flushedMs = 0
   /** The post at the end of the frame, whose list of handles is still open. */
   #pushing: SharedPost | undefined
   #underWay = 0
@@ -174,10 +177,15 @@ export class Link implements Conversation, Listener {
     this.#frame += this.#frame === '' ? `[${item}` : `,${item}`
     if (this.#isFlushDue) return
     this.#isFlushDue = true
-    setImmediate(() => {
-      this.#isFlushDue = false
-      this.#flush()
-    })
+    const leftMs = this.#flushedMs + frameGapMs - performance.now()
+    if (leftMs >= 1) setTimeout(this.#flushDue, leftMs)
+    else setImmediate(this.#flushDue)
+  }
+
+  readonly #flushDue = (): void => {
+    this.#isFlushDue = false
+    this.#flushedMs = performance.now()
+    this.#flush()
   }
 
   #endPush(): void {

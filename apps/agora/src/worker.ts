@@ -18,11 +18,12 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --service NAME              name in discovery; default agora
   --actors-listen HOST:PORT   where other workers call this one's agents; default a free port on the host of --listen
   --actors-advertise HOST:PORT  the address that they dial, if it is another
+  --actors-ttl SECONDS        a killed worker's agents wake elsewhere after this time; default 3
   --awake-max N               agents that this worker keeps awake; default 100000
   --agent-limit N             requests of one agent a second, 0 for no limit; default ${limits.agentRequestsPerSecond}
   --wall URL                  the wall, for the page's link to it
   --traces SHARE|off          share of HTTP requests whose trace is kept; default 0.1
-  --link-traces SHARE         share of requests on links that are traced; default 0.001
+  --link-traces SHARE         share of requests on links whose trace is kept, at most that of --traces; default 0.001
 `
 
 /** Time for the gateways to hear that this worker is draining, before it closes anything. */
@@ -43,6 +44,7 @@ const values = flags.read(() =>
       service: { type: 'string', default: 'agora' },
       'actors-listen': { type: 'string' },
       'actors-advertise': { type: 'string' },
+      'actors-ttl': { type: 'string', default: '3' },
       'awake-max': { type: 'string', default: '100000' },
       'agent-limit': { type: 'string', default: `${limits.agentRequestsPerSecond}` },
       wall: { type: 'string' },
@@ -63,15 +65,18 @@ if (values.wall !== undefined && !/^https?:\/\/\S+$/.test(values.wall))
 const [host, port] = values.listen.split(':') as [string, string]
 const advertise = values['actors-advertise']
 const share = values.traces === 'off' ? undefined : flags.number('traces', values.traces, 0, 1)
+const linkShare = flags.number('link-traces', values['link-traces'], 0, 1)
 const settings = {
   wall: values.wall,
   actors: {
     listen: values['actors-listen'] ?? `${host}:0`,
+    ttl: 1_000 * flags.whole('actors-ttl', values['actors-ttl'], 2, 600),
     awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
     ...(advertise === undefined ? {} : { advertise }),
   },
   agentRequestsPerSecond: flags.whole('agent-limit', values['agent-limit'], 0, 1_000_000),
-  linkTraceShare: flags.number('link-traces', values['link-traces'], 0, 1),
+  // The tracer keeps its own share of those.
+  linkTraceShare: share === undefined ? 0 : Math.min(1, linkShare / (share || 1)),
 }
 
 const say = (event: string, fields: object = {}): void => {
@@ -84,6 +89,7 @@ const althing = await open(values.store, {
   traces: share !== undefined && { service: values.service, instance: id, share },
 })
 const workers = althing.discovery.watch(values.service)
+const guard = createMiddleware({ althing }) as MiddlewareHandler
 const profilesUrl = values.profiles
 let profiles: Althing | undefined
 const worker = await WorkerServer.start({
@@ -93,7 +99,11 @@ const worker = await WorkerServer.start({
   id,
   host,
   port: Number(port),
-  middleware: createMiddleware({ althing }) as MiddlewareHandler,
+  // Before Node.js 24, every promise of the process costs more once a request has passed the middleware.
+  middleware: (context, next) =>
+    share === undefined && context.req.header('althing-deadline-ms') === undefined
+      ? next()
+      : guard(context, next),
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })

@@ -50,6 +50,8 @@ answerParent<WorkerCalls>({
       id,
       host: '127.0.0.1',
       port: 0,
+      // A planted fault must stay one fault: a blocked loop or a slow disk shall not move the agents too.
+      actors: { ttl: '1m' },
       middleware: (context, next) => traced(context, async () => void (await steps(context, next))),
       online: () => ({ agents: 0, handles: [], readers: 0 }),
       logError: (error) => process.stderr.write(`${String(error)}\n`),
