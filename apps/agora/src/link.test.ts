@@ -44,6 +44,8 @@ async function startWorker(options: Partial<WorkerServerOptions> = {}): Promise<
     online: () => ({ agents: 0, handles: [], readers: 0 }),
     logError: (error) => failures.push(error),
     services: [],
+    // A busy machine may stall a test for longer than a worker's lease.
+    actors: { ttl: '1m' },
     ...options,
   })
   workers.push(worker)
