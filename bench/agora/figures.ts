@@ -59,6 +59,6 @@ export function goalsOf(figures: RunFigures, rate: number): Record<string, boole
     'errors under 0.1 %': figures.errorShare < 0.1,
     '99.9 % answered within 1 s': figures.answeredWithinSecond >= 99.9,
     '99.9 % of the seconds good': figures.goodSeconds >= 99.9,
-    'no write lost or doubled': figures.whole.isAuditClean,
+    'all sampled writes checked, and none lost or doubled': figures.whole.isAuditClean,
   }
 }

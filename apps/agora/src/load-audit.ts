@@ -54,6 +54,8 @@ export class Audit {
   readonly #posts = new Map<string, KeptPost>()
   /** By follower and followee. */
   readonly #follows = new Map<string, KeptFollow>()
+  /** Their changes of follows are no longer sampled. */
+  readonly #unsure = new WeakSet<LoadAgent>()
   readonly #result = { posts: 0, follows: 0, claps: 0, retried: 0, unanswered: 0, lost: 0, doubled: 0 }
   readonly #findings: string[] = []
 
@@ -81,12 +83,13 @@ export class Audit {
     if (retries > 0) kept.retried += 1
   }
 
-  /** A change that has failed may still happen, so nothing is known of the pair after it. */
+  /** A change that has failed may still happen, even after a later one. */
   followed({ agent, op, input, retries }: LoadRequest, hasSucceeded: boolean): void {
     const handle = input['handle'] as string
     const key = `${agent.handle} ${handle}`
     this.#follows.delete(key)
-    if (hasSucceeded)
+    if (!hasSucceeded) this.#unsure.add(agent)
+    if (!this.#unsure.has(agent))
       keep(this.#follows, key, { agent, handle, isFollowing: op === 'follow', retried: Math.min(1, retries) })
   }
 

@@ -18,9 +18,9 @@ interface Message {
 }
 
 const requestsPerFrameMax = 200
-const handshakeMs = 3_000
-/** A connection that owes replies and says nothing for so long is taken for dead. */
-const silenceMsMax = 6_000
+const handshakeMs = 5_000
+/** A connection that owes replies and says nothing is pinged, and then taken for dead. A worker that waits for the store still answers pings. */
+const silenceMs = { ping: 2_000, max: 6_000 }
 const reconnectMs = { first: 25, max: 1_000 }
 const lookAroundMs = { first: 100, max: 10_000 }
 const lost = { code: 'link lost', mayRetry: true }
@@ -35,6 +35,7 @@ export class Connection {
   #outbox: object[] = []
   #nextId = 1
   #heardMs = 0
+  #pingedMs = 0
 
   constructor(url: string, name: string, events: LinkEvents, on: { open(): void; close(): void }) {
     this.#events = events
@@ -50,6 +51,7 @@ export class Connection {
     })
     this.#socket.once('open', on.open)
     this.#socket.on('message', (data) => this.#take(JSON.parse(data.toString()) as Message[]))
+    this.#socket.on('pong', () => this.#take([]))
     this.#socket.on('error', (error) => events.notConnected(codeOf(error)))
     this.#socket.once('close', () => {
       on.close()
@@ -78,7 +80,12 @@ export class Connection {
 
   /** Forgets the requests that were given up, and ends a connection that has gone silent. */
   sweep(nowMs: number): void {
-    if (this.#pending.size > 0 && nowMs - this.#heardMs > silenceMsMax) this.close()
+    const silentMs = this.#pending.size === 0 ? 0 : nowMs - this.#heardMs
+    if (silentMs > silenceMs.max) this.close()
+    else if (silentMs > silenceMs.ping && this.#pingedMs < this.#heardMs) {
+      this.#pingedMs = nowMs
+      this.#socket.ping()
+    }
     for (const [id, request] of this.#pending) {
       if (!request.isDone) return
       this.#pending.delete(id)

@@ -136,7 +136,8 @@ export class LoadReport {
   }
 
   failed(request: LoadRequest, nowMs: number, code: string): void {
-    this.#errors.add(`${request.op}: ${code}`)
+    // An outage hits every operation alike.
+    this.#errors.add(code.startsWith('no answer') ? code : `${request.op}: ${code}`)
     this.#second.latency.add(nowMs - request.dueMs)
     this.#second.errors += 1
     this.#troubleOf(request)[2] += 1
