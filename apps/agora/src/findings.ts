@@ -16,7 +16,7 @@ export interface Trending {
 export type Finding = Muted | Trending
 
 /** So many hidden posts are remembered. Copies of older ones have left the workers. */
-export const hiddenMax = 10_000
+const hiddenMax = 10_000
 
 /** What the analysis of posts and moderation have found, as one worker knows it. */
 export class Findings {

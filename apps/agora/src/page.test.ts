@@ -40,6 +40,7 @@ function startWorker(id: string): Promise<WorkerServer> {
     port: 0,
     online: () => online,
     logError: (error) => expect.unreachable(String(error)),
+    services: [],
   })
 }
 

@@ -2,11 +2,12 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { open } from './althing.ts'
 import { Findings } from './findings.ts'
 import { limits } from './limits.ts'
-import { analysePosts } from './post-analysis.ts'
 import { postsOf } from './post-feed.ts'
 import { PublicTimeline } from './public-timeline.ts'
 import { type PageMessage, Readers } from './readers.ts'
 import type { Post } from './records.ts'
+import { Background } from './services/background.ts'
+import { startTrends } from './services/trends.ts'
 
 const post = (author: string, text: string, atMs: number): Post => ({ id: author, author, text, atMs })
 
@@ -28,7 +29,8 @@ test('the page shows the tags of the last minutes, and leaves out agents that fl
   await postsOf(althing).publishMany(posts.map((data) => ({ data })))
 
   const [findings, stop, logError] = [new Findings(), new AbortController(), vi.fn()]
-  const analysing = analysePosts(althing, findings, logError, stop.signal)
+  const background = new Background({ signal: stop.signal, logError })
+  startTrends({ althing, background, findings, publicTimeline: new PublicTimeline() })
   const online = () => ({ agents: 0, handles: [], readers: 0 })
   const readers = new Readers({ workerId: 'w1', timeline: new PublicTimeline(), findings, online })
   onTestFinished(() => readers.close())
@@ -48,14 +50,6 @@ test('the page shows the tags of the last minutes, and leaves out agents that fl
   readers.publish(post('parrot', 'later', nowMs + 600_000))
   expect(page().posts.map(({ author }) => author)).toEqual(['parrot', 'busy'])
   stop.abort()
-  await analysing
-  expect(logError).not.toHaveBeenCalled()
-})
-
-test('without a built-in log there is no analysis, and no error', async () => {
-  await using althing = await open('memory:')
-  althing.raw.openLog = undefined
-  const logError = vi.fn()
-  await analysePosts(althing, new Findings(), logError, new AbortController().signal)
+  await background.ended()
   expect(logError).not.toHaveBeenCalled()
 })

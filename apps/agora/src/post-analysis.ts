@@ -1,42 +1,61 @@
 // The stream job that finds trending tags and abuse in the posts.
-import { setTimeout as wait } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
-import {
-  type Aggregate,
-  aggregates,
-  type Althing,
-  type Flow,
-  isAlthingError,
-  type Topic,
-  type WindowResult,
-} from './althing.ts'
-import type { Finding, Findings, Muted } from './findings.ts'
+import type { Aggregate, Althing, Flow, Processor, Topic, WindowResult } from './althing.ts'
+import type { Finding, Muted } from './findings.ts'
 import { hashtagsIn } from './hashtags.ts'
 import { limits } from './limits.ts'
 import { postsOf } from './post-feed.ts'
 import type { Post } from './records.ts'
 
+const abuseWindowMs = 30_000
 const mutedMs = 300_000
 /** Without newer results, tags trend for so long. */
 const trendingMs = 60_000
+/** Of the tags of five seconds, so many are counted, and so many go on to the sliding window. */
+const tagsCountedMax = 5_000
+const tagsPassedOn = 50
 
-type TagCount = WindowResult<number>
+type TagCounts = Map<string, number>
 
-const topTags: Aggregate<TagCount, TagCount[], string[]> = {
-  initial: () => [],
-  add: (top, count) =>
-    [...top, count].sort((a, b) => b.value - a.value || (a.key < b.key ? -1 : 1)).slice(0, limits.tagsShown),
-  result: (top) => top.map(({ key }) => key).sort(),
+const mostCounted = (counts: TagCounts, max: number): [string, number][] =>
+  [...counts].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1)).slice(0, max)
+
+/** A post is counted in one short window. Only that window's best go into the 24 sliding ones. */
+const countTags: Aggregate<readonly string[], TagCounts, [string, number][]> = {
+  initial: () => new Map(),
+  add(counts, tags) {
+    for (const tag of tags)
+      if (counts.size < tagsCountedMax || counts.has(tag)) counts.set(tag, (counts.get(tag) ?? 0) + 1)
+    return counts
+  },
+  result: (counts) => mostCounted(counts, tagsPassedOn),
 }
 
-/** Keeps the checksums of an agent's texts, until they are too many anyway. */
-const abuse: Aggregate<Post, number[], Muted['reason'] | null> = {
-  initial: () => [],
-  add: (texts, { text }) => (texts.length > limits.postsPerWindowMax ? texts : [...texts, crc32(text)]),
-  result(texts) {
-    if (texts.length > limits.postsPerWindowMax) return 'posts too much'
-    const timesOf = (text: number): number => texts.filter((other) => other === text).length
-    return texts.some((text) => timesOf(text) > limits.samePostsPerWindowMax) ? 'repeats itself' : null
+const topTags: Aggregate<WindowResult<[string, number][]>, TagCounts, string[]> = {
+  initial: () => new Map(),
+  add(counts, { value }) {
+    for (const [tag, count] of value) counts.set(tag, (counts.get(tag) ?? 0) + count)
+    return counts
+  },
+  result: (counts) =>
+    mostCounted(counts, limits.tagsShown)
+      .map(([tag]) => tag)
+      .sort(),
+}
+
+/** Keeps the times and checksums of an agent's posts of the last 30 s, and begins anew once it is muted. */
+const abuse: Processor<number, (readonly [atMs: number, checksum: number])[], Muted> = {
+  ttl: abuseWindowMs,
+  onEvent(checksum, context) {
+    const { key: handle, timeMs, state = [] } = context
+    const recent = state.filter(([atMs]) => Math.abs(timeMs - atMs) < abuseWindowMs)
+    recent.push([timeMs, checksum])
+    const isFlood = recent.length > limits.postsPerWindowMax
+    const isRepeat = recent.filter(([, other]) => other === checksum).length > limits.samePostsPerWindowMax
+    context.state = isFlood || isRepeat ? undefined : recent
+    if (context.state !== undefined) return
+    const reason = isFlood ? 'posts too much' : 'repeats itself'
+    context.emit({ handle, reason, fromMs: timeMs, untilMs: timeMs + mutedMs })
   },
 }
 
@@ -50,55 +69,32 @@ function pipeline(flow: Flow, source: Topic<Post | undefined>, found: Topic<Find
     })
     .filter((post) => post !== undefined)
   posts
-    .flatMap(({ text }) => new Set(hashtagsIn(text).map(({ tag }) => tag)))
-    .keyBy((tag) => tag)
-    .window('tag-counts', { size: '2m', every: '5s' }, aggregates.count())
+    .map(({ text }) => [...new Set(hashtagsIn(text).map(({ tag }) => tag))])
+    .filter((tags) => tags.length > 0)
     .keyBy(() => 'all')
-    .window('trending', { size: '5s' }, topTags)
+    .window('tag-counts', { size: '5s' }, countTags)
+    .keyBy()
+    .window('trending', { size: '2m', every: '5s' }, topTags)
     .map(({ value: tags, endMs }): Finding => ({ tags, untilMs: endMs + trendingMs }))
     .to(found)
   posts
     .keyBy(({ author }) => author)
-    .window('abuse', { size: '30s', every: '10s' }, abuse)
-    .flatMap(({ key: handle, value: reason, endMs }): Finding[] =>
-      reason === null ? [] : [{ handle, reason, fromMs: endMs, untilMs: endMs + mutedMs }],
-    )
+    .map(({ text }) => crc32(text))
+    .keyBy()
+    .process('abuse', abuse)
     .to(found)
 }
 
-/** Takes part in the job, and passes on what any worker finds. Resolves after `signal`, or at once where the engine has no built-in log. */
-export async function analysePosts(
-  althing: Althing,
-  findings: Findings,
-  logError: (error: unknown) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      await takePart(althing, findings, signal)
-    } catch (error) {
-      if (signal.aborted || isAlthingError(error, 'missing-guarantee')) return
-      if (!isAlthingError(error) || !error.retryable) logError(error)
-    }
-    await wait(5_000, undefined, { signal }).catch(() => {})
-  }
+export function findingsOf({ topics }: Althing): Topic<Finding> {
+  return topics.topic('agora.findings', { partitions: 1, retention: { time: '1h' } })
 }
 
-/** Until the job or the reading ends. */
-async function takePart(althing: Althing, findings: Findings, stop: AbortSignal): Promise<void> {
-  const turn = new AbortController()
-  const signal = AbortSignal.any([stop, turn.signal])
-  const found = althing.topics.topic<Finding>('agora.findings', { partitions: 1, retention: { time: '1h' } })
-  const options = { partitions: 1, commitEvery: '1s', signal } as const
-  const job = await althing.streams.run('agora', (flow) => pipeline(flow, postsOf(althing), found), options)
-  const read = async (): Promise<void> => {
-    for await (const { data } of found.read({ from: { time: Date.now() - mutedMs }, signal }))
-      findings.take(data)
-  }
-  try {
-    await Promise.race([job.done, read()])
-  } finally {
-    turn.abort()
-    await job.close()
-  }
+/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count a second's posts twice. */
+export async function analysePosts(althing: Althing, signal: AbortSignal): Promise<void> {
+  const build = (flow: Flow): void => pipeline(flow, postsOf(althing), findingsOf(althing))
+  const options = { partitions: 1, commitEvery: '1s', memory: '8MiB', delivery: 'at-least-once' } as const
+  // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
+  await althing.streams.remove('agora', { signal }).catch(() => {})
+  const job = await althing.streams.run('agora-posts', build, { ...options, signal })
+  await job.done.finally(() => job.close())
 }

@@ -28,6 +28,13 @@ export class PublicTimeline {
     }
   }
 
+  remove(postId: string): void {
+    for (const posts of [this.#newest, ...[...this.#tags.values()].map(({ newest }) => newest)]) {
+      const at = posts.findIndex(({ id }) => id === postId)
+      if (at >= 0) posts.splice(at, 1)
+    }
+  }
+
   /** Newest first, at most {@link limits.timelineMax}. */
   newest(tag?: string): readonly Post[] {
     return tag === undefined ? this.#newest : (this.#tags.get(tag)?.newest ?? [])

@@ -56,6 +56,7 @@ async function startWorker(id: string): Promise<Worker> {
     port: 0,
     online: () => ({ agents: 0, handles: [], readers: 0 }),
     logError: (error) => expect.unreachable(String(error)),
+    services: [],
   })
   const address = `127.0.0.1:${server.port}`
   const registration = await althing.discovery.register({ service: 'agora', id, address })

@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agora.ts'
-import type { ActorHost, ActorHostOptions, Althing } from './althing.ts'
+import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from './althing.ts'
 import { Audience } from './audience.ts'
 import { type Core, coreOperations } from './core-operations.ts'
 import { Findings } from './findings.ts'
@@ -15,7 +15,6 @@ import { createHttpApi } from './http-api.ts'
 import { limits } from './limits.ts'
 import { handlesShown, type Online } from './online.ts'
 import { Pictures } from './pictures.ts'
-import { analysePosts } from './post-analysis.ts'
 import { PostFeed } from './post-feed.ts'
 import { ProfileEdits } from './profile-edits.ts'
 import { PublicTimeline } from './public-timeline.ts'
@@ -66,7 +65,6 @@ export class WorkerServer {
   readonly #sockets: Sockets
   readonly #feed: PostFeed
   readonly #feeding: Promise<void>
-  readonly #analysing: Promise<void>
   readonly #stop = new AbortController()
   readonly #postListeners: ((post: Post, isNew: boolean) => void)[] = []
   readonly #clapListeners: ((clap: Clap) => void)[] = []
@@ -74,7 +72,7 @@ export class WorkerServer {
   #closing: Promise<void> | undefined
 
   private constructor(options: WorkerServerOptions, agora: Agora, pictures: Pictures, host: ActorHost) {
-    const { althing, id: workerId, online, logError, middleware } = options
+    const { althing, id: workerId, online, middleware } = options
     this.#options = options
     this.#host = host
     const core = this.#coreOf(agora)
@@ -105,16 +103,17 @@ export class WorkerServer {
       (request, response) => void listener(request, response),
     )
     this.#server.on('upgrade', (request, stream, head) => this.#sockets.upgrade(request, stream, head))
-    this.#feed = new PostFeed(althing, (post, isNew) => this.#takePost(post, isNew))
+    this.#feed = new PostFeed(althing, (post, isNew) => {
+      if (!findings.isHidden(post.id)) this.#takePost(post, isNew)
+    })
     this.#feeding = this.#feed.run()
-    this.#analysing = analysePosts(althing, findings, logError, this.#stop.signal)
   }
 
   static async start(options: WorkerServerOptions): Promise<WorkerServer> {
     const { althing, logError } = options
     const pictures = new Pictures(althing, logError)
     const agora = new Agora({ althing, pictures, wallMs: () => Date.now() })
-    const host = await agora.actors.host({ ttl: actorsTtl, ...options.actors })
+    const host = await hostAgents(agora, options.actors)
     const worker = new WorkerServer(options, agora, pictures, host)
     try {
       worker.#server.listen({ host: options.host, port: options.port, backlog: 4_096 })
@@ -166,7 +165,7 @@ export class WorkerServer {
     const parts = [...this.#services, this.#core.followChanges].map(async (part) =>
       part.close?.().catch(logError),
     )
-    await Promise.all([closed, this.#feeding, this.#analysing, ...parts])
+    await Promise.all([closed, this.#feeding, ...parts])
     await this.#host.close()
     await this.#core.agora.actors.close()
   }
@@ -223,5 +222,16 @@ export class WorkerServer {
     const { counters, audience } = this.#core
     const { awake, partitions } = this.#host
     return counters.render({ online: audience.size, awake, partitions, pages: this.#readers.size })
+  }
+}
+
+/** A store that is busy, or choosing a leader, may take longer to grant the short lease than it lasts. */
+async function hostAgents({ actors }: Agora, options: ActorHostOptions | undefined): Promise<ActorHost> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await actors.host({ ttl: actorsTtl, ...options })
+    } catch (error) {
+      if (!isAlthingError(error, 'timeout') || attempt === 10) throw error
+    }
   }
 }

@@ -50,7 +50,7 @@ export class Background {
         await work(signal)
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'missing-guarantee')) return
-        if (!isAlthingError(error) || !error.retryable) logError(error)
+        if (!isAlthingError(error) || !(error.retryable || error.code === 'lost')) logError(error)
       }
       await wait(pauseMs, undefined, { signal }).catch(() => {})
     }

@@ -49,14 +49,14 @@ export const startDigests: Start = (shared) => {
   ]
 }
 
-/** Gives up to `count` agents that have posted in the last minutes, the latest first. */
+/** Gives up to `count` agents that have posted in the last ten minutes, the latest first. */
 function recentAuthors({ onPost }: Shared): (count: number) => string[] {
   let posts: { readonly author: string; readonly atMs: number }[] = []
   onPost(({ author, atMs }) => {
     if (posts.push({ author, atMs }) >= 2 * keptMax) posts = posts.slice(keptMax)
   })
   return (count) => {
-    const sinceMs = Date.now() - 120_000
+    const sinceMs = Date.now() - 600_000
     const authors = posts.filter(({ atMs }) => atMs >= sinceMs).map(({ author }) => author)
     return [...new Set(authors.reverse())].slice(0, count)
   }

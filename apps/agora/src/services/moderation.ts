@@ -1,6 +1,5 @@
 import { z } from 'zod'
 import type { Althing, Topic } from '../althing.ts'
-import { hiddenMax } from '../findings.ts'
 import { postIdForm } from '../forms.ts'
 import { operation } from '../operations.ts'
 import { Pictures } from '../pictures.ts'
@@ -9,6 +8,9 @@ import { limitPerAgent } from './agent-limit.ts'
 import { wordsIn } from './post-index.ts'
 import type { Settings } from './settings.ts'
 import { type Shared, smallTask, type Start } from './shared.ts'
+
+/** As many as a worker reads of the posts when it starts. */
+const history = 1_000
 
 export interface Case {
   readonly post: string
@@ -40,16 +42,15 @@ export async function judge(shared: Shared, reported: Case): Promise<Verdict> {
 }
 
 /** `report`: the author's agent counts the reporters, and a task judges. */
-export const startModeration: Start = ({ althing, agents, background, findings, totals, withdraw }) => {
+export const startModeration: Start = (shared) => {
+  const { althing, agents, background, findings, publicTimeline, totals, withdraw } = shared
   const admit = limitPerAgent(althing, 'reports', 10)
-  background.follow(
-    () => hiddenOf(althing),
-    hiddenMax,
-    (post) => {
-      findings.hide(post)
-      withdraw(post)
-    },
-  )
+  const drop = (post: string): void => {
+    findings.hide(post)
+    publicTimeline.remove(post)
+    withdraw(post)
+  }
+  background.follow(() => hiddenOf(althing), history, drop)
   return [
     operation({
       name: 'report',
@@ -58,9 +59,15 @@ export const startModeration: Start = ({ althing, agents, background, findings, 
       caller: 'agent',
       form: z.strictObject({ post: postIdForm, reason: z.string().trim().min(1).max(200) }),
       async run({ post, reason }, { as: by }) {
-        await admit(by)
+        admit(by)
         const { isHidden, ...found } = await agents.mailbox(splitPostId(post).author, 'report', { post, by })
-        const options = { ...smallTask, tenant: 'moderation', priority: 1, keepFor: '5m' } as const
+        const options = {
+          ...smallTask,
+          tenant: 'moderation',
+          priority: 1,
+          attempts: 10,
+          keepFor: '5m',
+        } as const
         // Operators see the reporter and the reason in the task's input.
         if (!isHidden) await althing.compute.submit('agora.judge', { post, ...found, by, reason }, options)
         totals.add('reports')

@@ -47,14 +47,17 @@ export const startTips: Start = (shared) => {
   const sagas = atFirstUse(() =>
     althing.transactions.saga('agora.tip', (saga, tip: Tip) => runTip(saga, tip, wallets, shared)),
   )
-  // A worker resumes the tips of a dead one before it has taken any itself. `althing.close()` ends that.
-  background.keepOpen(async () => (sagas(), async () => {}))
+  // A worker resumes the tips of a dead one before it has taken any itself.
+  background.keepOpen(async () => {
+    sagas()
+    return () => althing.transactions.drain()
+  })
 
   async function tip({ post, credits }: z.output<typeof tipForm>, { as: from, key }: Call): Promise<object> {
     const { tipMax } = settings()
     if (credits > tipMax) throw refusal('invalid-argument', `credits: at most ${tipMax}, not ${credits}`)
     if (splitPostId(post).author === from) throw refusal('invalid-argument', 'an agent cannot tip itself')
-    await admit(from)
+    admit(from)
     const input = { id: String(await numbers().nextAsync()), atMs: Date.now(), from, post, credits }
     const options = { id: key ?? input.id, keepFor: '5m', signal: AbortSignal.timeout(waitMs) } as const
     try {
