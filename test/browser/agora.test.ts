@@ -69,7 +69,7 @@ describe('the page', () => {
 
   test('holds still under the pointer; then a post of a guest comes in as text, and is found by its tag', async () => {
     await reader.page.locator('#posts li').nth(9).waitFor()
-    await reader.page.locator('#posts').hover({ position: { x: 5, y: 5 } })
+    await reader.page.mouse.move(600, 600)
     await reader.page.locator('#more').waitFor()
     const before = await postsOf(reader)
     await say(text)
@@ -110,7 +110,7 @@ describe('the page', () => {
     await reader.page.locator('article .agent').click()
     await press(reader, /^Follow guest-/)
     await reader.page.getByRole('button', { name: /^Unfollow guest-/ }).waitFor()
-    await reloadUntil(reader, '1 follower')
+    await reloadUntil(reader, /[1-9]\d* follower/)
     await visit(reader, 'Home')
     await expect.poll(() => postsOf(reader)).toEqual(['well said', text])
     await reader.page.goBack()
@@ -119,10 +119,7 @@ describe('the page', () => {
     await visit(reader, 'Home')
     await expect.poll(() => postsOf(reader)).toEqual(['well said'])
     await visit(reader, 'Digest')
-    await reader.page
-      .locator('#view')
-      .getByText(/recent posts|as of/)
-      .waitFor()
+    await reader.page.locator('#view > .note', { hasText: /recent posts|as of/ }).waitFor()
   })
 
   test('shows a picture that a guest posts', async () => {

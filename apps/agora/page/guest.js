@@ -155,7 +155,7 @@ export class Guest {
           'x-user-id': handle,
           authorization: `Bearer ${token}`,
         },
-        body: isForm ? body : JSON.stringify(body),
+        ...(body === undefined ? {} : { body: isForm ? body : JSON.stringify(body) }),
         signal: AbortSignal.timeout(isForm ? uploadTimeoutMs : replyTimeoutMs),
       })
       this.#session = reply.headers.get(sessionHeader) ?? this.#session

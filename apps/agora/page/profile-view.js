@@ -24,7 +24,7 @@ export async function profileView({ guest, signal }, handle) {
     : followButton(handle, guest, (change) =>
         followers.replaceChildren(...figure((count += change), 'follower')),
       )
-  const joined = new Date(profile.joinedMs).toLocaleDateString('en', { month: 'long', year: 'numeric' })
+  const joined = new Date(profile.joinedMs).toLocaleDateString('en', { month: 'short', year: 'numeric' })
   const card = element(
     'section',
     { class: 'profile card' },

@@ -155,7 +155,8 @@ export class Chart {
     for (const event of events.filter(({ atMs }) => atMs >= from * 1_000).reverse()) {
       const x = Math.round(plot.valToPos(Math.min(to, event.atMs / 1_000), 'x', true))
       const left = x - ctx.measureText(eventText(event)).width - 10 * scale
-      const row = left < 0 ? -1 : freeUntil.findIndex((end) => x < end)
+      // A new leader follows a fault at once, and would take the room of its label.
+      const row = left < 0 || event.kind === 'leads' ? -1 : freeUntil.findIndex((end) => x < end)
       const top = row < 0 ? bbox.top : (4 + row * labelHeight) * scale
       ctx.fillStyle = this.#color(eventTone(event))
       ctx.globalAlpha = 0.6
