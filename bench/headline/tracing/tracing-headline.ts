@@ -240,7 +240,8 @@ class Field {
     const sinceMs = world.clock.wallMs()
     const untilMs = sinceMs + times.faultMs
     const answered = this.#answerMs(planted, { sinceMs, untilMs })
-    void planted.plant()
+    // The trial counts all the same. One refused lock must not end a run of many minutes.
+    planted.plant().catch((error) => process.stderr.write(`planting failed: ${String(error)}\n`))
     await pause(world, times.faultMs)
     const diskMs = await this.#diskMs()
     await planted.lift()
