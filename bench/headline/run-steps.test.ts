@@ -70,7 +70,7 @@ test('--json prints the run on the last line', async () => {
 })
 
 test('the folder of a run is not saved', async () => {
-  const { saved } = await run(['agora', '--write', '--faults', '--data', '/home/me/run'], { agora: 1 })
+  const { saved } = await run(['agora', '--write', '--faults', '--data', 'my-run'], { agora: 1 })
   expect(saved['agora']?.run?.args).toEqual(['--faults', '--data', 'FOLDER'])
 })
 
