@@ -54,7 +54,10 @@ function reads({ agora, audience, edits, counters }: Core): readonly Operation[]
       run({ limit, cached }, { as, isLink }) {
         counters.timelines += 1
         if (!(cached ?? isLink)) return exact(as, limit)
-        return fromInbox(as, limit) ?? audience.fill(as).then(() => fromInbox(as, limit) ?? exact(as, limit))
+        return (
+          fromInbox(as, limit) ??
+          audience.fill(as).then<object>(() => fromInbox(as, limit) ?? exact(as, limit))
+        )
       },
     }),
     operation({
