@@ -1,4 +1,5 @@
 import { blockMutations } from './block-mutations.ts'
+import { actorMutations } from './actor-mutations.ts'
 import { blobMutations } from './blob-mutations.ts'
 import { clientMutations } from './client-mutations.ts'
 import { clusterProtocolMutations } from './cluster-protocol-mutations.ts'
@@ -29,6 +30,7 @@ export const mutations = [
   ...shardOperatingMutations,
   ...eventMutations,
   ...streamMutations,
+  ...actorMutations,
   ...shardMutations,
   ...syncMutations,
   ...clusterProtocolMutations,

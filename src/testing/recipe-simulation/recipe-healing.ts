@@ -41,7 +41,7 @@ export async function healRecipe(run: RecipeRun): Promise<void> {
   const areAllDone = (): boolean => bed.areUsersDone && bed.areObserversDone
   await mustCome('calls-end', 'everybody has ended', usersEndMs, areAllDone)
   await mustSucceed(run, mustCome)
-  await mustEndLeases(simulation, bed.log, leasesMs)
+  await mustEndLeases(simulation, bed.log, leasesMs + workload.unrenewedMs)
   const { kvs } = bed.log.model.range({ key: '', end: null })
   mustHold(simulation, checkNothingLeftBehind(workload.leavesNothingUnder, kvs))
 }

@@ -25,6 +25,7 @@ const workloads = {
   compute: () => import('./workloads/compute.ts'),
   'map-reduce': () => import('./workloads/map-reduce.ts'),
   sessions: () => import('./workloads/sessions.ts'),
+  actors: () => import('./workloads/actors.ts'),
   semaphore: () => import('./workloads/semaphore.ts'),
   barriers: () => import('./workloads/barriers.ts'),
   counters: () => import('./workloads/counters.ts'),

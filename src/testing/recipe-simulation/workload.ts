@@ -25,6 +25,8 @@ export interface WorkloadStage {
 export abstract class Workload<Present = unknown> {
   /** The beginnings of keys of which none may be left once all users have gone. */
   abstract readonly leavesNothingUnder: readonly string[]
+  /** The ttl of leases that the recipe never renews, and leaves to end by themselves. */
+  readonly unrenewedMs: number = 0
   /** How often users have got through the whole of what they do. */
   rounds = 0
   protected readonly stage: WorkloadStage
