@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
 import { benchAgora, benchAgoraSize } from './areas/agora.ts'
+import { benchActors } from './areas/actors.ts'
 import { benchCache } from './areas/cache.ts'
 import { benchCacheSize } from './areas/cache-size.ts'
 import { benchChord } from './areas/chord.ts'
@@ -75,6 +76,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'queue-size') return benchQueueSize(print)
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
+  if (area === 'actors') return benchActors(options, print)
   if (area === 'shards') return benchShards(options, print)
   if (area === 'files') return benchFiles(options, print)
   if (area === 'files-size') return benchFilesSize(print)

@@ -34,6 +34,7 @@ export const areas = [
   'gateway',
   'map-reduce',
   'transactions',
+  'actors',
   'shards',
   'erasure',
   'files',
@@ -114,6 +115,7 @@ Areas
   failover            time from kill -9 of the leader to the first write that succeeds
   map-reduce          word count over $ALTHING_BENCH_TEXT and a join, beside a script, awk and sort
   transactions        sagas beside chained jobs on each engine; what idempotency and the outbox cost
+  actors              durable counters beside Durable Objects on workerd and code by hand on Redis; cost by awake actors
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator
   files               erasure; then large and small files, written and read, beside plain files and an S3 server on the same disk
   files-size          a million small files on one node: rate, memory, listing and restart
@@ -213,6 +215,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'protocols') return { clients: '1,64', seconds: '3', rounds: '3' }
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
+  if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'
