@@ -21,6 +21,7 @@ export const operationLoaders = {
   files: () => import('./files/file-operations.ts'),
   compute: () => import('./compute/compute-operations.ts'),
   sessions: () => import('./traffic/sessions/session-operations.ts'),
+  actors: () => import('./actors/actor-operations.ts'),
   semaphores: () => import('./coordination/semaphores/semaphore-operations.ts'),
   alerts: () => import('./node/observe/alerts/alert-operations.ts'),
   gateway: () => import('./node/gateway/gateway-operations.ts'),

@@ -1,6 +1,8 @@
 import type { ComponentType } from 'preact'
 import { gateways, health, isSupervised, locks, services, snapshot } from './live/live-state.ts'
 import { t } from './text/language.ts'
+import { ActorsView } from './views/actors/actors-view.tsx'
+import { t as actorText } from './views/actors/text.ts'
 import { AlertsView } from './views/alerts/alerts-view.tsx'
 import { t as alertText } from './views/alerts/text.ts'
 import { CachesView } from './views/caches/caches-view.tsx'
@@ -85,6 +87,7 @@ export const menu = {
   streams: { page: StreamsView, title: () => streamText('title') },
   transactions: { page: TransactionsView, title: () => transactionText('title') },
   compute: { page: ComputeView, title: () => computeText('title') },
+  actors: { page: ActorsView, title: () => actorText('title') },
   caches: { page: CachesView, title: () => cacheText('title') },
   schedules: { page: SchedulesView, title: () => scheduleText('title') },
   services: { page: ServicesView, title: () => t('nav.services'), tally: () => services.value.length },

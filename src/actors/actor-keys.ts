@@ -1,6 +1,7 @@
 // What the store holds of one kind, under /althing/actors/NAME/. The actors' own parts lie under the kind's prefix.
 //
 //     kind                     the settings that all processes share
+//     parts                    their names, as the newest host has them
 //     live/hosts/HOST          a host's address                           on the host's lease
 //     live/owners/PARTITION    its host; the create revision is the token on the host's lease
 //     figures/HOST             how many actors are awake                  on the host's lease
@@ -15,6 +16,11 @@ export const actorsPrefix = '/althing/actors/'
 export interface KindRecord {
   readonly partitions: number
   readonly prefix: string
+}
+
+/** Only operators read it. */
+export interface PartsRecord {
+  readonly parts: readonly string[]
 }
 
 /** A host gets a new id and a new secret with each lease. */
@@ -43,6 +49,7 @@ export interface MailRecord {
 
 export class ActorKeys {
   readonly kind: string
+  readonly parts: string
   readonly live: string
   readonly hosts: string
   readonly owners: string
@@ -54,6 +61,7 @@ export class ActorKeys {
   constructor(name: string) {
     const root = `${actorsPrefix}${keySegment('name', name)}/`
     this.kind = `${root}kind`
+    this.parts = `${root}parts`
     this.live = `${root}live/`
     this.hosts = `${root}live/hosts/`
     this.owners = `${root}live/owners/`

@@ -1,5 +1,6 @@
 import { prefixRange } from '../base/bytes.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
+import { refusal } from '../contracts/errors.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import { nameOfSegment } from '../coordination/names.ts'
 import { readWholeRange } from '../coordination/range-pages.ts'
@@ -19,6 +20,17 @@ export async function readOverview(store: Store, call: CallOptions): Promise<Act
     if (kind !== undefined) kinds.push(kind)
     key = prefixRange(`${actorsPrefix}${segment}/`).end
   }
+}
+
+/** Rejects with `not-found`. */
+export async function readKnownKind(
+  store: Store,
+  name: string,
+  call: CallOptions,
+): Promise<ActorKindOverview> {
+  const kind = await readKind(store, name, call)
+  if (kind === undefined) throw refusal('not-found', `there are no actors '${name}'`, { name })
+  return kind
 }
 
 async function readKind(

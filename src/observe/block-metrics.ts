@@ -93,6 +93,15 @@ export interface BlockGauges {
   readonly tokenRefusedMs?: number | undefined
   /** WebSocket sessions by name, over all workers. */
   readonly sessions: readonly { readonly name: string; readonly sessions: number }[]
+  readonly actors?: readonly ActorGauges[] | undefined
+}
+
+interface ActorGauges {
+  readonly name: string
+  readonly unowned: number
+  readonly awake: number
+  readonly tells: number
+  readonly hosts: readonly unknown[]
 }
 
 export const blockMetrics: MetricTable<BlockGauges> = {
@@ -212,6 +221,19 @@ export const blockMetrics: MetricTable<BlockGauges> = {
     ({ transactions = [] }) => byField(transactions, ['open', 'failing', 'parked']),
   ],
   'sessions{name}': ['WebSocket sessions that workers have', ({ sessions }) => byName(sessions, 'sessions')],
+  'actor_hosts{actor}': [
+    'Processes that host a kind of actor',
+    ({ actors = [] }) => actors.map(({ name, hosts }) => [name, hosts.length]),
+  ],
+  'actor_partitions_unowned{actor}': [
+    'Partitions without a host; calls to their actors wait',
+    ({ actors = [] }) => byName(actors, 'unowned'),
+  ],
+  'actor_awake{actor}': ['Actors in the memory of their hosts', ({ actors = [] }) => byName(actors, 'awake')],
+  'actor_tells{actor}': [
+    'Tells that are stored and not yet carried out',
+    ({ actors = [] }) => byName(actors, 'tells'),
+  ],
   fencing_refused_timestamp_seconds: [
     'When the store last refused a write under a right that had ended; absent: never',
     ({ tokenRefusedMs }) => seconds(tokenRefusedMs),

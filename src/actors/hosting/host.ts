@@ -9,7 +9,7 @@ import { abortedError, pause, pollUntil, untilFired } from '../../contracts/wait
 import type { Connection, Listener } from '../../contracts/world.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import { leaseTtlMs, randomId, wholeNumber } from '../../coordination/names.ts'
-import type { HostRecord } from '../actor-keys.ts'
+import type { HostRecord, PartsRecord } from '../actor-keys.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
@@ -149,7 +149,15 @@ export class Host implements ActorHost, LocalHost {
     const tenure = new Tenure(this.#parts, lease, this.#settings)
     this.#term = { lease, tenure, port: new HostPort(this.#parts, record, tenure) }
     const key = kind.keys.hosts + tenure.id
-    await store.txn({ then: [{ op: 'put', key, value: jsonBytes(record), lease: lease.id }] }, { signal })
+    const then = [
+      { op: 'put', key, value: jsonBytes(record), lease: lease.id },
+      {
+        op: 'put',
+        key: kind.keys.parts,
+        value: jsonBytes({ parts: [...kind.parts.keys()] } satisfies PartsRecord),
+      },
+    ] as const
+    await store.txn({ then }, { signal })
   }
 
   async #serve(): Promise<void> {

@@ -29,6 +29,7 @@ import { reportTopics } from '../../messaging/topics/operating/topic-report.ts'
 import { jobsPrefix } from '../../streams/jobs/job-records.ts'
 import { serveStreams } from '../../streams/operating/serve-streams.ts'
 import { QueueOverview } from '../../messaging/queues/queue-overview.ts'
+import { readOverview as readActors } from '../../actors/actor-overview.ts'
 import { SessionOverview } from '../../traffic/sessions/session-overview.ts'
 import type { BlockGauges } from '../../observe/block-metrics.ts'
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
@@ -201,21 +202,33 @@ function watchAlerts(
 async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<BlockGauges> {
   const blobs = node.blobGauges
   if (node.status().role !== 'leader') return { blobs, queues: [], caches: [], policies: [], sessions: [] }
-  const [queues, caches, { policies }, sessions, refused, compute, unfinished, topics, stages, shards] =
-    await Promise.all([
-      new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-      new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-      new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
-      new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-      lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-      PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
-        .then((view) => view.status(0))
-        .catch(() => undefined),
-      readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-      topicsAt(node, own, world).catch(() => undefined),
-      stagesAt(node, own, world).catch(() => undefined),
-      shardsAt(node, own, world).catch(() => undefined),
-    ])
+  const [
+    queues,
+    caches,
+    { policies },
+    sessions,
+    refused,
+    compute,
+    unfinished,
+    topics,
+    stages,
+    shards,
+    actors,
+  ] = await Promise.all([
+    new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+    new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+    new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
+    new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
+    lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+    PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
+      .then((view) => view.status(0))
+      .catch(() => undefined),
+    readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+    topicsAt(node, own, world).catch(() => undefined),
+    stagesAt(node, own, world).catch(() => undefined),
+    shardsAt(node, own, world).catch(() => undefined),
+    readActors(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
+  ])
   return {
     transactions: unfinished?.counts,
     compute,
@@ -227,6 +240,7 @@ async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<Bl
     caches,
     policies,
     sessions,
+    actors,
     tokenRefusedMs: refused?.atMs,
   }
 }

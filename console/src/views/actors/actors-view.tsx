@@ -1,0 +1,113 @@
+import type { ActorKindOverview } from '../../../../src/actors/actor-types.ts'
+import { blocks } from '../../api/blocks.ts'
+import { usePolled } from '../../live/polled.ts'
+import { Badge } from '../../parts/badge.tsx'
+import { Facts } from '../../parts/facts.tsx'
+import { ListPanel } from '../../parts/list-panel.tsx'
+import { Empty, Panel } from '../../parts/panel.tsx'
+import { PartProblem } from '../../parts/part-problem.tsx'
+import { ShareBar } from '../../parts/share-bar.tsx'
+import { ViewHead } from '../../parts/view-head.tsx'
+import { addressOfSearch, search } from '../../route.ts'
+import { formatCount } from '../../text/format.ts'
+import { locale } from '../../text/language.ts'
+import { ActorPanel } from './actor-panel.tsx'
+import { t } from './text.ts'
+
+const count = (value: number): string => formatCount(value, locale.value)
+
+/** All kinds, or the one that the address names. */
+export function ActorsView() {
+  const { value: kinds, problem } = usePolled(blocks.actors.list)
+  const { name } = search.value
+  const kind = kinds?.find((each) => each.name === name)
+  if (name === undefined)
+    return (
+      <>
+        <ViewHead title={t('title')} about={t('about')} problem={problem} />
+        {kinds?.length === 0 ? <Nothing text={t('none')} /> : <Kinds kinds={kinds ?? []} />}
+      </>
+    )
+  return (
+    <>
+      <div class="view-head">
+        <a href="#/actors">{t('back')}</a>
+        <h1 class="break">{name}</h1>
+      </div>
+      <PartProblem problem={problem} />
+      {kind === undefined ? kinds && <Nothing text={t('unknown')} /> : <Kind {...kind} />}
+    </>
+  )
+}
+
+function Nothing({ text }: { readonly text: string }) {
+  return (
+    <section class="panel">
+      <Empty text={text} />
+    </section>
+  )
+}
+
+function Kinds({ kinds }: { readonly kinds: readonly ActorKindOverview[] }) {
+  return (
+    <ListPanel
+      title={t('kinds')}
+      test="actor-kinds"
+      items={kinds}
+      keyOf={({ name }) => name}
+      columns={[
+        [t('name'), ({ name }) => <a href={addressOfSearch('actors', { name })}>{name}</a>, 'break'],
+        [t('state'), (kind) => <StateBadge {...kind} />],
+        [t('hosts'), ({ hosts }) => hosts.length, 'number'],
+        [t('awake'), ({ awake }) => count(awake), 'number'],
+        [t('tells'), ({ tells }) => count(tells), 'number'],
+      ]}
+    />
+  )
+}
+
+function Kind(kind: ActorKindOverview) {
+  const { name, prefix, partitions, unowned, awake, tells, hosts } = kind
+  const state = stateOf(kind)
+  const awakeMax = Math.max(...hosts.map((host) => host.awake))
+  return (
+    <>
+      {state === 'served' ? null : <p class="notice warn">{t(`${state}Meaning`)}</p>}
+      <Panel title={<StateBadge {...kind} />} isPadded>
+        <Facts
+          of={[
+            [t('partitions'), count(partitions)],
+            [t('unowned'), unowned === 0 ? undefined : count(unowned)],
+            [t('awake'), count(awake)],
+            [t('tells'), count(tells)],
+            [t('prefix'), prefix],
+          ]}
+        />
+      </Panel>
+      <ListPanel
+        title={t('hosts')}
+        note={t('oldestFirst')}
+        test="actor-hosts"
+        items={hosts}
+        keyOf={({ id }) => id}
+        columns={[
+          [t('program'), ({ program }) => program, 'break'],
+          [t('address'), ({ address }) => address, 'break'],
+          [t('partitions'), (host) => host.partitions, 'number'],
+          [t('awake'), (host) => <ShareBar count={host.awake} max={awakeMax} />, 'wide'],
+        ]}
+      />
+      <ActorPanel name={name} />
+    </>
+  )
+}
+
+function stateOf({ hosts, unowned }: ActorKindOverview) {
+  if (hosts.length === 0) return 'hostless'
+  return unowned === 0 ? 'served' : 'moving'
+}
+
+function StateBadge(kind: ActorKindOverview) {
+  const state = stateOf(kind)
+  return <Badge tone={({ served: 'ok', moving: 'warn', hostless: 'bad' } as const)[state]}>{t(state)}</Badge>
+}
