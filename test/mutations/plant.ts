@@ -20,6 +20,7 @@ export function plant(mutation: Mutation): string {
   const parts = [
     'src',
     'scripts',
+    'apps/agora/page/client.ts',
     'package.json',
     'vitest.config.ts',
     'tsconfig.json',
