@@ -57,7 +57,7 @@ export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-publishes-outside-its-commit',
     file: 'streams/running/instance.ts',
-    find: 'const revision = await topics.commit({\n      appends,',
+    find: 'const revision = await topics.commit({\n      appends: await this.#appendAhead(appends),',
     replace:
       'await topics.commit({ appends, compare: [], then: [] }); const revision = await topics.commit({ appends: [],',
     source: 'results that are committed apart from the offsets come again after a crash',
