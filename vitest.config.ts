@@ -76,7 +76,7 @@ const slow = [
   'src/messaging/{queues/dispatch-plan,types/message-type}.test.ts',
   'src/models/store/differential.test.ts',
   'src/traffic/{gateway-requests,sessions/sessions}.test.ts',
-  'apps/agora/src/{link,page,post-analysis,through-the-gateway}.test.ts',
+  'apps/agora/src/{link,load-run,page,post-analysis,through-the-gateway}.test.ts',
   'console/src/views/lab/**',
   'src/node/http/{request-body,wrong-requests}.test.ts',
   '**/{backup-blocks,backup-shards,blob-mover,near-blocks,shard-operations,profile-edits,stored-files}.test.ts',

@@ -40,6 +40,7 @@ const mix: readonly (readonly [op: Interaction, share: number])[] = [
 const shares = { replies: 0.05, mentions: 0.05 }
 /** An agent that follows fewer first finds somebody to read. */
 const firstFollows = 3
+const reportedMax = 2_000
 const timeline: Action = { op: 'timeline', input: { limit: 10 } }
 
 /** What agents do. They clap for and read what timelines have shown, so mostly posts that are new and whose authors are popular. */
@@ -49,6 +50,8 @@ export class AgentPlan {
   readonly #options: AgentPlanOptions
   readonly #posts: Post[] = []
   #postsSeen = 0
+  /** The last ones, newest first. */
+  #reported: readonly unknown[] = []
   /** One that was at the top of a timeline, and that nobody has looked at since. */
   #picture: string | undefined
 
@@ -104,7 +107,7 @@ export class AgentPlan {
       case 'tip':
         return this.#onPost(op, agent, { credits: 1 })
       case 'report':
-        return this.#onPost(op, agent, { reason: 'spam' })
+        return this.#report(agent)
       default:
         return { op, input: {} }
     }
@@ -117,6 +120,14 @@ export class AgentPlan {
       if (op !== 'clap' || this.#options.mayClap(post)) return { op, input: { post: post.id, ...more } }
     }
     return undefined
+  }
+
+  /** No post twice: one that many report is hidden, and would count as lost. */
+  #report(agent: LoadAgent): Action | undefined {
+    const action = this.#onPost('report', agent, { reason: 'spam' })
+    if (action === undefined || this.#reported.includes(action.input['post'])) return undefined
+    this.#reported = [action.input['post'], ...this.#reported.slice(0, reportedMax - 1)]
+    return action
   }
 
   #look(agent: LoadAgent): Action | undefined {

@@ -5,10 +5,6 @@ import { WebSocket } from 'ws'
 import { createGateway, type Gateway } from 'althing/traffic'
 import { createNodeWorld, NodeHttpProxyHost, NodeLogger } from 'althing/world'
 import { open } from './althing.ts'
-import { Corpus } from './corpus.ts'
-import { LoadRun } from './load-run.ts'
-import { shapeOf } from './load-shape.ts'
-import { Population } from './population.ts'
 import { WorkerServer } from './worker-server.ts'
 
 type Althing = Awaited<ReturnType<typeof open>>
@@ -249,35 +245,5 @@ describe('workers that come and go', () => {
       identity: { kind: 'user' },
       route: { reason: 'session' },
     })
-  })
-
-  test.each([
-    ['with sockets of their own', { pauseMs: 50 }],
-    ['on links', { pauseMs: 1, rate: 400 }],
-  ])('agents of the load register and act %s, and keep their sessions', async (_, pace) => {
-    const agents = 20
-    let writes = 0
-    const run = new LoadRun({
-      urls: [url],
-      population: new Population({ agents, seed: 1 }),
-      shape: shapeOf({ agents, ...pace, part: 0, parts: 1 }),
-      corpus: await Corpus.load(),
-      links: 2,
-      pictureShare: 0,
-      onLine: (line) => {
-        writes += line.writes
-      },
-    })
-    await expect.poll(() => writes > 150 && run.report.pushed > 0, patient).toBe(true)
-    const summary = await run.stop()
-    expect(summary).toMatchObject({
-      sessionsKept: 1,
-      reconnects: 0,
-      audit: { lost: 0, doubled: 0, unanswered: 0 },
-    })
-    expect(summary.errors).toEqual({})
-    expect('rate' in pace ? summary.transports.link : summary.sessionRequests).toBeGreaterThan(200)
-    for (const name of ['register', 'follow', 'post', 'timeline', 'clap', 'read'] as const)
-      expect(summary.operations[name].count).toBeGreaterThan(0)
   })
 })
