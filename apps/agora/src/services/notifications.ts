@@ -36,9 +36,14 @@ export const startNotifications: Start = (shared) => {
   )
   background.repeat(async (signal) => {
     const jobs = queue()
-    await althing.locks.with('agora.notifications', { ttl: '5s', signal }, async ({ lost }) => {
-      while (!lost.aborted) if (await addJob(shared, jobs, signal)) await wait(everyMs, undefined, { signal })
-    })
+    // Not `locks.with`: all that it ever does would be one endless trace.
+    const lock = await althing.locks.acquire('agora.notifications', { ttl: '5s', signal })
+    try {
+      while (!lock.lost.aborted)
+        if (await addJob(shared, jobs, signal)) await wait(everyMs, undefined, { signal })
+    } finally {
+      await lock.release()
+    }
   })
   background.keepOpen(async () => {
     const worker = queue().process(async ({ data }) => {
