@@ -25,6 +25,19 @@ describe('actors', () => {
     })
   })
 
+  test('fill several transactions at once', async () => {
+    await withBed(async (app) => {
+      await using counters = openCounters(app, { partitions: 256 })
+      const first = await counters.host()
+      const ids = idsOf(300)
+      const addToAll = () => Promise.all(ids.map((id) => counters.call(id, 'add', 1, patient)))
+      await Promise.all([addToAll(), addToAll()])
+      await first.close()
+      await counters.host()
+      expect(new Set(await addToAll())).toEqual(new Set([3]))
+    })
+  })
+
   test('keep ids apart whatever their text, and wake with what was stored', async () => {
     await withBed(async (app) => {
       const ids = ['a', 'a/b', 'A', 'größe 😀', '"\\', '__proto__', 'x'.repeat(256)]
