@@ -175,21 +175,45 @@ describe('a write', () => {
 describe('a host', () => {
   test('that was stopped answers no read from its old state', async () => {
     await simulate(async (app, bed) => {
-      const first = await spawnHost(bed, 'first')
+      // No thread and no frame may tell the host of its loss before the read.
+      const change = (own: App): App => ({ ...own, store: overriding(own.store, { renewal: undefined }) })
+      const first = await spawnHost(bed, 'first', { change })
       const counters = openCounters(app)
       await counters.call('a', 'add', 1)
       let stale: Promise<number> | undefined
       // This timer is due before those that would tell the host of its loss.
       first.app.world.timers.after(20, () => {
-        stale = first.counters.call('a', 'get')
+        stale = first.counters.call('a', 'get', undefined, { timeoutMs: 60_000 })
       })
       await sleep(app.world, 10)
       bed.process('first').pause()
+      const mend = bed.isolate('first')
       await counters.host()
       expect(await counters.call('a', 'add', 1)).toBe(2)
       bed.process('first').resume()
       await eventually(app.world, () => expect(stale).toBeDefined())
+      mend()
       expect(await stale).toBe(2)
+    })
+  })
+
+  test('that takes over holds keyed calls back until it has the receipts, and serves others', async () => {
+    await simulate(async (app) => {
+      const first = openCounters(app)
+      await first.host()
+      await first.call('a', 'add', 1, { key: 'k' })
+      await first.close()
+      const gate = createDeferred<void>()
+      const range: App['store']['range'] = async (request, options) => {
+        if (request.key.includes('/receipts/')) await gate.promise
+        return await app.store.range(request, options)
+      }
+      const second = openCounters({ ...app, store: overriding(app.store, { range }) })
+      await second.host()
+      const repeat = second.call('a', 'add', 1, { key: 'k' })
+      expect(await second.call('a', 'get')).toBe(1)
+      gate.resolve()
+      expect(await repeat).toBe(1)
     })
   })
 
