@@ -18,7 +18,7 @@ export interface Actor<State extends object, Memory = undefined> {
 }
 
 /** Input and result are JSON. An actor runs one method at a time. */
-// biome-ignore lint/suspicious/noExplicitAny: each method declares its own input, which `unknown` would not allow.
+// oxlint-disable-next-line typescript/no-explicit-any -- each method declares its own input, which `unknown` would not allow.
 export type ActorMethod<State extends object, Memory> = (self: Actor<State, Memory>, input: any) => unknown
 
 export type ActorMethods<State extends object, Memory> = Readonly<Record<string, ActorMethod<State, Memory>>>
