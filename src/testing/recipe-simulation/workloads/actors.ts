@@ -96,6 +96,7 @@ class ActorWorkload extends Workload {
         change: (self: Self, change: Change) => {
           const { journal } = self.state
           this.#viewOf(user, self)
+          if (user.random.chance(0.01)) this.#strikeSoon(user)
           if (change.waitMs === 0) return applied(self, journal, change)
           return pause(user.world, change.waitMs).then(() => applied(self, journal, change))
         },
@@ -187,6 +188,12 @@ class ActorWorkload extends Workload {
     if (!told.fails) this.#journals.tells(number, told.number)
     this.counts.tells++
     return { ...change, tell: { id: random.pick(ids), change: told } }
+  }
+
+  /** Kills the host, or stops it beyond its ttl, about when its write is stored and not yet answered. */
+  #strikeSoon(user: User): void {
+    const pauseMs = user.random.pick([undefined, user.configuration.ttlMs + 1_000])
+    this.stage.after(user.random.integer(1, 12), () => this.stage.strike(user, pauseMs))
   }
 
   /** No method begins in a copy after one has begun in its successor. */
