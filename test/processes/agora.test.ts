@@ -35,7 +35,7 @@ test('a killed worker loses its own sessions only; they go on with another', asy
   const { address } = await gateway.event({ event: 'listening' })
   const load = Child.script(agoraScript('load'), [
     ...['--url', `http://${address}`, '--agents', String(agents)],
-    ...['--seconds', '0', '--pause', '300', '--join-rate', '60'],
+    ...['--seconds', '0', '--pause', '2000', '--join-rate', '60'],
   ])
   await connectedAgain(load, 0)
   const linesBefore = load.lines.length

@@ -132,7 +132,7 @@ export class Courier {
   #attempt(request: LoadRequest): void {
     if (request.isDone) return
     if (!request.isOnLink) {
-      void this.#http.send(request)
+      this.#http.send(request)
       return
     }
     const { agent, op } = request

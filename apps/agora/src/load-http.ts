@@ -45,9 +45,17 @@ export function headersOf({ handle, token }: LoadAgent): Record<string, string> 
   return { 'x-user-id': handle, authorization: `Bearer ${token}` }
 }
 
+interface Gateway {
+  readonly pool: Pool
+  shunnedUntilMs: number
+  underWay: number
+  /** They wait for a connection here and not in the pool, which would send them even after they were given up. */
+  readonly waiting: Set<LoadRequest>
+}
+
 /** Sends requests as plain HTTP. A retry goes to the next gateway. */
 export class HttpTransport {
-  readonly #gateways: readonly { readonly pool: Pool; shunnedUntilMs: number }[]
+  readonly #gateways: readonly Gateway[]
   readonly #events: HttpEvents
   #turn = 0
 
@@ -58,12 +66,35 @@ export class HttpTransport {
       headersTimeout: replyTimeoutMs,
       bodyTimeout: replyTimeoutMs,
     }
-    this.#gateways = urls.map((url) => ({ pool: new Pool(url, options), shunnedUntilMs: 0 }))
+    this.#gateways = urls.map((url) => ({
+      pool: new Pool(url, options),
+      shunnedUntilMs: 0,
+      underWay: 0,
+      waiting: new Set(),
+    }))
     this.#events = events
   }
 
-  async send(request: LoadRequest): Promise<void> {
+  send(request: LoadRequest): void {
     const gateway = this.#gatewayFor(request)
+    gateway.waiting.add(request)
+    if (gateway.underWay < connectionsMax) void this.#work(gateway)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#gateways.map(({ pool }) => pool.destroy()))
+  }
+
+  async #work(gateway: Gateway): Promise<void> {
+    gateway.underWay += 1
+    for (const request of gateway.waiting) {
+      gateway.waiting.delete(request)
+      if (!request.isDone) await this.#attempt(request, gateway)
+    }
+    gateway.underWay -= 1
+  }
+
+  async #attempt(request: LoadRequest, gateway: Gateway): Promise<void> {
     let json: { readonly error?: ErrorJson }
     try {
       const { statusCode, headers, body } = await gateway.pool.request(optionsOf(request))
@@ -84,13 +115,8 @@ export class HttpTransport {
     }
   }
 
-  async close(): Promise<void> {
-    await Promise.all(this.#gateways.map(({ pool }) => pool.destroy()))
-  }
-
-  #gatewayFor(request: LoadRequest): { readonly pool: Pool; shunnedUntilMs: number } {
-    const at = (turn: number) =>
-      this.#gateways[turn % this.#gateways.length] as { readonly pool: Pool; shunnedUntilMs: number }
+  #gatewayFor(request: LoadRequest): Gateway {
+    const at = (turn: number) => this.#gateways[turn % this.#gateways.length] as Gateway
     if (request.gateway !== undefined) return at(++request.gateway)
     request.gateway = this.#turn++
     if (at(request.gateway).shunnedUntilMs > performance.now()) request.gateway += 1
