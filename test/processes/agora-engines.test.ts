@@ -257,7 +257,8 @@ class Visitor {
 
   /** A POST if there is a body. It is repeated, with the same key, until a worker has decided it. */
   ask(handle: string, path: string, body?: object, key: string = randomUUID()): Promise<Answer> {
-    const who = handle === '' ? {} : { 'x-user-id': handle, authorization: `Bearer ${tokenOf(handle)}` }
+    const who: Record<string, string> =
+      handle === '' ? {} : { 'x-user-id': handle, authorization: `Bearer ${tokenOf(handle)}` }
     const post = { method: 'POST', body: body instanceof FormData ? body : JSON.stringify(body) }
     const headers = { ...who, ...(body && { 'idempotency-key': key }) }
     return eventually(`${handle} asks for ${path}`, async () => {
