@@ -96,5 +96,9 @@ export async function analysePosts(althing: Althing, signal: AbortSignal): Promi
   // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
   await althing.streams.remove('agora', { signal }).catch(() => {})
   const job = await althing.streams.run('agora-posts', build, { ...options, signal })
-  await job.done.finally(() => job.close())
+  try {
+    await job.done
+  } finally {
+    await job.close()
+  }
 }

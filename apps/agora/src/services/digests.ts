@@ -2,21 +2,21 @@ import { z } from 'zod'
 import { type Althing, createMemoryCache, type Topic } from '../althing.ts'
 import { operation } from '../operations.ts'
 import { type Digest, digestSize, makeDigests } from './digest-task.ts'
-import { type Shared, smallTask, type Start } from './shared.ts'
+import { type ServiceParts, smallTask, type Start } from './service-parts.ts'
 
 const agentsPerTask = 50
 const keptMax = 5_000
 const keptMs = 3_600_000
 
 /** The task. Its results go to all workers through a topic, so a digest costs no key in the store, and reading it no call. */
-export async function digest({ althing }: Shared, handles: readonly string[]): Promise<number> {
+export async function digest({ althing }: ServiceParts, handles: readonly string[]): Promise<number> {
   await digestsOf(althing).publish(await makeDigests(althing, handles))
   return handles.length
 }
 
 /** `digest`. Each minute, cron starts tasks for the agents that posted last. */
-export const startDigests: Start = (shared) => {
-  const { althing, background, findings, publicTimeline, settings } = shared
+export const startDigests: Start = (parts) => {
+  const { althing, background, findings, publicTimeline, settings } = parts
   const digests = createMemoryCache<Digest>({ world: althing.world, entriesMax: keptMax, ttlMs: keptMs })
   background.follow(
     () => digestsOf(althing),
@@ -25,7 +25,7 @@ export const startDigests: Start = (shared) => {
       for (const [handle, made] of batch) digests.set(handle, made)
     },
   )
-  const active = recentAuthors(shared)
+  const active = recentAuthors(parts)
   background.keepOpen(async () => {
     const schedule = await althing.cron.schedule({
       name: 'agora.digests',
@@ -50,7 +50,7 @@ export const startDigests: Start = (shared) => {
 }
 
 /** Gives up to `count` agents that have posted in the last ten minutes, the latest first. */
-function recentAuthors({ onPost }: Shared): (count: number) => string[] {
+function recentAuthors({ onPost }: ServiceParts): (count: number) => string[] {
   let posts: { readonly author: string; readonly atMs: number }[] = []
   onPost(({ author, atMs }) => {
     if (posts.push({ author, atMs }) >= 2 * keptMax) posts = posts.slice(keptMax)

@@ -2,7 +2,7 @@ import { z } from 'zod'
 import type { Session, Sessions } from '../althing.ts'
 import type { Post } from '../records.ts'
 import type { Search } from './search.ts'
-import type { Shared } from './shared.ts'
+import type { ServiceParts } from './service-parts.ts'
 
 /** What the guide remembers of a conversation. It moves with the session. */
 interface Conversation {
@@ -27,7 +27,7 @@ const turnsMax = 200
 const conversationsMax = 1_000
 
 /** Conversations with Agora's guide, at `/guide`. Each is a durable session, so it goes on with another worker when its own dies. */
-export function openGuide({ althing, workerId }: Shared, search: Search): Sessions<Conversation> {
+export function openGuide({ althing, workerId }: ServiceParts, search: Search): Sessions<Conversation> {
   return althing.sessions.open<Conversation>('agora.guide', {
     durable: true,
     sessionsMax: conversationsMax,

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { postIdForm } from '../forms.ts'
 import { Encoded, operation } from '../operations.ts'
-import { atFirstUse, type Start } from './shared.ts'
+import { atFirstUse, type Start } from './service-parts.ts'
 
 const periodMs = 5_000
 /** Each refresh of a cached post costs three writes, so only few posts are worth it. */

@@ -7,7 +7,7 @@ import { type Case, judge, startModeration } from './moderation.ts'
 import { startNotifications } from './notifications.ts'
 import { Search } from './search.ts'
 import { followSettings } from './settings.ts'
-import { atFirstUse, type Shared } from './shared.ts'
+import { atFirstUse, type ServiceParts } from './service-parts.ts'
 import { startTips } from './tips.ts'
 import { flushEveryMs, Totals } from './totals.ts'
 import { startTrends } from './trends.ts'
@@ -16,16 +16,16 @@ function startAll(context: ServiceContext): Service {
   const { althing } = context
   const background = new Background(context)
   const totals = new Totals(althing)
-  const shared = { ...context, background, totals, settings: followSettings(althing, background) }
+  const parts = { ...context, background, totals, settings: followSettings(althing, background) }
   context.onClap(() => totals.add('claps'))
   background.repeat(() => totals.flush(), flushEveryMs)
-  workOnTasks(shared)
-  const search = new Search(shared)
-  const guide = atFirstUse(() => openGuide(shared, search))
+  workOnTasks(parts)
+  const search = new Search(parts)
+  const guide = atFirstUse(() => openGuide(parts, search))
   background.keepOpen(async () => guide().close.bind(guide()))
   const starts = [startHotPosts, startTrends, startNotifications, startTips, startModeration, startDigests]
   return {
-    operations: [totals.operation, ...search.operations, ...starts.flatMap((start) => start(shared))],
+    operations: [totals.operation, ...search.operations, ...starts.flatMap((start) => start(parts))],
     sockets: { '/guide': (socket, request) => guide().accept(socket, { request }) },
     async close() {
       await background.ended()
@@ -35,11 +35,11 @@ function startAll(context: ServiceContext): Service {
 }
 
 /** Each worker offers the scheduler room for two tasks. */
-function workOnTasks(shared: Shared): void {
-  const { althing, workerId, background } = shared
+function workOnTasks(parts: ServiceParts): void {
+  const { althing, workerId, background } = parts
   const tasks = {
-    'agora.judge': (reported: Case) => judge(shared, reported),
-    'agora.digest': (handles: readonly string[]) => digest(shared, handles),
+    'agora.judge': (reported: Case) => judge(parts, reported),
+    'agora.digest': (handles: readonly string[]) => digest(parts, handles),
   }
   background.keepOpen(async (signal) => {
     const worker = await althing.compute.work({ tasks, name: workerId, cpu: 0.5, memory: '64MiB', signal })

@@ -7,7 +7,7 @@ import { splitPostId } from '../records.ts'
 import { limitPerAgent } from './agent-limit.ts'
 import { wordsIn } from './post-index.ts'
 import type { Settings } from './settings.ts'
-import { type Shared, smallTask, type Start } from './shared.ts'
+import { type ServiceParts, smallTask, type Start } from './service-parts.ts'
 
 /** As many as a worker reads of the posts when it starts. */
 const history = 1_000
@@ -30,8 +30,8 @@ export function verdictOn(
 }
 
 /** The task. It hides a post at its author's agent, and then tells all workers to drop their copies. */
-export async function judge(shared: Shared, reported: Case): Promise<Verdict> {
-  const { althing, agents, settings, totals, logError } = shared
+export async function judge(parts: ServiceParts, reported: Case): Promise<Verdict> {
+  const { althing, agents, settings, totals, logError } = parts
   const verdict = verdictOn(reported, settings())
   if (verdict === 'stays') return verdict
   const was = await agents.mailbox(splitPostId(reported.post).author, 'hide', reported.post)
@@ -42,8 +42,8 @@ export async function judge(shared: Shared, reported: Case): Promise<Verdict> {
 }
 
 /** `report`: the author's agent counts the reporters, and a task judges. */
-export const startModeration: Start = (shared) => {
-  const { althing, agents, background, findings, publicTimeline, totals, withdraw } = shared
+export const startModeration: Start = (parts) => {
+  const { althing, agents, background, findings, publicTimeline, totals, withdraw } = parts
   const admit = limitPerAgent(althing, 'reports', 10)
   const drop = (post: string): void => {
     findings.hide(post)

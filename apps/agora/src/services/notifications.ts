@@ -5,7 +5,7 @@ import { operation } from '../operations.ts'
 import { postsOf } from '../post-feed.ts'
 import { decodeRecord, encodeRecord, type Post, splitPostId } from '../records.ts'
 import type { Notification } from './mailbox.ts'
-import { atFirstUse, type Shared, type Start } from './shared.ts'
+import { atFirstUse, type ServiceParts, type Start } from './service-parts.ts'
 
 type Delivery = readonly [to: string, notification: Notification]
 
@@ -29,8 +29,8 @@ export function deliveriesOf({ id, author, text, atMs, replyTo }: Post): Deliver
 }
 
 /** `notifications`. The worker with the lock turns each second's posts into one job, and any worker delivers it. */
-export const startNotifications: Start = (shared) => {
-  const { althing, agents, background } = shared
+export const startNotifications: Start = (parts) => {
+  const { althing, agents, background } = parts
   const queue = atFirstUse(() =>
     althing.queues.open<Delivery[]>('agora.notifications', { attempts: 10, jobsMax: 1_000 }),
   )
@@ -40,7 +40,7 @@ export const startNotifications: Start = (shared) => {
     const lock = await althing.locks.acquire('agora.notifications', { ttl: '5s', signal })
     try {
       while (!lock.lost.aborted)
-        if (await addJob(shared, jobs, signal)) await wait(everyMs, undefined, { signal })
+        if (await addJob(parts, jobs, signal)) await wait(everyMs, undefined, { signal })
     } finally {
       await lock.release()
     }
@@ -66,7 +66,7 @@ export const startNotifications: Start = (shared) => {
 
 /** Job and cursor are one transaction, so each post is in one job, even if two believe that they have the lock. True: no post is left. */
 async function addJob(
-  { althing, totals }: Shared,
+  { althing, totals }: ServiceParts,
   queue: Queue<Delivery[]>,
   signal: AbortSignal,
 ): Promise<boolean> {

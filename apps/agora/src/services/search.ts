@@ -5,7 +5,7 @@ import { limits } from '../limits.ts'
 import { type Operation, operation } from '../operations.ts'
 import { keys, type Post } from '../records.ts'
 import { PostIndex, wordsIn } from './post-index.ts'
-import type { Shared } from './shared.ts'
+import type { ServiceParts } from './service-parts.ts'
 
 const indexedMax = 10_000
 const foundMax = 10
@@ -14,14 +14,14 @@ const handlePrefix = /^@?([a-z0-9][a-z0-9_-]{1,31})$/
 
 /** Search in the recent posts, which every worker has in memory, and in the handles of all agents. */
 export class Search {
-  readonly #shared: Shared
+  readonly #parts: ServiceParts
   readonly #index = new PostIndex(indexedMax)
   readonly #handles: ReturnType<typeof createMemoryCache<readonly string[]>>
 
-  constructor(shared: Shared) {
-    this.#shared = shared
-    this.#handles = createMemoryCache({ world: shared.althing.world, entriesMax: 10_000, ttlMs: 60_000 })
-    shared.onPost((post) => this.#index.add(post))
+  constructor(parts: ServiceParts) {
+    this.#parts = parts
+    this.#handles = createMemoryCache({ world: parts.althing.world, entriesMax: 10_000, ttlMs: 60_000 })
+    parts.onPost((post) => this.#index.add(post))
   }
 
   get operations(): Operation[] {
@@ -42,14 +42,14 @@ export class Search {
         route: 'GET /tags/:tag',
         caller: 'anyone',
         form: z.strictObject({ tag: z.string().min(1).max(limits.handleLengthMax).transform(tagOf) }),
-        run: ({ tag }) => ({ posts: this.#shared.publicTimeline.newest(tag).slice(0, foundMax) }),
+        run: ({ tag }) => ({ posts: this.#parts.publicTimeline.newest(tag).slice(0, foundMax) }),
       }),
     ]
   }
 
   /** Those with all words of `query`, newest first. */
   posts(query: string, limit: number): Post[] {
-    const { findings } = this.#shared
+    const { findings } = this.#parts
     const isShown = (post: Post): boolean => !findings.isMuted(post) && !findings.isHidden(post.id)
     return this.#index.find(wordsIn(query).slice(0, wordsMax), limit, isShown)
   }
@@ -59,7 +59,7 @@ export class Search {
     if (prefix === undefined) return []
     return (
       this.#handles.get(prefix) ??
-      handlesFrom(this.#shared.althing, prefix).then((handles) => {
+      handlesFrom(this.#parts.althing, prefix).then((handles) => {
         this.#handles.set(prefix, handles)
         return handles
       })

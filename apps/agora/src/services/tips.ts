@@ -5,7 +5,7 @@ import { type Call, operation } from '../operations.ts'
 import { splitPostId } from '../records.ts'
 import { limitPerAgent } from './agent-limit.ts'
 import type { Tip } from './mailbox.ts'
-import { atFirstUse, type Shared, type Start } from './shared.ts'
+import { atFirstUse, type ServiceParts, type Start } from './service-parts.ts'
 import { Wallets } from './wallets.ts'
 
 const tipForm = z.strictObject({ post: postIdForm, credits: z.number().int().min(1) })
@@ -17,7 +17,7 @@ export async function runTip(
   saga: Saga,
   tip: Tip,
   wallets: Wallets,
-  { agents, totals }: Shared,
+  { agents, totals }: ServiceParts,
 ): Promise<Tip> {
   const { author } = splitPostId(tip.post)
   const payment = { id: tip.id, atMs: tip.atMs, credits: -tip.credits }
@@ -39,13 +39,13 @@ export async function runTip(
 }
 
 /** `tip` and `wallet`. */
-export const startTips: Start = (shared) => {
-  const { althing, agents, background, settings } = shared
+export const startTips: Start = (parts) => {
+  const { althing, agents, background, settings } = parts
   const wallets = new Wallets(althing)
   const admit = limitPerAgent(althing, 'tips', 30)
   const numbers = atFirstUse(() => althing.ids.segment('agora.tips'))
   const sagas = atFirstUse(() =>
-    althing.transactions.saga('agora.tip', (saga, tip: Tip) => runTip(saga, tip, wallets, shared)),
+    althing.transactions.saga('agora.tip', (saga, tip: Tip) => runTip(saga, tip, wallets, parts)),
   )
   // A worker resumes the tips of a dead one before it has taken any itself.
   background.keepOpen(async () => {

@@ -2,16 +2,16 @@ import { z } from 'zod'
 import { limits } from '../limits.ts'
 import { Encoded, type Operation, operation } from '../operations.ts'
 import { analysePosts, findingsOf } from '../post-analysis.ts'
-import type { Shared } from './shared.ts'
+import type { ServiceParts } from './service-parts.ts'
 
 /** More than five minutes of findings, unless many agents are muted. */
 const history = 1_000
 
 /** `trends`: the worker takes part in the stream job, and hears what any worker finds. */
 export function startTrends(
-  shared: Pick<Shared, 'althing' | 'background' | 'findings' | 'publicTimeline'>,
+  parts: Pick<ServiceParts, 'althing' | 'background' | 'findings' | 'publicTimeline'>,
 ): Operation[] {
-  const { althing, background, findings, publicTimeline } = shared
+  const { althing, background, findings, publicTimeline } = parts
   background.repeat((signal) => analysePosts(althing, signal), 5_000)
   background.follow(
     () => findingsOf(althing),

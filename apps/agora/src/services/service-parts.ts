@@ -5,13 +5,13 @@ import type { Settings } from './settings.ts'
 import type { Totals } from './totals.ts'
 
 /** What the worker gives each service, and what the services have in common. */
-export interface Shared extends ServiceContext {
+export interface ServiceParts extends ServiceContext {
   readonly background: Background
   readonly settings: () => Settings
   readonly totals: Totals
 }
 
-export type Start = (shared: Shared) => readonly Operation[]
+export type Start = (parts: ServiceParts) => readonly Operation[]
 
 /** A block that the engine cannot carry throws at its first use. That must fail a request, and not the worker's start. */
 export function atFirstUse<T>(open: () => T): () => T {
