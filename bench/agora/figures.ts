@@ -43,7 +43,10 @@ export function figuresOf({ counted, usage, summaries }: Measured) {
       retries: merged((each) => each.retries),
       signInErrors: merged((each) => each.signInErrors),
       pushSample: merged((each) => each.pushSample),
-      audit: merged(({ audit: { findings: _, ...counts } }) => counts),
+      audit: merged(({ audit }) => {
+        const { findings: _, ...counts } = audit
+        return counts
+      }),
       findings: summaries.flatMap(({ audit }) => audit.findings),
       isAuditClean: total(({ audit }) => audit.lost + audit.doubled + audit.unanswered) === 0,
     },

@@ -24,11 +24,11 @@ async function answerTo(order: Order): Promise<unknown> {
   return null
 }
 
-if (folder !== undefined && isMainThread) {
-  process.on('SIGUSR2', async () => {
-    const file = path.join(folder, String(process.pid))
-    const answer = await answerTo(readFileSync(path.join(folder, 'order'), 'utf8') as Order)
-    writeFileSync(`${file}.part`, JSON.stringify(answer))
-    renameSync(`${file}.part`, file)
-  })
+async function obey(probes: string): Promise<void> {
+  const file = path.join(probes, String(process.pid))
+  const answer = await answerTo(readFileSync(path.join(probes, 'order'), 'utf8') as Order)
+  writeFileSync(`${file}.part`, JSON.stringify(answer))
+  renameSync(`${file}.part`, file)
 }
+
+if (folder !== undefined && isMainThread) process.on('SIGUSR2', () => void obey(folder))

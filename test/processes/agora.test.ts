@@ -80,7 +80,8 @@ test('no acknowledged write is lost or doubled while the leader, a worker and a 
   const { code } = await bench.ended
   const output = `${bench.lines.join('\n')}\n${bench.errors}`
   expect(code, output).toBe(0)
-  const { faults, figures } = bench.events.at(-1)?.['setup'] as { faults: Fault[]; figures: RunFigures }
+  const { setup } = bench.events.at(-1) as { setup: { faults: Fault[]; figures: RunFigures } }
+  const { faults, figures } = setup
   expect(faults.map(({ name }) => name.split('-')[0])).toEqual(['node', 'worker', 'gateway'])
   const { audit } = figures.whole
   expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })

@@ -61,7 +61,7 @@ function demoOf(typed: Typed<typeof takes>): Demo {
   }
 }
 
-function upTo(flag: string, given: string, max: number, min = 1): number {
+function upTo(flag: string, given: string, max: number, min: 0 | 1 = 1): number {
   const value = wholeNumber(flag, given, min)
   if (value > max) throw invalidArgument(flag, given, `at most ${max}`)
   return value
