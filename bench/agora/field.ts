@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
+import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
 import type { NodeStatus } from '../../src/engines/cluster/node-status.ts'
 import { LocalCluster, statusOf } from '../../src/node/local-cluster.ts'
 import type { ProcessStatus } from '../../src/node/supervisor.ts'
@@ -38,7 +38,7 @@ export class Field {
       NODE_OPTIONS: given.includes(probe) ? given : `${given} ${probe}`,
     })
     const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
-    const cluster = await LocalCluster.start({ world, nodes: 3, dataFolder })
+    const cluster = await LocalCluster.start({ world, nodes: 3, dataFolder, ...agoraCluster })
     try {
       await cluster.ready(patienceMs)
       return await use(new Field(cluster, world, probes))

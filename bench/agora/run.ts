@@ -97,7 +97,7 @@ export class Run {
     const { agents, rate, seconds, isHttpOnly } = this.#options
     // Arrivals are random. Four standard deviations more, and 0.1 % for errors, let the answered rate reach the one asked for.
     const offered = rate * (1.001 + 4 / Math.sqrt(rate * seconds))
-    const args = ['--agents', agents, '--rate', offered, '--join-rate', 2_000, '--pictures', 0.1, '--lines']
+    const args = ['--agents', agents, '--rate', offered, '--join-rate', 800, '--pictures', 0.1, '--lines']
     this.#field.agora.startLoads(loads, [...args.map(String), ...(isHttpOnly ? ['--http'] : [])], (text) => {
       const told = JSON.parse(text) as LoadLine | LoadSummary
       if ('atMs' in told) this.#ledger.add(told)

@@ -47,6 +47,7 @@ describe('bad input', () => {
         ['timeoutMs', () => counters.call('a', 'get', undefined, { timeoutMs: 60_001 })],
         ['advertise', () => counters.host({ listen: '0.0.0.0:0' })],
         ['ttl', () => counters.host({ ttl: 1 })],
+        ['linger', () => counters.host({ linger: '2s' })],
         ['awakeMax', () => counters.host({ awakeMax: 0 })],
       ]
       for (const [field, attempt] of attempts)

@@ -50,6 +50,8 @@ export interface ActorHostOptions {
   readonly idle?: Duration
   /** Beyond this number, the actors that were used least recently go to sleep. Default 100,000. */
   readonly awakeMax?: number
+  /** Under load, a write waits up to this long for others, and a wake half as long. More costs less processor time. Default '8ms', at most '1s'. */
+  readonly linger?: Duration
   /** Closes the host. */
   readonly signal?: AbortSignal
 }

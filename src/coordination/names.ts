@@ -59,6 +59,7 @@ function isWellFormed(text: string): boolean {
 
 /** A name that is no part of a key, by the rules of {@link keySegment}. */
 export function checkedName(field: string, name: string): string {
-  keySegment(field, name)
+  if (typeof name !== 'string' || name.length > nameCharsMax || !/^[ -~]+$/.test(name))
+    keySegment(field, name)
   return name
 }

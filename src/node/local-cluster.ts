@@ -49,6 +49,10 @@ export interface LocalClusterOptions {
   readonly delays?: string
   /** Default: none. A folder keeps their ports between runs. */
   readonly doors?: DoorPorts
+  /** Of the history of each store. Default: that of a node. */
+  readonly keepRevisions?: number
+  /** For Node.js itself, in every process. */
+  readonly runtimeFlags?: readonly string[]
 }
 
 /** With the defaults filled in. */
@@ -107,7 +111,7 @@ export class LocalCluster {
     const places = await withDoors(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
     await survivorsGone(world, dataFolder)
-    const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
+    const supervisor = new Supervisor(world, join(dataFolder, 'logs'), options.runtimeFlags)
     const control = await startControlServer(supervisor)
     const cluster = new LocalCluster(world, supervisor, control, places, lock)
     for (const place of places) cluster.#addNode(place, options, memberKeys)
@@ -160,6 +164,7 @@ export class LocalCluster {
     const flags = Object.entries({
       ...localLocation(options, place.id),
       delays: options.delays,
+      'keep-revisions': options.keepRevisions?.toString(),
       etcd: place.etcd,
       zookeeper: place.zookeeper,
       protocol: place.protocol,

@@ -59,10 +59,13 @@ const endWithSupervisor = `data:text/javascript,${encodeURIComponent(
 export class Supervisor {
   readonly #world: World
   readonly #logFolder: string
+  readonly #runtimeFlags: readonly string[]
   readonly #processes = new Map<string, Supervised>()
   #stopping: Promise<void> | undefined
 
-  constructor(world: World, logFolder: string) {
+  /** `runtimeFlags` go to Node.js itself, in every process. */
+  constructor(world: World, logFolder: string, runtimeFlags: readonly string[] = []) {
+    this.#runtimeFlags = runtimeFlags
     this.#world = world
     this.#logFolder = logFolder
     mkdirSync(logFolder, { recursive: true })
@@ -204,7 +207,8 @@ export class Supervisor {
         reason: error.message,
       })
     })
-    const child = spawn(process.execPath, ['--import', endWithSupervisor, script, ...args], {
+    const flags = [...this.#runtimeFlags, '--import', endWithSupervisor]
+    const child = spawn(process.execPath, [...flags, script, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
       // A group of its own: Ctrl-C on the terminal reaches only us, and we end them in order.

@@ -27,7 +27,7 @@ interface Request {
 /** A frame is sent once it has this many characters, else at the end of the turn. */
 const frameLength = 128 * 1024
 /** On a busy link frames are this far apart, because each costs a system call here, two in the gateway and one in the client. */
-const frameGapMs = 4
+const frameGapMs = 8
 const done = {}
 
 /**

@@ -28,7 +28,7 @@ export interface LoadRunOptions {
 }
 
 /** What becomes due within a tick is sent together. The wait counts as latency. */
-const tickMs = 5
+const tickMs = 10
 const writes: ReadonlySet<string> = new Set(['clap', 'post', 'upload', 'follow', 'unfollow', 'tip', 'report'])
 
 /** An open loop: interactions become due at random times at a steady mean rate, whether or not the earlier ones were answered. */

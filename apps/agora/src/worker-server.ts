@@ -8,6 +8,7 @@ import { Agora } from './agora.ts'
 import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from './althing.ts'
 import { Audience } from './audience.ts'
 import { type Core, coreOperations } from './core-operations.ts'
+import { FeedReads } from './feed-reads.ts'
 import { Findings } from './findings.ts'
 import { FollowChanges } from './follow-changes.ts'
 import { FrontDesk } from './front-desk.ts'
@@ -51,8 +52,8 @@ export interface WorkerServerOptions {
   readonly services?: readonly StartService[]
 }
 
-/** A killed worker's agents wake elsewhere after about this time. */
-const actorsTtl = '3s'
+/** A killed worker's agents wake elsewhere after about `ttl`. An agent stays awake for about as long as a visit lasts. */
+const hosting = { ttl: '3s', idle: '5m', linger: '20ms' } as const
 
 /** One worker: its share of the agents' actors, the services, and the HTTP and WebSocket server before them. */
 export class WorkerServer {
@@ -172,7 +173,7 @@ export class WorkerServer {
 
   #coreOf(agora: Agora): Core {
     const { althing, openProfiles = async () => althing } = this.#options
-    const audience = new Audience((authors) => agora.feedsOf(authors))
+    const audience = new Audience(new FeedReads((authors) => agora.feedsOf(authors)).read)
     return {
       agora,
       audience,
@@ -229,7 +230,7 @@ export class WorkerServer {
 async function hostAgents({ actors }: Agora, options: ActorHostOptions | undefined): Promise<ActorHost> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await actors.host({ ttl: actorsTtl, ...options })
+      return await actors.host({ ...hosting, ...options })
     } catch (error) {
       if (!isAlthingError(error, 'timeout') || attempt === 10) throw error
     }

@@ -206,8 +206,10 @@ export class Host implements ActorHost, LocalHost {
 }
 
 function settingsOf(options: ActorHostOptions): Settings {
-  assertKnownOptions(options, ['listen', 'advertise', 'ttl', 'idle', 'awakeMax', 'signal'])
+  assertKnownOptions(options, ['listen', 'advertise', 'ttl', 'idle', 'awakeMax', 'linger', 'signal'])
   const { listen = '127.0.0.1:0', advertise, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
+  const lingerMs = durationArgument('linger', options.linger ?? '8ms')
+  if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
   const bound = parseAddress(listen, 'listen')
   const { host } = advertise === undefined ? bound : parseAddress(advertise, 'advertise')
   if (host === '0.0.0.0' || host === '::')
@@ -221,6 +223,7 @@ function settingsOf(options: ActorHostOptions): Settings {
     advertise,
     ttlMs: leaseTtlMs('ttl', ttl),
     idleMs: durationArgument('idle', idle, 10),
+    lingerMs,
     awakeMax: wholeNumber('awakeMax', awakeMax, 1, 10_000_000),
   }
 }

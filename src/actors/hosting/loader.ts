@@ -10,11 +10,10 @@ import type { Cell } from './cell.ts'
 
 export interface LoaderOptions {
   readonly signal: AbortSignal
+  readonly lingerMs: number
   loaded(cell: Cell, state: AnyState): void
   failed(cell: Cell, error: unknown): void
 }
-
-const lingerMs = 4
 
 /** Reads the parts of waking actors, many in one transaction. */
 export class Loader {
@@ -30,7 +29,7 @@ export class Loader {
     this.#batcher = new Batcher({
       world: parts.world,
       fullCount,
-      lingerMs,
+      lingerMs: options.lingerMs,
       fit: () => fullCount,
       run: (cells) => this.#load(cells.filter(({ phase }) => phase === 'waking')),
     })

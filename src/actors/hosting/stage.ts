@@ -16,6 +16,7 @@ export interface StageOptions {
   readonly signal: AbortSignal
   readonly rules: TurnRules
   readonly awakeMax: number
+  readonly lingerMs: number
   lost(why: string): void
 }
 
@@ -43,7 +44,7 @@ export class Stage {
   #tick = 0
 
   constructor(parts: ActorParts, options: StageOptions) {
-    const { host, lease, signal, lost } = options
+    const { host, lease, signal, lost, lingerMs } = options
     this.#parts = parts
     this.#options = options
     this.#writer = new Writer(parts, {
@@ -51,10 +52,12 @@ export class Stage {
       lease: lease.id,
       signal,
       lost,
+      lingerMs,
       refused: (cell) => this.#drop(cell),
     })
     this.#loader = new Loader(parts, {
       signal,
+      lingerMs: lingerMs / 2,
       loaded: (cell, state) => this.#wake(cell, state),
       failed: (cell, error) => this.#drop(cell, error),
     })

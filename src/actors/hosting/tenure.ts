@@ -20,6 +20,7 @@ import { Stage } from './stage.ts'
 export interface TenureSettings {
   readonly idleMs: number
   readonly awakeMax: number
+  readonly lingerMs: number
 }
 
 /** Between two steps of a handover to a joining host. */
@@ -46,7 +47,7 @@ export class Tenure implements Receiver {
   #isMoving = false
   #isLeaving = false
 
-  constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax }: TenureSettings) {
+  constructor(parts: ActorParts, lease: KeptLease, { idleMs, awakeMax, lingerMs }: TenureSettings) {
     const { world, store, kind } = parts
     const { signal } = this.#ended
     this.id = randomId(world)
@@ -60,6 +61,7 @@ export class Tenure implements Receiver {
       signal,
       rules,
       awakeMax,
+      lingerMs,
       lost: (why) => this.end(why),
     })
     this.#postman = new Postman(parts, signal, (request, partition) =>

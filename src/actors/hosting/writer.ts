@@ -10,13 +10,13 @@ import { receiptLine, receiptName } from './receipts.ts'
 import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
 
 export interface WriterOptions extends CommitterOptions {
+  readonly lingerMs: number
   /** The state of this actor in memory is ahead of the store for good. */
   refused(cell: Cell): void
   /** This host cannot know any more what the store holds. */
   lost(why: string): void
 }
 
-const lingerMs = 8
 const nothing: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
 
 /** Stores the changes of many actors in one transaction, and then gives the answers that waited for them. */
@@ -38,7 +38,7 @@ export class Writer {
     this.#batcher = new Batcher({
       world: parts.world,
       fullCount: Math.ceil(this.#room.operations / 2),
-      lingerMs,
+      lingerMs: options.lingerMs,
       fit: (writes) => this.#fit(writes),
       run: (writes, lane) => this.#store(writes, lane),
     })

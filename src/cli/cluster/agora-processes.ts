@@ -7,6 +7,20 @@ import type { ProcessSpec } from '../../node/supervisor.ts'
 export const agoraScript = (name: string): string =>
   fileURLToPath(new URL(`../../../apps/agora/src/${name}.js`, import.meta.url))
 
+/** What a cluster needs to carry a million agents. */
+export const agoraCluster = {
+  // One revision holds the changes of many agents, so the usual 25,000 would double the store.
+  keepRevisions: 5_000,
+  // A full garbage collection of a million keys takes a second of processor time. These make it rare; see docs/sizing.md.
+  runtimeFlags: [
+    '--heap-growing-percent=300',
+    '--no-memory-reducer',
+    ...(Number.parseInt(process.versions.node, 10) >= 26
+      ? ['--external-memory-accounted-in-global-limit']
+      : []),
+  ],
+} as const
+
 /** Runs the parts of Agora on a local cluster, under its supervisor. Each step rejects with `unavailable` if its process ends too early. */
 export class AgoraProcesses {
   /** `host:port` by name. A worker that starts again has a new one. */

@@ -9,7 +9,7 @@ import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
 import { untilStopped } from '../until-stopped.ts'
-import { AgoraProcesses, agoraScript } from './agora-processes.ts'
+import { agoraCluster, AgoraProcesses, agoraScript } from './agora-processes.ts'
 import { startWall } from './demo-wall.ts'
 
 const takes = {
@@ -80,7 +80,7 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
   const { nodes, dataFolder } = asked
   const stopped = untilStopped()
   const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
-  const cluster = await LocalCluster.start({ world, nodes, dataFolder })
+  const cluster = await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
   try {
     await Promise.race([run(world, cluster, asked), stopped])
   } finally {

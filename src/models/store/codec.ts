@@ -152,10 +152,19 @@ function writeOperation(writer: BinaryWriter, operation: Operation): void {
 
 function readOperation(reader: BinaryReader): Operation {
   const op = member(reader, operationTypes, 'operation')
-  if (op === 'range') return { op, ...readRange(reader) }
+  if (op === 'range') {
+    const range = readRange(reader)
+    // Most read one key. An object made by a spread is several times slower to make and to read.
+    return isOneKey(range) ? { op, key: range.key } : { op, ...range }
+  }
   if (op === 'put') return readPut(reader)
   const range = readKeyRange(reader)
   return flags(reader, 1) === 1 ? { op, ...range, previous: true } : { op, ...range }
+}
+
+function isOneKey(range: RangeRequest): boolean {
+  for (const field in range) if (field !== 'key') return false
+  return true
 }
 
 function readPut(reader: BinaryReader): Operation {
@@ -185,6 +194,7 @@ function writeRange(writer: BinaryWriter, request: RangeRequest): void {
 function readRange(reader: BinaryReader): RangeRequest {
   const range = readKeyRange(reader)
   const set = flags(reader, 31)
+  if (set === 0) return range
   return {
     ...range,
     ...((set & rangeFlags.descending) !== 0 ? { order: 'descending' as const } : {}),
