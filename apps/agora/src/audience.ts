@@ -1,3 +1,4 @@
+import { setTimeout as wait } from 'node:timers/promises'
 import type { Following } from './agent.ts'
 import { limits } from './limits.ts'
 import { newestFirst, type Post, splitPostId } from './records.ts'
@@ -38,12 +39,15 @@ interface Author {
 export type ReadFeeds = (authors: readonly string[]) => Promise<(readonly Post[])[]>
 
 const noPosts: readonly SharedPost[] = []
+const keptMs = 60_000
 
 /** The agents that are connected here, with their inboxes. Each post fans out to those that follow its author. */
 export class Audience {
   readonly #members = new Map<string, Member>()
   readonly #authors = new Map<string, Author>()
   readonly #readFeeds: ReadFeeds
+  /** Members that have gone, and still hold their authors. */
+  #keptCount = 0
 
   constructor(readFeeds: ReadFeeds) {
     this.#readFeeds = readFeeds
@@ -76,12 +80,21 @@ export class Audience {
   }
 
   remove(handle: string, listener: Listener): void {
-    const member = this.#members.get(handle)
-    if (member === undefined) return
-    member.listeners = member.listeners.filter((each) => each !== listener)
-    if (member.listeners.length > 0) return
-    this.#members.delete(handle)
-    this.#setAuthors(member, [])
+    const member = this.#leave(handle, listener)
+    if (member !== undefined) this.#setAuthors(member, [])
+  }
+
+  /** The agents of a lost link will soon be back, so their authors' posts stay for a minute. Then they go bit by bit, for there may be thousands. */
+  async removeAll(handles: Iterable<string>, listener: Listener): Promise<void> {
+    const gone = [...handles].flatMap((handle) => this.#leave(handle, listener) ?? [])
+    const isKept = this.#keptCount + gone.length <= limits.onlineMax
+    this.#keptCount += gone.length
+    if (isKept && gone.length > 0) await wait(keptMs, undefined, { ref: false })
+    for (const [i, member] of gone.entries()) {
+      this.#setAuthors(member, [])
+      if (isKept && i % 100 === 99) await wait(100, undefined, { ref: false })
+    }
+    this.#keptCount -= gone.length
   }
 
   /** Does nothing if the agent is not here, or if a newer version is known. */
@@ -153,6 +166,17 @@ export class Audience {
       .flatMap(({ posts }) => posts)
       .sort(newestFirst)
       .slice(0, limits.timelineMax)
+  }
+
+  /** Returns the member if that was its last listener. */
+  #leave(handle: string, listener: Listener): Member | undefined {
+    const member = this.#members.get(handle)
+    if (member === undefined) return undefined
+    member.listeners = member.listeners.filter((each) => each !== listener)
+    if (member.listeners.length > 0) return undefined
+    this.#members.delete(handle)
+    member.inbox = undefined
+    return member
   }
 
   #setAuthors(member: Member, handles: readonly string[]): void {

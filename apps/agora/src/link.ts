@@ -80,7 +80,7 @@ export class Link implements Conversation, Listener {
   }
 
   end(): void {
-    for (const handle of this.#attached) this.#options.audience.remove(handle, this)
+    void this.#options.audience.removeAll(this.#attached, this)
     this.#attached.clear()
   }
 

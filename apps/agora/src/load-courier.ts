@@ -95,7 +95,7 @@ export class Courier {
   }
 
   isAttached(agent: LoadAgent): boolean {
-    return agent.attachedTo !== undefined && agent.attachedTo === this.#linkOf(agent).current
+    return this.#linkOf(agent).has(agent.attachedTo)
   }
 
   detach(agent: LoadAgent): void {
@@ -105,7 +105,7 @@ export class Courier {
   /** Sends what has gathered since the last tick: one frame on each link. */
   tick(nowMs: number): void {
     if (nowMs - this.#sweptMs >= sweepMs) this.#sweep(nowMs)
-    for (const link of this.#links) link.current?.flush()
+    for (const link of this.#links) link.flush()
   }
 
   async close(): Promise<void> {
@@ -136,7 +136,8 @@ export class Courier {
       return
     }
     const { agent, op } = request
-    const connection = this.#linkOf(agent).current
+    const link = this.#linkOf(agent)
+    const connection = link.has(agent.attachedTo) ? agent.attachedTo : link.current
     if (op === 'detach' && !this.isAttached(agent)) this.#settle(request, undefined)
     else if (connection === undefined) {
       request.failure ??= noLink

@@ -23,7 +23,7 @@ const staySeconds = 300
 const popularShare = 0.05
 const arrivingMax = 1_000
 /** After a lost link, an agent attaches before its next request. Those without one are all back within this time. */
-const attachSeconds = 20
+const attachSeconds = 60
 
 /** The agents that are online. They come at the join rate; after that, one leaves for each that comes. */
 export class Crowd {

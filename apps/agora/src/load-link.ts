@@ -23,6 +23,8 @@ const handshakeMs = 5_000
 const silenceMs = { ping: 2_000, max: 6_000 }
 const reconnectMs = { first: 25, max: 1_000 }
 const lookAroundMs = { first: 100, max: 10_000 }
+/** A connection that was replaced keeps its agents for so long. Most have left by then, and only the rest must sign in again. */
+const formerMs = 600_000
 const lost = { code: 'link lost', mayRetry: true }
 
 /** One WebSocket to `/link`. */
@@ -115,11 +117,16 @@ export class Link {
   readonly #urls: readonly string[]
   readonly #name: string
   readonly #events: LinkEvents
-  /** Replaced, but it still owes replies. */
+  /** Replaced, but it still has agents. */
   #former: Connection | undefined
+  #formerUntilMs = 0
   #opening: Connection | undefined
   #gateway: number
   #attempts = 0
+  /** Of the last connection that was used. */
+  #lastName: string
+  /** No attempt has been used since the last one began. */
+  #hasFailed = false
   #wasOpen = false
   #notBeforeMs = 0
   #pauseMs = 0
@@ -128,14 +135,24 @@ export class Link {
     this.#urls = urls
     this.#gateway = gateway
     this.#name = name
+    this.#lastName = name
     this.#events = events
   }
 
-  /** Connects if it must. While it shares its worker with one of `others`, it also looks for a free one now and then: a worker that comes back gets work. */
+  has(connection: object | undefined): connection is Connection {
+    return connection !== undefined && (connection === this.current || connection === this.#former)
+  }
+
+  flush(): void {
+    this.current?.flush()
+    this.#former?.flush()
+  }
+
+  /** Connects if it must. While it shares its worker with one of `others`, it also looks for a free one now and then: a worker that comes back gets the agents that arrive. */
   sweep(nowMs: number, others: readonly Link[]): void {
     this.current?.sweep(nowMs)
     this.#former?.sweep(nowMs)
-    if (this.#former?.isIdle) this.#former.close()
+    if (nowMs > this.#formerUntilMs && this.#former?.isIdle) this.#former.close()
     if (this.#opening !== undefined || nowMs < this.#notBeforeMs) return
     const isTaken = ({ node }: Connection): boolean =>
       node !== undefined && others.some((other) => other !== this && other.current?.node === node)
@@ -149,21 +166,26 @@ export class Link {
 
   #open(isTaken: (connection: Connection) => boolean): void {
     const url = this.#urls[this.#gateway % this.#urls.length] as string
-    const connection: Connection = new Connection(url, `${this.#name}-${this.#attempts++}`, this.#events, {
+    // The same name leads back to the same worker, which still has the agents' posts.
+    const name =
+      this.current === undefined && !this.#hasFailed ? this.#lastName : `${this.#name}-${++this.#attempts}`
+    this.#hasFailed = true
+    const connection: Connection = new Connection(url, name, this.#events, {
       open: () => {
         if (this.current !== undefined && isTaken(connection)) connection.close()
-        else this.#use(connection)
+        else this.#use(connection, name)
       },
       close: () => this.#closed(connection),
     })
     this.#opening = connection
   }
 
-  #use(connection: Connection): void {
+  #use(connection: Connection, name: string): void {
+    ;[this.#lastName, this.#hasFailed] = [name, false]
     if (this.#wasOpen && this.current === undefined) this.#events.reconnected()
     this.#wasOpen = true
-    this.current?.flush()
-    this.#former ??= this.current
+    if (this.current !== undefined)
+      [this.#former, this.#formerUntilMs] = [this.current, performance.now() + formerMs]
     this.current = connection
     this.#opening = undefined
     this.#pauseMs = 0
@@ -175,7 +197,7 @@ export class Link {
       return
     }
     if (connection === this.#opening) this.#opening = undefined
-    else [this.current, this.#pauseMs] = [undefined, 0]
+    else [this.current, this.#pauseMs, this.#hasFailed] = [undefined, 0, false]
     if (this.current === undefined) this.#gateway += 1
     const { first, max } = this.current === undefined ? reconnectMs : lookAroundMs
     this.#notBeforeMs = performance.now() + Math.min(max, this.#pauseMs)

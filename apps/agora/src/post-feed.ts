@@ -63,7 +63,7 @@ export class PostFeed {
     const { start = 0, end = 0 } = (await posts.describe({ signal })).partitions[0] ?? {}
     const from = { offsets: { 0: Math.max(start, Math.min(end, this.#offset ?? end - history)) } }
     const source = { prefix: keys.newest, fromRevision: Math.max(1, this.#began - history) }
-    const feed = topics.feed(postsTopic, { ...settings, ...source, ttl: '5s', signal })
+    const feed = topics.feed(postsTopic, { ...settings, ...source, ttl: '5s', linger: '250ms', signal })
     try {
       for await (const { data, headers, offset } of posts.read({ from, signal })) {
         this.#offset = offset + 1

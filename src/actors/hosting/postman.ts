@@ -27,8 +27,6 @@ interface Box {
 const pageSize = 64
 /** Tells of one partition that run or are put off. */
 const takenMax = 1_024
-/** Reads start at least this far apart. */
-const readGapMs = 20
 const retryMs = 1_000
 
 /**
@@ -38,6 +36,8 @@ const retryMs = 1_000
 export class Postman {
   readonly #parts: ActorParts
   readonly #signal: AbortSignal
+  /** Reads start at least this far apart. */
+  readonly #readGapMs: number
   readonly #deliver: (request: Request, partition: Partition) => void
   readonly #boxes = new Map<number, Box>()
   readonly #due = new Set<Box>()
@@ -45,11 +45,12 @@ export class Postman {
 
   constructor(
     parts: ActorParts,
-    signal: AbortSignal,
+    { signal, lingerMs }: { readonly signal: AbortSignal; readonly lingerMs: number },
     deliver: (request: Request, partition: Partition) => void,
   ) {
     this.#parts = parts
     this.#signal = signal
+    this.#readGapMs = Math.max(20, 2.5 * lingerMs)
     this.#deliver = deliver
     void this.#listen()
     void this.#retry()
@@ -105,7 +106,7 @@ export class Postman {
       for (const box of boxes) this.#due.delete(box)
       try {
         await this.#read(boxes)
-        await pause(world, readGapMs, this.#signal)
+        await pause(world, this.#readGapMs, this.#signal)
       } catch (error) {
         if (this.#signal.aborted) return
         this.#log('warn', 'the tells of actors cannot be read', { error: errorText(error) })

@@ -23,8 +23,10 @@ export interface TenureSettings {
   readonly lingerMs: number
 }
 
-/** Between two steps of a handover to a joining host. */
+/** Between two steps of a handover to a joining host, and for each actor that the last step has put to sleep: it will wake over there. */
 const stepMs = 500
+const stepMsPerActor = 1
+const stepMsMax = 10_000
 /** How long methods may go on after their partition has closed. */
 const graceMs = 500
 const pollMs = 5
@@ -64,7 +66,7 @@ export class Tenure implements Receiver {
       lingerMs,
       lost: (why) => this.end(why),
     })
-    this.#postman = new Postman(parts, signal, (request, partition) =>
+    this.#postman = new Postman(parts, { signal, lingerMs }, (request, partition) =>
       this.#stage.deliver(request, partition),
     )
     const tickMs = Math.min(1_000, idleMs / 4)
@@ -186,6 +188,7 @@ export class Tenure implements Receiver {
       const view = this.#view
       const { claim, release } = planMoves(view, this.id)
       if (claim.length + release.length === 0) break
+      const { awake } = this
       try {
         if (claim.length > 0) await this.#claim(claim)
         else await this.#traced('handOver', () => this.#release(release))
@@ -198,7 +201,9 @@ export class Tenure implements Receiver {
       // A host that has just released may have to claim at once, if another one dies.
       const isDue = (): boolean =>
         this.#view !== view && (claim.length > 0 || planMoves(this.#view ?? view, this.id).claim.length > 0)
-      await pollUntil(world, isDue, { everyMs: pollMs, timeoutMs: stepMs, signal: this.ended })
+      const sleptMs = claim.length > 0 ? 0 : (awake - this.awake) * stepMsPerActor
+      const timeoutMs = Math.min(stepMsMax, Math.max(stepMs, sleptMs))
+      await pollUntil(world, isDue, { everyMs: pollMs, timeoutMs, signal: this.ended })
     }
     this.#isMoving = false
   }

@@ -9,6 +9,7 @@ import {
 import { refusal } from '../../contracts/errors.ts'
 import { logLimits } from '../../contracts/log.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../contracts/store.ts'
+import { pause } from '../../contracts/waiting.ts'
 import type { ExclusiveHold } from '../../coordination/exclusive-hold.ts'
 import { staleToken } from '../../coordination/fencing.ts'
 import { putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
@@ -25,6 +26,7 @@ export interface FeedTermParts {
   readonly topic: Topic<Uint8Array | undefined>
   readonly range: KeySpan
   readonly fromRevision: number | undefined
+  readonly lingerMs: number
   /** Of the saved position. */
   readonly key: ByteString
   readonly hold: ExclusiveHold
@@ -70,7 +72,7 @@ export class FeedTerm {
   }
 
   async run(): Promise<void> {
-    const { access, range, signal, progressed } = this.#parts
+    const { access, range, lingerMs, signal, progressed } = this.#parts
     await this.#claim()
     if (this.#position.revision === undefined)
       await this.#reconcile(await readWholeRange(access.store, range, { signal }))
@@ -92,6 +94,7 @@ export class FeedTerm {
       }
       await this.#follow(changes.filter(isNew), reached)
       progressed()
+      if (lingerMs > 0 && changes.length > 0) await pause(access.world, lingerMs, signal)
     }
   }
 

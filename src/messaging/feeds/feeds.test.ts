@@ -57,6 +57,22 @@ describe('a feed', () => {
       expect(message?.headers).toEqual({ revision: String(first) })
     }))
 
+  test('gathers the changes of each pause, and refuses a pause that is no duration', () =>
+    simulate(async (app) => {
+      let appends = 0
+      const openLog = changedLog(app, (log) => ({ append: (...call) => (appends++, log.append(...call)) }))
+      const [store, topics] = [new TypedStore(app.store), topicsOf({ ...app, openLog })]
+      expect(() => topics.feed('users', { ...users, linger: -1 })).toThrow(/linger/)
+      topics.feed('users', { ...users, fromRevision: 1, linger: '2s' })
+      for (const n of upTo(30)) await store.put('/users/ann', n).then(() => sleep(app.world, 100))
+      await untilChanges(
+        app,
+        topics,
+        upTo(30).map((n) => `ann=${n}`),
+      )
+      expect(appends).toBeLessThan(6)
+    }))
+
   test('publishes the changes of many revisions in one transaction when they come faster than it commits', () =>
     simulate(async (app) => {
       let appends = 0

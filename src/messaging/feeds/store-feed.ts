@@ -1,6 +1,7 @@
 import { anySignal, LinkedSignal } from '../../base/any-signal.ts'
 import { byteStringFromText, prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
+import { durationArgument } from '../../contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { checkWhole } from '../../contracts/log-arguments.ts'
 import { keySegment, leaseTtlMs } from '../../coordination/names.ts'
@@ -22,6 +23,8 @@ export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'r
   readonly fromRevision?: number
   /** After the death of the process that publishes, another takes over within this time. Default '10s'. */
   readonly ttl?: Duration
+  /** The pause after each batch. Under steady writes, a longer one costs less and delays changes by as much. Default none. */
+  readonly linger?: Duration
   /** Stops it. */
   readonly signal?: AbortSignal
 }
@@ -35,9 +38,10 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
     'retention',
     'compact',
     'ttl',
+    'linger',
     'signal',
   ])
-  const { prefix, fromRevision, ttl = '10s', signal, ...wanted } = options
+  const { prefix, fromRevision, ttl = '10s', linger = 0, signal, ...wanted } = options
   checkUserPrefix(prefix)
   checkTopicOptions(wanted)
   if (fromRevision !== undefined) checkWhole('fromRevision', fromRevision, 1)
@@ -55,6 +59,7 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
     access,
     topic,
     fromRevision,
+    lingerMs: durationArgument('linger', linger),
     range: prefixRange(byteStringFromText(prefix)),
     key: `${keys}position`,
   }
