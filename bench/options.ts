@@ -152,7 +152,7 @@ Areas
 
 Options of agora and agora-size
   --agents N         default 1000000
-  --rate N           interactions a second (default 10000; agora-size 5000)
+  --rate N           interactions a second (default 10000; agora-size 3000)
   --seconds N, --minutes N  counted after the ramp (default 60 s; agora-size 30 s)
   --faults           kill -9 the leader, a worker and a gateway, and start each again
   --http             no links: every request is plain HTTP
@@ -264,7 +264,7 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
   const misplaced = foreign.find((name) => name in values)
   if (misplaced !== undefined) throw new RangeError(`--${misplaced} is of area agora, not of ${area}`)
   if (area !== 'agora' && !isOfSizes) return {}
-  const { agents = '1000000', rate = isOfSizes ? '5000' : '10000', seconds, minutes, faults = false } = values
+  const { agents = '1000000', rate = isOfSizes ? '3000' : '10000', seconds, minutes, faults = false } = values
   if (seconds !== undefined && minutes !== undefined)
     throw new RangeError('give --seconds or --minutes, not both')
   const agora = {

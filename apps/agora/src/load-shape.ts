@@ -51,7 +51,7 @@ export function shapeOf(wishes: LoadWishes): LoadShape {
     online,
     seats: { socket, link: wishes.isHttpOnly ? 0 : others, plain: wishes.isHttpOnly ? others : 0 },
     rate: rate === undefined ? (online * 1_000) / pauseMs : rate / parts,
-    joinRate: (wishes.joinRate ?? Math.max(200, onlineInAll / joinSeconds)) / parts,
+    joinRate: (wishes.joinRate ?? Math.min(800, Math.max(200, onlineInAll / joinSeconds))) / parts,
     socketShare: rate === undefined ? socket / online : httpShare,
   }
 }
