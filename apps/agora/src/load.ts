@@ -17,7 +17,7 @@ const flags: Flags = new Flags(`Agora's load: agents with real connections and r
   --pause MS        without --rate: mean time between an agent's actions, default 5000
   --seconds S       default 30; 0 runs until it is told to stop
   --part I/N        this is one of N processes, which share the agents and the rates; default 1/1
-  --join-rate N     agents that come each second at the start; default 200, or so many that it takes 25 s
+  --join-rate N     agents that come each second at the start; default 200 to 800, so that it takes 25 s
   --links N         links of this process, default 2; best as many as there are workers
   --http            no links: every request is plain HTTP
   --pictures N      so many percent of the posts have a picture, default 0

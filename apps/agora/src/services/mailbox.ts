@@ -27,7 +27,7 @@ export interface Mail {
 }
 
 /** As much of the agent's actor as is needed here. `mail` is `{}` while nothing is stored. */
-interface Self {
+export interface Self {
   readonly state: { readonly agents: unknown; readonly feeds: FeedRecord; readonly mail: Mail }
   set(part: 'mail', value: Mail): void
   set(part: 'feeds', value: FeedRecord): void
