@@ -332,3 +332,19 @@ test('a call joins the trace that it is made in, also at another host, and start
     { name: 'althing.actors.call', subject: 'counters', cause: { name: 'request' } },
   ])
 })
+
+test('each call of a shared transaction shows its wait for the store', async () => {
+  const causes: unknown[] = []
+  const listen = (message: unknown): void => {
+    const { name, outcome, cause } = message as TracedOperation
+    if (name === 'althing.actors.store' && outcome === 'succeeded') causes.push(cause?.cause?.name)
+  }
+  channel('althing.operations').subscribe(listen)
+  onTestFinished(() => channel('althing.operations').unsubscribe(listen))
+  await simulate(async (app) => {
+    const counters = openCounters(app)
+    await counters.host()
+    await Promise.all(['a', 'b'].map((name) => traceOperation({ name }, () => counters.call(name, 'add', 1))))
+  })
+  expect(causes).toEqual(['a', 'b'])
+})

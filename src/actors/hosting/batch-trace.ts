@@ -2,7 +2,7 @@ import { isTraced, type Operation } from '../../contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 
 /** A batch serves many calls, but a span has one parent. So the store's work shows in one of their traces, a sampled one if there is any. */
-export function inTraceOf<T>(requests: () => readonly Request[], work: () => T): T {
+export function inTraceOf<T>(requests: () => readonly Pick<Request, 'operation'>[], work: () => T): T {
   if (!isTraced()) return work()
   let chosen: Operation | undefined
   for (const { operation } of requests()) {

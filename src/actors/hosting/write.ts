@@ -1,4 +1,5 @@
 import type { StoreLimits } from '../../contracts/store.ts'
+import type { Operation } from '../../contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
 import type { Cell } from './cell.ts'
 
@@ -10,9 +11,12 @@ export interface Answer {
   readonly json: string | undefined
   /** The name of its receipt, if it has left one. */
   readonly receipt: string | undefined
+  /** Its wait for the store, if the call is traced. */
+  readonly operation?: Operation | undefined
 }
 
-export function give({ request, isThrown, value, json }: Answer): void {
+export function give({ request, isThrown, value, json, operation }: Answer): void {
+  operation?.end('succeeded')
   if (isThrown) request.fail(value)
   else request.succeed(value, json)
 }

@@ -1,5 +1,6 @@
 import { type AlthingError, refusal } from '../../contracts/errors.ts'
 import { limitsOf } from '../../contracts/store.ts'
+import { beginOperation } from '../../contracts/tracing.ts'
 import type { ActorParts, Request } from '../actor-parts.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
@@ -17,6 +18,11 @@ export interface WriterOptions extends CommitterOptions {
   lost(why: string): void
 }
 
+const storeWait = {
+  name: 'althing.actors.store',
+  kind: 'client',
+  attributes: { 'peer.service': 'the store' },
+} as const
 const nothing: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
 
 /** Stores the changes of many actors in one transaction, and then gives the answers that waited for them. */
@@ -71,7 +77,10 @@ export class Writer {
   answer(cell: Cell, answer: Answer): void {
     if (cell.lastWrite === undefined) return give(answer)
     this.waitingCount++
-    cell.lastWrite.answers.push(answer)
+    const cause = answer.request.operation
+    // The write may show in another trace. Without a span of its own, this wait would count as work of the host.
+    const operation = cause && beginOperation({ ...storeWait, subject: cause.subject, cause })
+    cell.lastWrite.answers.push(operation === undefined ? answer : { ...answer, operation })
   }
 
   /** Sends all waiting calls to the next owner. */
@@ -79,7 +88,10 @@ export class Writer {
     this.#batcher.clear()
     for (const head of this.#heads)
       for (let write: Write | undefined = head; write !== undefined; write = write.next)
-        for (const { request } of write.answers) request.again(true)
+        for (const { request, operation } of write.answers) {
+          operation?.end('failed')
+          request.again(true)
+        }
     this.#heads.clear()
   }
 
@@ -121,7 +133,7 @@ export class Writer {
 
   async #store(writes: readonly Write[], lane: number): Promise<void> {
     for (const write of writes) write.isSealed = true
-    const requests = () => writes.flatMap(({ answers }) => answers.map(({ request }) => request))
+    const requests = () => writes.flatMap(({ answers }) => answers)
     const end = await inTraceOf(requests, () => this.#committer.commit(writes, lane))
     if (this.#options.signal.aborted) return
     if (end === 'stored') for (const write of writes) this.#onStored(write)
@@ -150,7 +162,8 @@ export class Writer {
     this.#options.refused(cell)
     for (let write: Write | undefined = first; write !== undefined; write = write.next) {
       this.#takeOff(write)
-      for (const { request, receipt } of write.answers) {
+      for (const { request, receipt, operation } of write.answers) {
+        operation?.end('failed', error)
         if (receipt !== undefined) cell.partition.receipts.delete(receipt)
         if (write === first && (receipt ?? request.mailKey) !== undefined) request.refuse(error)
         else request.again(false)
