@@ -89,10 +89,10 @@ export function findingsOf({ topics }: Althing): Topic<Finding> {
   return topics.topic('agora.findings', { partitions: 1, retention: { time: '1h' } })
 }
 
-/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count a second's posts twice. */
+/** Takes part in the job, until `signal` or a failure. On Kafka and NATS, a crash may count two seconds' posts twice. */
 export async function analysePosts(althing: Althing, signal: AbortSignal): Promise<void> {
   const build = (flow: Flow): void => pipeline(flow, postsOf(althing), findingsOf(althing))
-  const options = { partitions: 1, commitEvery: '1s', memory: '8MiB', delivery: 'at-least-once' } as const
+  const options = { partitions: 1, commitEvery: '2s', memory: '8MiB', delivery: 'at-least-once' } as const
   // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
   await althing.streams.remove('agora', { signal }).catch(() => {})
   const job = await althing.streams.run('agora-posts', build, { ...options, signal })

@@ -5,7 +5,7 @@ import { atFirstUse, type Start } from './service-parts.ts'
 
 const periodMs = 5_000
 /** Each refresh of a cached post costs three writes, so only few posts are worth it. */
-const hotMax = 32
+const hotMax = 8
 const countedMax = 20_000
 
 /** Tells the posts that are read often, in this period of five seconds or the last. */
@@ -36,8 +36,8 @@ export const startHotPosts: Start = ({ althing, agents, background, settings, fi
   background.repeat(async () => heat.nextPeriod(), periodMs)
   const cache = atFirstUse(() =>
     althing.caches.open<string>('agora.posts', {
-      ttl: '3s',
-      staleFor: '3s',
+      ttl: '5s',
+      staleFor: '2s',
       waitTimeout: '250ms',
       load: async (id) => JSON.stringify(await agents.read(id)),
     }),

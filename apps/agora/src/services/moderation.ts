@@ -68,8 +68,11 @@ export const startModeration: Start = (parts) => {
           attempts: 10,
           keepFor: '5m',
         } as const
+        // A task costs several writes, so there is none while no rule can apply.
+        const { blockedWords, reportsToHide } = parts.settings()
+        const isDue = !isHidden && (blockedWords.length > 0 || found.reporters >= reportsToHide)
         // Operators see the reporter and the reason in the task's input.
-        if (!isHidden) await althing.compute.submit('agora.judge', { post, ...found, by, reason }, options)
+        if (isDue) await althing.compute.submit('agora.judge', { post, ...found, by, reason }, options)
         totals.add('reports')
         return { post, reporters: found.reporters }
       },

@@ -42,14 +42,14 @@ describe('the index', () => {
   })
 })
 
-test('a post is hot from its third read until the next period ends, and at most 32 become so', () => {
+test('a post is hot from its third read until the next period ends, and at most 8 become so', () => {
   const heat = new Heat()
   expect([1, 2, 3].map(() => heat.isHot('a', 3))).toEqual([false, false, true])
   heat.nextPeriod()
   expect(heat.isHot('a', 3)).toBe(true)
   heat.nextPeriod()
   expect(heat.isHot('a', 3)).toBe(false)
-  expect(Array.from({ length: 50 }, (_, i) => heat.isHot(`p${i}`, 1)).filter(Boolean)).toHaveLength(32)
+  expect(Array.from({ length: 50 }, (_, i) => heat.isHot(`p${i}`, 1)).filter(Boolean)).toHaveLength(8)
 })
 
 test.each([

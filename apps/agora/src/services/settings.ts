@@ -14,7 +14,7 @@ const settingsForm = z.object({
   /** Agents that get a new digest each minute. */
   digestsPerRun: whole(0, 5_000).default(500),
   /** A post is hot once a worker has been asked for it so often within five seconds. */
-  readsToBeHot: whole(1, 1_000_000).default(25),
+  readsToBeHot: whole(1, 1_000_000).default(100),
 })
 
 export type Settings = z.output<typeof settingsForm>
