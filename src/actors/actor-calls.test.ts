@@ -306,6 +306,7 @@ describe('the store', () => {
       expect(await keysUnder(app.store, '/a')).toEqual([
         '/actors/counters/count/a',
         '/althing/actors/counters/kind',
+        '/althing/actors/counters/parts',
       ])
     })
   })
