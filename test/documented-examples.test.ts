@@ -5,6 +5,7 @@ import { readText, root } from './architecture/source-tree.ts'
 
 /** What each program in docs/examples prints, by the name of its file: the page of docs/blocks that shows it. The README's is in readme.test.ts. */
 const printed: Readonly<Record<string, readonly unknown[][]>> = {
+  actors: [[100], [100]],
   alerts: [[['rules', 'webhook']]],
   barrier: [['all 3 are there'], ['all have left'], ['open']],
   blobs: [[11, 'again'], [['notes/']]],
