@@ -42,7 +42,7 @@ export function FaultsView() {
 }
 
 interface ProcessesProps {
-  readonly kind: ProcessStatus['kind']
+  readonly kind: (typeof kinds)[number]
   readonly onFault: (fault: Fault) => void
 }
 
