@@ -7,9 +7,10 @@ import { run } from './user-folder.ts'
 const allowed = [
   /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md)$/,
   /^dist\/chunks\/([\w-]+\.js|licenses\.txt)$/,
+  /^dist\/wall\/licenses\.txt$/,
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.c?js|(main|-worker|-thread)\.js)$/,
-  /^dist\/(console|lab|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
-  /^dist\/apps\/agora\/(src\/(worker|load|populate)\.js|corpus\/[\w-]+\.txt)$/,
+  /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
+  /^dist\/apps\/agora\/(src\/(worker|load|populate|wall)\.js|corpus\/[\w-]+\.txt)$/,
   /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
   /^deploy\/(Dockerfile|\.dockerignore|compose\.yaml|systemd\/(node\.env|[\w-]+\.(service|timer))|helm\/[\w/.-]+\.(yaml|json|tpl|txt))$/,
   /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
