@@ -77,7 +77,7 @@ test('renewing one headline leaves the date and machine of the other', () => {
   const table = readmeTable(titles, figures, 'en')
   expect(table).toContain('#fair-locks)**: five seconds (2026-01-02) |')
   expect(table).toContain('#queues)**: five seconds (2026-03-04, overloaded machine) |')
-  expect(table).toContain('Node.js 20.1.0 (Fair locks); 1 core (Queues).')
+  expect(table).toContain('Node.js 20.1.0 (Fair locks). Measured on 1 core (Queues).')
 })
 
 test('a failure is shown beside the older figures until a run succeeds', () => {

@@ -91,7 +91,7 @@ function machinesOf(titles: Titles, figures: Figures, words: Words): string {
   const texts = [...byMachine].map(([machine, names]) =>
     byMachine.size === 1 ? machine : machine + words.aside(names.join(words.comma)),
   )
-  return texts.length === 0 ? '' : words.measuredOn(texts.join(words.semicolon))
+  return texts.map((text) => words.measuredOn(text)).join('')
 }
 
 export function machineText({ cores, processor, memoryGiB, node }: Machine, words = english): string {
