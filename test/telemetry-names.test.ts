@@ -54,7 +54,7 @@ describe('spans', () => {
   test("have attributes of OpenTelemetry's conventions, or below `althing.`", () => {
     const tracing = sources.filter((text) => /from '[./\w]*\/(http-)?tracing\.ts'/.test(text)).join('\n')
     const names = found(tracing, /(?:[{,]\s+(?='[^']+':)|operation\.add\()'(\w+\.[\w.-]+)'/g)
-    const form = /^(althing|db|error|http|messaging|network|server|session|url)(\.[a-z]+(_[a-z]+)*)+$/
+    const form = /^(althing|db|error|http|messaging|network|peer|server|session|url)(\.[a-z]+(_[a-z]+)*)+$/
     expect(names).toEqual(expect.arrayContaining(['http.route', 'althing.leader.missing_ms']))
     expect(names.filter((name) => !form.test(name))).toEqual([])
   })

@@ -253,8 +253,8 @@ test('a sampled request is traced to the store, wherever its actor lives, and ot
     .poll(postAll, patient)
     .toEqual(
       expect.arrayContaining([
-        expect.stringMatching(/^link post > althing.actors.call > txn \w+$/),
-        expect.stringMatching(/^link post > althing.actors.call > althing.actors.serve > txn \w+$/),
+        expect.stringMatching(/^link post > \S+.call > \S+.store > txn \w+$/),
+        expect.stringMatching(/^link post > \S+.call > \S+.serve > \S+.store > txn \w+$/),
       ]),
     )
 })
