@@ -29,6 +29,7 @@ const unitFiles = {
     'docs/examples/**/*.test.ts',
     'scripts/**/*.test.ts',
     'test/*.test.ts',
+    'test/promises/*.test.ts',
     'test/architecture/**/*.test.ts',
     'test/compatibility/*.test.ts',
     'test/soak/**/*.test.ts',
