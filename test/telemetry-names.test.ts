@@ -9,7 +9,8 @@ const found = (text: string, pattern: RegExp): string[] =>
 
 describe('metrics', () => {
   // `src/observe/node-metrics.test.ts` shows that the page lists every metric.
-  const listed = found(readText('docs/blocks/metrics.md'), /(?:^\||`,) `althing_([^`]+)/gm)
+  const pages = readText('docs/blocks/metrics.md') + readText('docs/blocks/block-metrics.md')
+  const listed = found(pages, /(?:^\||`,) `althing_([^`]+)/gm)
 
   /** Breaks the rule, but dashboards use it. */
   const released = 'cache_staleness_seconds_max{cache}'

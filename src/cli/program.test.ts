@@ -1,13 +1,11 @@
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
 import { commandLoaders, createProgram, withOverview } from './program.ts'
 
-const page = readFileSync(
-  fileURLToPath(new URL('../../docs/blocks/command-line.md', import.meta.url)),
-  'utf8',
-)
+const page = ['command-line', 'cluster-commands', 'operator-commands', 'block-commands']
+  .map((name) => readFileSync(new URL(`../../docs/blocks/${name}.md`, import.meta.url), 'utf8'))
+  .join('')
 
 /** What every command takes, or every one that talks to a cluster: said once on the page. */
 const common = ['--help', '--version', '--url', '--json']
@@ -74,7 +72,7 @@ test.each([
 /** What several commands share: a section that their rows link to, by its heading. */
 function sectionOf(heading: string): string {
   const found = page.split(/^## /m).find((section) => section.toLowerCase().startsWith(`${heading}\n`))
-  if (found === undefined) throw new Error(`docs/blocks/command-line.md has no section "${heading}"`)
+  if (found === undefined) throw new Error(`the pages of the command have no section "${heading}"`)
   return found
 }
 

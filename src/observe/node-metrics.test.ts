@@ -214,7 +214,7 @@ describe('the metrics of a node', () => {
 
   test('are those that the page lists, no more and no less', async () => {
     const listed = new Set<string>()
-    for (const line of textOf('blocks/metrics.md').split('\n')) {
+    for (const line of metricPages().split('\n')) {
       const cell = /^\| (`.+?) \|/.exec(line)?.[1]
       if (cell === undefined) continue
       for (const [, name] of cell.matchAll(/`(althing_\w+)/g)) listed.add(name as string)
@@ -243,7 +243,7 @@ describe('the metrics of a node', () => {
     }
     const asked = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
     expect(asked.length).toBeGreaterThan(25)
-    const page = textOf('blocks/metrics.md')
+    const page = metricPages()
     const known = await allNames()
     for (const expr of asked) {
       const named = [...expr.matchAll(/\b(althing_\w+?)(?:_bucket)?\b/g)].map(([, name = '']) => name)
@@ -259,3 +259,7 @@ describe('the metrics of a node', () => {
     }
   })
 })
+
+function metricPages(): string {
+  return textOf('blocks/metrics.md') + textOf('blocks/block-metrics.md')
+}
