@@ -1,6 +1,7 @@
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
 import { isAlthingError, refusal } from '../contracts/errors.ts'
 import type { World } from '../contracts/world.ts'
+import { replaceFile } from '../coordination/replace-file.ts'
 import type { IdWindow } from '../protocols/snowflake/sequence.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
 
@@ -70,16 +71,7 @@ export class FixedWorker implements TenureSource {
   }
 
   async #write(directory: string, until: number): Promise<void> {
-    const { disk } = this.#world
-    const file = await disk.open(`${directory}/${markFile}.new`, { create: true })
-    try {
-      await file.truncate(0)
-      await file.writeDurably(0, [bytesFromText(`${until}\n`)])
-    } finally {
-      await file.close()
-    }
-    await disk.rename(`${directory}/${markFile}.new`, `${directory}/${markFile}`)
-    await disk.syncDirectory(directory)
+    await replaceFile(this.#world.disk, `${directory}/${markFile}`, bytesFromText(`${until}\n`))
   }
 }
 

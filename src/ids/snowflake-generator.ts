@@ -121,10 +121,10 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   async nextAsync(options: NextOptions = {}): Promise<bigint> {
     const { world, timing } = this.#parts
+    const timeoutMs = durationArgument('timeout', options.timeout ?? '5s')
     const limit = new WaitLimit()
       .endWith(options.signal)
       .endWith(this.#closing.signal, ({ reason }) => reason)
-    const timeoutMs = durationArgument('timeout', options.timeout ?? '5s')
     let last: AlthingError | undefined
     limit.endAfter(world, timeoutMs, () => idTimedOut(timeoutMs, last))
     try {
@@ -188,9 +188,12 @@ export class TenuredGenerator implements SnowflakeGenerator {
     const usedUntil = this.#usedUntil()
     this.#tenure = undefined
     await Promise.allSettled([this.#claiming, this.#extending])
-    await tenure?.release(usedUntil)
-    await this.#parts.source.close()
-    this.#parts.onClose?.(this)
+    try {
+      await tenure?.release(usedUntil)
+    } finally {
+      await this.#parts.source.close()
+      this.#parts.onClose?.(this)
+    }
   }
 
   #now(): number {

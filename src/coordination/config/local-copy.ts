@@ -3,6 +3,7 @@ import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { Disk } from '../../contracts/world.ts'
+import { folderOf, replaceFile } from '../replace-file.ts'
 import { type ConfigRecord, decodeRecord } from './config-record.ts'
 
 /** What a reader ran last, as the store had it: secrets are sealed in it. */
@@ -64,18 +65,9 @@ export class LocalCopyFile {
   async #write(copy: LocalCopy): Promise<void> {
     const body = jsonBytes(copy)
     const bytes = Buffer.concat([bytesFromText(`${head}${checksum(body)}\n`), body])
-    const folder = this.#path.includes('/') ? this.#path.slice(0, this.#path.lastIndexOf('/')) : '.'
-    const fresh = `${this.#path}.new`
+    const folder = folderOf(this.#path)
     if (folder !== '.') await this.#disk.makeDirectory(folder)
-    const file = await this.#disk.open(fresh, { create: true })
-    try {
-      await file.truncate(0)
-      await file.writeDurably(0, [bytes])
-    } finally {
-      await file.close()
-    }
-    await this.#disk.rename(fresh, this.#path)
-    await this.#disk.syncDirectory(folder)
+    await replaceFile(this.#disk, this.#path, bytes)
   }
 
   #decode(bytes: Uint8Array): LocalCopy {

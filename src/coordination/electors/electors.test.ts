@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { openClusterNode } from '../../engines/cluster/cluster-node.ts'
@@ -6,6 +6,7 @@ import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { ElectionService } from '../election/election.ts'
+import { simulate } from '../test-bed.test-support.ts'
 import { type ElectedTerm, type Elector, type ElectorAlgorithm, electorGuarantees } from './elector-types.ts'
 import { openElector } from './open-elector.ts'
 
@@ -197,4 +198,33 @@ test.each([
   })
   await simulation.runUntil(() => failure !== undefined)
   expect(failure).toMatchObject({ code: 'invalid-argument', message: expect.stringContaining(field) })
+})
+
+describe('the folder of an elector', () => {
+  const alone = (world: World) =>
+    openElector({
+      algorithm: 'bully',
+      world,
+      election: 'test',
+      id: 1,
+      members: [{ id: 1, address: 'app:7500' }],
+      folder: 'election',
+    })
+
+  test('is free again when its state could not be read', () =>
+    simulate(async ({ world }) => {
+      const read = vi.spyOn(world.disk, 'read').mockRejectedValueOnce(new Error('bad sector'))
+      await expect(alone(world)).rejects.toThrow('bad sector')
+      read.mockRestore()
+      await (await alone(world)).close()
+    }))
+
+  test('is not given up while a write to it is under way', () =>
+    simulate(async ({ world }) => {
+      const elector = await alone(world)
+      const campaign = elector.campaign().catch(() => {})
+      await elector.close()
+      expect(await world.disk.list('election')).toContain('state')
+      await campaign
+    }))
 })

@@ -1,4 +1,6 @@
+import { eachWithAnySignal } from '../../base/any-signal.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
+import { sharedAbortController } from '../../base/shared-abort.ts'
 import { AlthingError, asAlthingError, refusal } from '../../contracts/errors.ts'
 import { abortedError, untilAborted } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
@@ -42,9 +44,10 @@ export class MachineElector<Message extends Addressed> implements Elector {
   readonly #parts: MachineElectorParts<Message>
   readonly #leaders = new Conflated<ElectorLeader | undefined>()
   readonly #effects: ElectionEffect<Message>[] = []
-  readonly #ended = createDeferred<void>()
+  readonly #ended = sharedAbortController()
   #transport: ElectionTransport<Message> | undefined
   #isPerforming = false
+  #performing: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
   #waiting: Deferred<ElectedTerm> | undefined
   #held: MachineTerm | undefined
@@ -87,7 +90,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
       this.#fail(asAlthingError(error))
       return
     }
-    void this.#perform()
+    if (!this.#isPerforming) this.#performing = this.#perform()
     this.#setTimer()
   }
 
@@ -112,18 +115,17 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   observe(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectorLeader | undefined> {
-    const seen = new Conflated<ElectorLeader | undefined>()
-    const stop = this.#leaders.subscribe((leader) => seen.set(leader))
-    const end = (): void => {
-      stop()
-      seen.end()
-    }
-    if (this.#end !== undefined || options.signal?.aborted === true) end()
-    else {
-      options.signal?.addEventListener('abort', end, { once: true })
-      this.#ended.promise.then(end, end)
-    }
-    return seen
+    return eachWithAnySignal([options.signal, this.#ended.signal], (over) => {
+      const seen = new Conflated<ElectorLeader | undefined>()
+      const stop = this.#leaders.subscribe((leader) => seen.set(leader))
+      const end = (): void => {
+        stop()
+        seen.end()
+      }
+      if (over.aborted) end()
+      else over.addEventListener('abort', end, { once: true })
+      return seen
+    })
   }
 
   async close(): Promise<void> {
@@ -135,6 +137,8 @@ export class MachineElector<Message extends Addressed> implements Elector {
       this.#fail(refusal('closed', 'the elector was closed'))
     }
     await this.#transport?.close()
+    // The folder is not free for another while a write to it is under way.
+    await this.#performing
     await this.#parts.savedState?.close()
   }
 
@@ -144,7 +148,6 @@ export class MachineElector<Message extends Addressed> implements Elector {
 
   /** Effects are performed one after the other; those that come while a write is under way wait for it. */
   async #perform(): Promise<void> {
-    if (this.#isPerforming) return
     this.#isPerforming = true
     try {
       for (let effect = this.#effects.shift(); effect !== undefined; effect = this.#effects.shift()) {
@@ -231,6 +234,6 @@ export class MachineElector<Message extends Addressed> implements Elector {
     this.#waiting?.reject(error)
     this.#waiting = undefined
     this.#leaders.set(undefined)
-    this.#ended.resolve()
+    this.#ended.abort()
   }
 }

@@ -56,9 +56,8 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
   if (options.algorithm === 'raft' && folder === undefined)
     throw invalidArgument('folder', folder, 'a folder, for raft must not forget its vote')
   const savedState = folder === undefined ? undefined : new SavedState(world, folder)
-  const state = await savedState?.open()
   try {
-    return await openMachine(options, savedState, state)
+    return await openMachine(options, savedState, await savedState?.open())
   } catch (error) {
     await savedState?.close()
     throw error

@@ -1,5 +1,6 @@
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
+import { replaceFile } from '../replace-file.ts'
 
 /** The one durable record of an election machine: a file that is replaced as a whole. One process at a time may have the folder. */
 export class SavedState {
@@ -18,7 +19,7 @@ export class SavedState {
     await disk.makeDirectory(this.#folder)
     this.#lock = await disk.lock(this.#folder)
     try {
-      return await disk.read(this.#path('state'))
+      return await disk.read(`${this.#folder}/state`)
     } catch (error) {
       if (isAlthingError(error, 'not-found')) return undefined
       throw error
@@ -27,17 +28,8 @@ export class SavedState {
 
   /** Durable when it resolves. After a rejection (`disk-failed`) nothing is known of what the disk holds: the elector must end. */
   async save(state: Uint8Array): Promise<void> {
-    const { disk } = this.#world
     try {
-      const file = await disk.open(this.#path('state.new'), { create: true })
-      try {
-        await file.truncate(0)
-        await file.writeDurably(0, [state])
-      } finally {
-        await file.close()
-      }
-      await disk.rename(this.#path('state.new'), this.#path('state'))
-      await disk.syncDirectory(this.#folder)
+      await replaceFile(this.#world.disk, `${this.#folder}/state`, state)
     } catch (cause) {
       throw new AlthingError(
         'disk-failed',
@@ -50,9 +42,5 @@ export class SavedState {
   async close(): Promise<void> {
     await this.#lock?.release()
     this.#lock = undefined
-  }
-
-  #path(name: string): string {
-    return `${this.#folder}/${name}`
   }
 }

@@ -1,0 +1,18 @@
+import type { Disk } from '../contracts/world.ts'
+
+/** After a crash at any point the file holds its former content or `bytes`, whole. Durable when resolved. One writer at a time. */
+export async function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
+  const file = await disk.open(`${path}.new`, { create: true })
+  try {
+    await file.truncate(0)
+    await file.writeDurably(0, [bytes])
+  } finally {
+    await file.close()
+  }
+  await disk.rename(`${path}.new`, path)
+  await disk.syncDirectory(folderOf(path))
+}
+
+export function folderOf(path: string): string {
+  return path.includes('/') ? path.slice(0, path.lastIndexOf('/')) : '.'
+}
