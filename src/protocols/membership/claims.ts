@@ -4,17 +4,12 @@ import { MemberRecord } from './member-record.ts'
 import { Suspicion } from './suspicion.ts'
 import { type Claim, type MemberDetails, type MemberId, membershipLimits } from './types.ts'
 
-/** Times in a row that another process has claimed this member's name, after which it is no leftover of an earlier life. */
-const rivalClaimsMax = 3
-
 /** Takes in what is claimed of members, by others and by this one, and passes on what is news. */
 export class Claims {
   readonly #core: Core
   readonly #rivalAt: (address: string) => void
   /** Members that are met now are known to all others already. */
   isNewHere = false
-  #rivalClaims = 0
-  #rivalSinceMs = 0
 
   /** `rivalAt` hears where another is said to go by this member's name. */
   constructor(core: Core, rivalAt: (address: string) => void) {
@@ -101,22 +96,11 @@ export class Claims {
 
   /** The claim is what this member says. Otherwise it is left over from an earlier life, or there is another that goes by its name. */
   #isOwn({ incarnation, details }: Claim): boolean {
-    const { self, nowMs, options } = this.#core
+    const { self } = this.#core
     if (details === undefined) return true
     if (incarnation === self.incarnation && equalDetails(details, self.details)) return true
-    if (details.address !== self.details.address) {
-      this.#rivalAt(details.address)
-      this.#countRival(details.address, nowMs, options.probeIntervalMs)
-    }
+    if (details.address !== self.details.address) this.#rivalAt(details.address)
     return false
-  }
-
-  #countRival(address: string, nowMs: number, intervalMs: number): void {
-    if (nowMs - this.#rivalSinceMs > 60 * intervalMs) {
-      this.#rivalSinceMs = nowMs
-      this.#rivalClaims = 0
-    }
-    if (++this.#rivalClaims === rivalClaimsMax) this.#core.emit({ type: 'conflict', address, yields: false })
   }
 
   #takeOfStranger(claim: Claim): void {

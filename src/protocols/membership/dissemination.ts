@@ -35,11 +35,6 @@ export class Dissemination {
     this.#bySent[news.sent]?.delete(id)
   }
 
-  /** How often the news about `id` was sent; `undefined`: there is none, or no more. */
-  sentOf(id: MemberId): number | undefined {
-    return this.#news.get(id)?.sent
-  }
-
   /** Claims for one message of at most `bytes`; each is given up after its `limit`th time. */
   take(bytes: number, limit: number, except?: MemberId): Claim[] {
     const taken: News[] = []

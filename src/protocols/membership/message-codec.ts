@@ -19,7 +19,7 @@ import {
  *
  * A receiver passes over what follows the fields that it knows, so that a later version may add some.
  */
-export const membershipVersion = 1
+const membershipVersion = 1
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 

@@ -5,6 +5,8 @@ import type { Life, SwimMessage } from './types.ts'
 const asksMax = 2
 /** Addresses that are remembered; the oldest goes. */
 const addressesMax = 16
+/** So many claims of this member's name within 60 periods are no leftover of an earlier life. */
+const claimsMax = 3
 
 interface Asked {
   seq: number
@@ -28,6 +30,7 @@ export class Namesake {
   #told: { readonly address: string; readonly atMs: number } | undefined
   #life: Life | undefined
   #hasYielded = false
+  #claims = { count: 0, sinceMs: 0 }
 
   constructor(core: Core, nextSeq: () => number) {
     this.#core = core
@@ -39,8 +42,17 @@ export class Namesake {
     return this.#hasYielded
   }
 
-  /** Another is said to go by this name at `address`. Asked at most once in the time for an answer. */
-  ask(address: string): void {
+  /** Another is said to go by this name at `address`. One that goes on claiming it is reported even if it cannot be asked. */
+  claimed(address: string): void {
+    const { nowMs, options } = this.#core
+    this.#ask(address)
+    if (nowMs - this.#claims.sinceMs > 60 * options.probeIntervalMs)
+      this.#claims = { count: 0, sinceMs: nowMs }
+    if (++this.#claims.count === claimsMax) this.#tellOf(address)
+  }
+
+  /** At most once in the time for an answer. */
+  #ask(address: string): void {
     const { nowMs, options, health } = this.#core
     const asked = this.#asked.get(address)
     if (asked !== undefined && nowMs < asked.atMs + options.probeTimeoutMs) return
@@ -61,7 +73,7 @@ export class Namesake {
     if (asked?.isJunior === true) return false
     if (asked !== undefined && asked.unanswered >= asksMax && nowMs >= asked.atMs + options.probeTimeoutMs)
       return false
-    this.ask(address)
+    this.#ask(address)
     return true
   }
 
@@ -81,7 +93,7 @@ export class Namesake {
       // It ends by that answer, and gives none itself.
       if (isBefore(this.#ownLife, message.life)) this.#tellOf(replyTo)
     }
-    this.ask(replyTo)
+    this.#ask(replyTo)
   }
 
   #answered(seq: number, life: Life | undefined, address: string): void {

@@ -139,6 +139,23 @@ describe('another process of the same name', () => {
     expect(swim.step({ type: 'join', addresses: ['x'] }, 2)).toEqual([])
   })
 
+  test.each([
+    ['never answers', undefined],
+    ['has answered', 6],
+  ])('that goes on claiming it and %s is reported once', (_, since) => {
+    const { swim, seq, answer } = asking()
+    const effects = since === undefined ? [] : answer(seq, since)
+    for (let ms = 2; ms < 8; ms++) {
+      const claims = [{ ...alive('me', 10 * ms), details: details('there') }]
+      effects.push(
+        ...swim.step({ type: 'receive', message: { type: 'gossip', from: 'x', claims }, replyTo: 'x' }, ms),
+      )
+    }
+    expect(effects.filter(({ type }) => type === 'conflict')).toEqual([
+      { type: 'conflict', address: 'there', yields: false },
+    ])
+  })
+
   test('that began later does not, and is told when this one began', () => {
     const { swim, seq, answer } = asking()
     expect(answer(seq, 6)).toEqual([{ type: 'conflict', address: 'there', yields: false }])

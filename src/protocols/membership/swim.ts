@@ -57,7 +57,7 @@ export class Swim {
     this.options = validateSwimOptions(withDefaults({ ...swimDefaults, ...times }, options))
     this.#core = new Core(this.options, random, nowMs)
     this.#namesake = new Namesake(this.#core, () => this.#prober.nextSeq())
-    this.#claims = new Claims(this.#core, (address) => this.#namesake.ask(address))
+    this.#claims = new Claims(this.#core, (address) => this.#namesake.claimed(address))
     this.#prober = new Prober(this.#core, this.#claims)
     this.#relays = new Relays(this.#core)
     this.#sync = new StateSync(this.#core, this.#claims, this.#namesake)

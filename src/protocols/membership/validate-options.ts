@@ -32,7 +32,7 @@ export function validateSwimOptions(options: SwimOptions): SwimOptions {
 }
 
 /** Throws `invalid-argument`. */
-export function checkMemberId(id: string): void {
+function checkMemberId(id: string): void {
   text('id', id, 1, idBytesMax)
 }
 
