@@ -1,5 +1,4 @@
 import { backoffMs } from '../base/backoff.ts'
-import { textFromBytes } from '../base/bytes.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
@@ -14,8 +13,8 @@ import { deleteKey, isAbsent, putJson, recordIn } from '../coordination/key-oper
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import { checkedName } from '../coordination/names.ts'
-import { boundedJson } from '../messaging/bounded-json.ts'
 import { digestOf } from './digest.ts'
+import { jsonText } from './json-text.ts'
 import { transactionsPrefix, valueIn } from './sagas/saga-record.ts'
 
 export interface OnceOptions {
@@ -152,7 +151,7 @@ async function giveUp(lease: KeptLease, error: unknown): Promise<never> {
 /** Work whose answer cannot be kept must still not run again. */
 function answerOf(result: unknown): Omit<Entry, 'request'> {
   try {
-    return { answer: textFromBytes(boundedJson('its answer', result, answerBytesMax)) }
+    return { answer: jsonText('its answer', result, answerBytesMax) }
   } catch (error) {
     return { problem: errorText(error) }
   }

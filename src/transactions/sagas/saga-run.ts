@@ -1,6 +1,5 @@
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { backoffMs } from '../../base/backoff.ts'
-import { textFromBytes } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
@@ -8,9 +7,9 @@ import { traceOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import type { Fence } from '../../coordination/fencing.ts'
 import { checkedName, keySegment, nameOfSegment, wholeNumber } from '../../coordination/names.ts'
-import { boundedJson } from '../../messaging/bounded-json.ts'
 import { reject, wishOf } from '../../messaging/queues/job-errors.ts'
 import { failureText } from '../../base/failure-text.ts'
+import { jsonText } from '../json-text.ts'
 import { withinTime } from '../within-time.ts'
 import { Branches } from './branches.ts'
 import type { Journal } from './journal.ts'
@@ -202,9 +201,7 @@ export class SagaRun implements Saga {
   async #callBody(): Promise<string | undefined> {
     this.#goesOn()
     try {
-      return textFromBytes(
-        boundedJson('result', await this.#definition.body(this, valueIn(this.record.input)), valueBytesMax),
-      )
+      return jsonText('result', await this.#definition.body(this, valueIn(this.record.input)), valueBytesMax)
     } catch (error) {
       if (this.record.isFinal === true) this.record.parked ??= shortText(error)
       else this.turnBack(shortText(error))
@@ -296,8 +293,10 @@ export class SagaRun implements Saga {
   #finish(step: StepRecord, result: unknown): void {
     try {
       const usedBytes = Buffer.byteLength(JSON.stringify(this.record.steps.map((each) => each.result)))
-      step.result = textFromBytes(
-        boundedJson('its result', result, Math.max(0, Math.min(valueBytesMax, resultsBytesMax - usedBytes))),
+      step.result = jsonText(
+        'its result',
+        result,
+        Math.max(0, Math.min(valueBytesMax, resultsBytesMax - usedBytes)),
       )
       step.state = 'done'
     } catch (error) {

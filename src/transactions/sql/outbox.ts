@@ -1,9 +1,8 @@
-import { textFromBytes } from '../../base/bytes.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
-import { boundedJson } from '../../messaging/bounded-json.ts'
 import { currentTraceparent } from '../../messaging/message.ts'
 import { digestOf } from '../digest.ts'
+import { jsonText } from '../json-text.ts'
 import type { OutboxMessage, OutboxRow, RelayOptions } from './relay.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
@@ -53,7 +52,7 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    const text = textFromBytes(boundedJson('data', message))
+    const text = jsonText('data', message)
     await table.query(
       connection,
       'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
