@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import type { OutputUnit, Schema, Validator } from '@cfworker/json-schema'
 import { errorText } from '../../base/error-text.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import type { JsonValue } from '../../base/json-value.ts'
 import { jsonValue } from './json-value.ts'
 import { isRiskyPattern } from './pattern-risk.ts'
@@ -108,10 +108,11 @@ export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema 
   const { length } = JSON.stringify(root)
   if (length > schemaCharsMax)
     throw invalidArgument('schema', `${length} characters`, `at most ${schemaCharsMax}`)
-  checkParts('schema', root, root)
   try {
+    checkParts('schema', root, root)
     new JsonSchemaCheck(root).issues({})
   } catch (cause) {
+    if (isAlthingError(cause)) throw cause
     const problem = errorText(cause)
     throw invalidArgument('schema', problem, 'a JSON Schema that can be used')
   }

@@ -30,7 +30,7 @@ describe('a guarded HTTP resource', () => {
     }
   })
 
-  test('answers 428 to a request without a header, and 400 to one that is not ours', async () => {
+  test('answers 428 to a request without a header, 400 to one that is not ours, and 412 to a stale one', async () => {
     const guard = new HttpGuard()
     expect(await guard.check('x', undefined)).toMatchObject({ isAdmitted: false, status: 428 })
     const many = Array.from({ length: liveMax + 1 }, (_, i) => i + 1).join(',')
@@ -52,7 +52,8 @@ describe('a guarded HTTP resource', () => {
     for (const header of bad) {
       expect([header, await guard.check('x', header)]).toMatchObject([header, { status: 400 }])
     }
-    expect(await guard.check('x', 'token=1')).toMatchObject({ isAdmitted: true })
+    expect(await guard.check('x', 'token=2')).toMatchObject({ isAdmitted: true })
+    expect(await guard.check('x', 'token=1')).toMatchObject({ status: 412 })
   })
 
   test('takes a memory of its caller, which says no by false or by stale-token, and fails as it fails', async () => {

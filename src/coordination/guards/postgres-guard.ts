@@ -31,7 +31,7 @@ export class PostgresGuard {
       .join('.')
   }
 
-  /** For a migration, or the start of a program. Two at the same time do no harm. */
+  /** For a migration. Of two that create the table at the same moment, PostgreSQL may fail one. */
   get createTable(): string {
     return (
       `CREATE TABLE IF NOT EXISTS ${this.#table} (resource text PRIMARY KEY, exclusive bigint NOT NULL DEFAULT 0, ` +

@@ -1,6 +1,6 @@
-import { textFromBytes, prefixRange } from '../../base/bytes.ts'
+import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
-import { jsonBytes } from '../../base/json-bytes.ts'
+import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions, Compare, KeyValue, Operation, ReadOptions } from '../../contracts/store.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
@@ -186,7 +186,7 @@ function latchOf(name: string, kv: KeyValue | undefined): LatchState {
 }
 
 function decode(kv: KeyValue): LatchState {
-  const state = JSON.parse(textFromBytes(kv.value)) as Partial<LatchState> | null
+  const state = objectFromBytes<LatchState>(kv.value)
   if (typeof state?.count === 'number' && typeof state.initial === 'number') return state as LatchState
   throw refusal('corrupt', `${kv.key} is no latch`, { key: kv.key })
 }

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { eachWithAnySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
@@ -81,7 +82,7 @@ export class Tree extends Service {
     options: CreateOptions & CallOptions = {},
   ): Promise<string> {
     const { signal, timeoutMs, ...rest } = options
-    const [result] = await this.multi([{ op: 'create', path, data, ...rest }], callOf({ signal, timeoutMs }))
+    const [result] = await this.multi([{ op: 'create', path, data, ...rest }], { signal, timeoutMs })
     return result?.path as string
   }
 
@@ -261,7 +262,7 @@ function stepOf(operation: TreeOperation): CommittedStep {
   const { path, version } = operation
   checkPath(path)
   if (version !== undefined) wholeNumber('version', version, 0, Number.MAX_SAFE_INTEGER)
-  if (operation.op === 'set') return { op: 'set', path, version, data: operation.data }
+  if (operation.op === 'set') return { op: 'set', path, version, data: checkedData(operation.data) }
   if (operation.op === 'delete' || operation.op === 'check') return { op: operation.op, path, version }
   throw invalidArgument('op', (operation as { op: unknown }).op, 'create, set, delete or check')
 }
@@ -270,6 +271,7 @@ function creationOf(operation: Extract<TreeOperation, { op: 'create' }>): Commit
   const { path, data, kind = 'persistent', sequential = false, session, ttl } = operation
   // The number may be the whole name, as in `/queue/`.
   checkPath(sequential && typeof path === 'string' && path.endsWith('/') ? `${path}0` : path)
+  if (data !== undefined) checkedData(data)
   if (path === '/' && !sequential) throw invalidArgument('path', path, 'one below the root')
   if (!nodeKinds.includes(kind)) throw invalidArgument('kind', kind, nodeKinds.join(', '))
   if ((kind === 'ephemeral') !== (session !== undefined))
@@ -290,12 +292,7 @@ function versionOf(version: number | undefined): { readonly version?: number } {
   return version === undefined || version === -1 ? {} : { version }
 }
 
-function callOf({
-  signal,
-  timeoutMs,
-}: {
-  signal: AbortSignal | undefined
-  timeoutMs: number | undefined
-}): CallOptions {
-  return { signal, timeoutMs }
+function checkedData(data: Uint8Array): Uint8Array {
+  if (data === null || types.isUint8Array(data)) return data
+  throw invalidArgument('data', typeof data, 'bytes (a Uint8Array)')
 }
