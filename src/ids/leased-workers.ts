@@ -5,6 +5,7 @@ import type { World } from '../contracts/world.ts'
 import { putJson, writtenAt } from '../coordination/key-operations.ts'
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
+import { releaseQuietly } from '../coordination/leases/release-quietly.ts'
 import { readWholeRange } from '../coordination/range-pages.ts'
 import { LeasedWorker, nonceOf, revisionOfMark } from './leased-worker.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
@@ -57,23 +58,12 @@ export class LeasedWorkers implements TenureSource {
       }
       throw this.#noneFree()
     } catch (error) {
-      await this.#drop(lease)
+      await releaseQuietly(this.#options.world, lease)
       throw error
     }
   }
 
   async close(): Promise<void> {}
-
-  async #drop(lease: KeptLease): Promise<void> {
-    try {
-      await lease.release()
-    } catch (error) {
-      this.#options.world.logger.log('debug', 'the lease of a claim that failed ends by itself', {
-        lease: lease.id,
-        error: String(error),
-      })
-    }
-  }
 
   async #free(options?: CallOptions): Promise<readonly Candidate[]> {
     const { store, keys, datacentre, workers } = this.#options

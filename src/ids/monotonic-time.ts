@@ -5,7 +5,7 @@ import type { Clock } from '../contracts/world.ts'
 export type OnUuidClockBack = 'borrow' | 'restart' | 'throw'
 
 /** 2^48 - 1: the last millisecond that UUID version 7 and ULID can say, in the year 10889. */
-export const uuidTimeMax = 2 ** 48 - 1
+const uuidTimeMax = 2 ** 48 - 1
 
 /** Milliseconds that never go back, unless that is asked for. */
 export class MonotonicTime {

@@ -33,7 +33,7 @@ export interface BreakerRules {
   readonly quorum?: number
 }
 
-export const breakerDefaults = {
+const breakerDefaults = {
   failureRate: 0.5,
   slowRate: 0.8,
   callsMin: 10,

@@ -22,7 +22,7 @@ export interface RetryRules {
   readonly budgetPerSecond?: number
 }
 
-export const retryDefaults = {
+const retryDefaults = {
   attempts: 3,
   pause: '100ms',
   pauseMax: '10s',

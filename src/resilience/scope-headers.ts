@@ -3,9 +3,9 @@ import { formatTraceparent } from '../contracts/trace-context.ts'
 import type { CallScope } from './call-scope.ts'
 
 /** Milliseconds that are left when the request is sent: the clocks of two machines differ, so no time of day. */
-export const deadlineHeader = 'althing-deadline-ms'
+const deadlineHeader = 'althing-deadline-ms'
 /** Retries that all calls on behalf of the request may still make. */
-export const retriesHeader = 'althing-retries-left'
+const retriesHeader = 'althing-retries-left'
 
 /** What a request says of its scope, as milliseconds left and retries left. `Infinity` where it says nothing that can be read. */
 export function limitsInHeaders(headers: HttpHeaders): {

@@ -12,7 +12,7 @@ import type { JsonValue } from '../../base/json-value.ts'
  *     /althing/config/history/SCOPE/VERSION        each version whole, of the last hundred
  *     /althing/config/instances/SERVICE/ID/RANDOM  what one reader runs, on its lease
  */
-export const configPrefix: ByteString = '/althing/config/'
+const configPrefix: ByteString = '/althing/config/'
 const currentPrefix = `${configPrefix}current/`
 const historyPrefix = `${configPrefix}history/`
 const instancesPrefix = `${configPrefix}instances/`

@@ -12,7 +12,7 @@ import type { CronActive, CronRun, CronRunKind } from './cron-types.ts'
 export const stopGraceMs = 10_000
 const textCharsMax = 1_000
 
-export class CronRunHandle extends RightHandle implements CronRun {
+class CronRunHandle extends RightHandle implements CronRun {
   readonly name: string
   readonly signal: AbortSignal
   readonly #active: CronActive

@@ -14,7 +14,7 @@ import type { CheckSpec } from './check-types.ts'
 import { decodeInstanceEntry, idOfKey, serviceOfKey, servicesPrefix } from './instance-entry.ts'
 
 /** Whoever leads this election runs the checks. */
-export const checkDutyElection = 'althing/health-checks'
+const checkDutyElection = 'althing/health-checks'
 
 const dutyTtl = '10s'
 const retryMs = 1_000

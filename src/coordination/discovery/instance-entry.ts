@@ -4,6 +4,7 @@ import { withDefaults } from '../../base/with-defaults.ts'
 import { hostPortForm, parseHostPort } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { KeyValue } from '../../contracts/store.ts'
+import { shortText } from '../names.ts'
 import type { CheckSpec } from './check-types.ts'
 import type {
   InstanceHealth,
@@ -64,8 +65,8 @@ export function describeInstance(
   const { address, zone = instanceDefaults.zone, version = instanceDefaults.version, metadata = {} } = given
   const weight = given.weight ?? instanceDefaults.weight
   checkAddress(address)
-  checkText('zone', zone, 0, 256)
-  checkText('version', version, 0, 256)
+  shortText('zone', zone, 256)
+  shortText('version', version, 256)
   if (!Number.isFinite(weight) || weight < 0 || weight > 10_000) {
     throw invalidArgument('weight', weight, 'a number from 0 to 10000')
   }
@@ -132,12 +133,6 @@ function checkAddress(address: string): void {
     !URL.canParse(`http://${address}`)
   )
     throw invalidArgument('address', address, hostPortForm)
-}
-
-function checkText(field: string, text: string, charsMin: number, charsMax: number): void {
-  if (typeof text !== 'string' || text.length < charsMin || text.length > charsMax) {
-    throw invalidArgument(field, text, `${charsMin}..${charsMax} characters`)
-  }
 }
 
 function checkMetadata(metadata: Readonly<Record<string, string>>): void {

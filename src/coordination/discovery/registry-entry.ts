@@ -3,9 +3,10 @@ import type { KeyValue, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { ExclusiveHold } from '../exclusive-hold.ts'
 import { fenceCompare } from '../fencing.ts'
+import { releaseQuietly } from '../leases/release-quietly.ts'
 import { decodeInstanceEntry, instanceKey } from './instance-entry.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
-import type { LeaseShare, SharedLeases } from './shared-leases.ts'
+import type { SharedLeases } from './shared-leases.ts'
 
 export interface RegistryDependencies {
   readonly store: Store
@@ -59,7 +60,7 @@ export async function enterRegistry(
     }
     throw taken(dependencies)
   } catch (error) {
-    await leave(world, lease)
+    await releaseQuietly(world, lease)
     throw error
   }
 }
@@ -78,14 +79,6 @@ async function removeFormer(
     compare: [fenceCompare({ key: existing.key, token: existing.createRevision })],
     then: [{ op: 'delete', key: existing.key }],
   })
-}
-
-async function leave(world: World, lease: LeaseShare): Promise<void> {
-  try {
-    await lease.release({ timeoutMs: 1_000 })
-  } catch (error) {
-    world.logger.log('debug', 'a registration that failed is left to its lease', { error: String(error) })
-  }
 }
 
 function taken({ service, id }: RegistryDependencies): AlthingError {

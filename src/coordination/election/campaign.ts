@@ -3,6 +3,7 @@ import type { KeyValue, Store } from '../../contracts/store.ts'
 import { abortedError, pause, untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { createDeferred } from '../../base/deferred.ts'
+import { releaseQuietly } from '../leases/release-quietly.ts'
 import {
   type ElectionEntry,
   type ElectionKeys,
@@ -26,7 +27,6 @@ export interface CampaignRequest {
 }
 
 const retryMs = 500
-const cleanupTimeoutMs = 1_000
 
 /**
  * One candidate's campaign. It sees the whole election, and takes the seat when it is free and its turn. When its
@@ -83,7 +83,7 @@ export class Campaign {
       hold = await this.#waitForTurn(lease, own)
       return hold
     } finally {
-      if (hold === undefined) await this.#leave(lease)
+      if (hold === undefined) await releaseQuietly(this.#world, lease)
     }
   }
 
@@ -152,14 +152,6 @@ export class Campaign {
       lease,
       what: `the leadership of "${election}"`,
     })
-  }
-
-  async #leave(lease: KeptLease): Promise<void> {
-    try {
-      await lease.release({ timeoutMs: cleanupTimeoutMs })
-    } catch (error) {
-      this.#world.logger.log('debug', 'a candidacy is left to its lease', { error: String(error) })
-    }
   }
 
   #entry(): ElectionEntry {

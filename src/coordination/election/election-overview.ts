@@ -6,7 +6,7 @@ import { candidateOf, electionKeys, electionView, leaderOf } from './election-vi
 import { nameOfSegment } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 
-export const electionsPrefix = '/althing/elections/'
+const electionsPrefix = '/althing/elections/'
 
 export interface ElectionOverview {
   readonly name: string

@@ -39,7 +39,7 @@ export function agoMs(thenMs: number, nowMs: number): string {
   return formatDurationMs(Math.max(0, nowMs - thenMs))
 }
 
-export function holderFacts(holder: Party, nowMs: number): string[] {
+function holderFacts(holder: Party, nowMs: number): string[] {
   const { token, ttlMs, heldSinceMs, sinceRenewalMs, endsInMs } = holder
   const facts = [`token ${token}, ttl ${formatDurationMs(ttlMs)}`]
   if (heldSinceMs !== undefined) facts.push(`held for ${agoMs(heldSinceMs, nowMs)}`)

@@ -3,6 +3,7 @@ import type { Duration } from '../../base/duration.ts'
 import { isAlthingError, withOutcome } from '../../contracts/errors.ts'
 import type { Requirements } from '../guarantees.ts'
 import type { KeptLease } from '../leases/kept-lease.ts'
+import { releaseQuietly } from '../leases/release-quietly.ts'
 import { keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
 import { Service, type ServiceOptions } from '../service.ts'
 import { type WaitOptions, waitLimit } from './call-limit.ts'
@@ -65,7 +66,7 @@ export class Barriers extends Service {
   async wait(name: string, options: BarrierOptions): Promise<Passage> {
     const { passage, gathering, lease } = await this.#gather(name, false, options)
     gathering.close()
-    await this.#releaseQuietly(lease)
+    await releaseQuietly(this.world, lease)
     return passage
   }
 
@@ -117,20 +118,11 @@ export class Barriers extends Service {
         return { passage: await gathering.untilAllAreThere(limit), gathering, lease }
       } catch (error) {
         gathering.close()
-        await this.#releaseQuietly(lease)
+        await releaseQuietly(this.world, lease)
         throw isAlthingError(error) ? withOutcome(error, 'none') : error
       }
     } finally {
       limit.dispose()
-    }
-  }
-
-  /** The wait is over, whether the store can be told or not; its lease tells it in the end. */
-  async #releaseQuietly(lease: KeptLease): Promise<void> {
-    try {
-      await lease.release({ timeoutMs: 1_000 })
-    } catch (error) {
-      this.world.logger.log('debug', 'a place at a barrier is left to its lease', { error: String(error) })
     }
   }
 }

@@ -10,7 +10,7 @@ export interface WaitOptions {
   readonly signal?: AbortSignal
 }
 
-export const waitDefaults = { waitTimeout: '1m' } as const
+const waitDefaults = { waitTimeout: '1m' } as const
 
 /** Ends a wait: by its time, its signal, or the closing of its service. */
 export function waitLimit(world: World, what: string, options: WaitOptions, closing: AbortSignal): WaitLimit {

@@ -148,7 +148,7 @@ function limitsConflict(what: string, name: string, stated: number, theirs: numb
   )
 }
 
-export function noLimit(what: string, name: string): AlthingError {
+function noLimit(what: string, name: string): AlthingError {
   return refusal(
     'not-found',
     `${what} has no limit: say one (limit), or set it for all with setLimit("${name}", ...)`,

@@ -1,6 +1,6 @@
 import { invalidArgument } from '../../contracts/errors.ts'
 
-export const nodeNameCharsMax = 256
+const nodeNameCharsMax = 256
 
 /** Throws `invalid-argument` unless the name has 1..256 characters of well-formed text. */
 export function checkNodeName(field: string, name: string): string {

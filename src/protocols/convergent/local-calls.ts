@@ -16,7 +16,7 @@ export interface Page {
 }
 
 /** A put that would leave more siblings beside itself is refused ... */
-export const siblingsMax = 32
+const siblingsMax = 32
 /** ... or more bytes of them. */
 const siblingBytesMax = storeLimits.valueBytesMax
 

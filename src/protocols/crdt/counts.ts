@@ -6,7 +6,7 @@ export type Counts = ReadonlyMap<string, bigint>
 /** Bits of one replica's count on the wire: far beyond what can be counted by ones. */
 export const countBitsMax = 128
 /** Bytes of UTF-8 aside, what a name may have. */
-export const replicaCharsMax = 256
+const replicaCharsMax = 256
 
 /** Takes the greater of each entry. Returns the entries of `into` that grew. */
 export function mergeCounts(into: Map<string, bigint>, from: Counts): Map<string, bigint> {

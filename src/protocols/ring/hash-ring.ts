@@ -12,7 +12,7 @@ export interface HashRingOptions {
 export const hashRingDefaults = { virtualNodes: 2_000, loadFactor: 1.25 } as const
 
 /** 2^20: a point packs its hash (32 bits) and its member's index (20 bits) into one double's 52 exact bits. */
-export const ringMembersMax = 2 ** 20
+const ringMembersMax = 2 ** 20
 
 /**
  * The ring is looked at from 2^18 places, so a table of their owners answers a lookup: small enough for a processor's cache. The same for every ring: a number that

@@ -14,7 +14,7 @@ export const shortMs = 15 * 60_000
 export const longMs = 30 * 60_000
 
 /** The next segment is asked for when this share of the present one has been used (Leaf: when less than 90 % is left). */
-export const prefetchShare = 0.1
+const prefetchShare = 0.1
 
 /**
  * Two segments of ids, one in use and one to follow, as a pure machine (Meituan-Dianping Leaf, segment mode, 2017). The size of the next one

@@ -32,7 +32,7 @@ export interface ServiceClientOptions {
   readonly balancer?: BalancerOptions
 }
 
-export const callDefaults = {
+const callDefaults = {
   deadline: '10s',
   timeout: '5s',
   retry: {},

@@ -2,7 +2,7 @@ import { objectFromBytes } from '../../base/json-bytes.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { keySegment } from '../../coordination/names.ts'
 
-export const breakersPrefix = '/althing/resilience/breakers/'
+const breakersPrefix = '/althing/resilience/breakers/'
 
 /** Where instances speak about one dependency. */
 export class BreakerKeys {

@@ -4,7 +4,6 @@ import { isAlthingError } from '../../contracts/errors.ts'
 import type { CallOptions, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { ConfigService } from '../../coordination/config/config.ts'
-import type { SecretKeys } from '../../coordination/config/secret-box.ts'
 import { readWholeRange } from '../../coordination/range-pages.ts'
 import {
   type Forced,
@@ -61,10 +60,10 @@ export class PolicyOverview {
   readonly #world: World
   readonly #config: ConfigService
 
-  constructor(store: Store, world: World, secrets?: SecretKeys) {
+  constructor(store: Store, world: World) {
     this.#store = store
     this.#world = world
-    this.#config = new ConfigService({ store, world, ...(secrets === undefined ? {} : { secrets }) })
+    this.#config = new ConfigService({ store, world })
   }
 
   /** By name: those that an instance has open, and those on which an operator's order stands. */

@@ -51,7 +51,7 @@ const retryMs = 500
 /** A decision that nobody renews leaves the store. */
 const decisionMsMin = 20_000
 /** After the dependency has come back, calls grow from a tenth to all within this time. */
-export const readmitMs = 2_000
+const readmitMs = 2_000
 
 /**
  * Makes the breaker of this instance act with those of the others. Each tells in the store that it calls the dependency, and whether its own breaker sees failure. When enough of them do, one writes
