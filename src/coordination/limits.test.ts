@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { bytesFromText } from '../base/bytes.ts'
 import { ConfigService } from './config/config.ts'
 import { CronService } from './cron/cron.ts'
@@ -165,6 +165,21 @@ test('a ttl has at least 100 ms', () =>
     const locks = new LockService(app)
     await locks.acquire('a', { ttl: 100 })
     await expect(locks.acquire('b', { ttl: 99 })).rejects.toMatchObject({ code: 'invalid-argument' })
+  }))
+
+test('without contention, an acquire costs one or two writes, and a release one', () =>
+  simulate(async (app) => {
+    const writes = (['txn', 'grantLease', 'revokeLease'] as const).map((call) => vi.spyOn(app.store, call))
+    const locks = new LockService(app)
+    const counts: number[] = []
+    const count = () => counts.push(writes.reduce((sum, { mock }) => sum + mock.calls.splice(0).length, 0))
+    for (const name of ['a', 'b']) {
+      const lock = await locks.acquire(name)
+      count()
+      await lock.release()
+      count()
+    }
+    expect(counts).toEqual([2, 1, 1, 1])
   }))
 
 test('a barrier opens for 100 parties, and takes no more', () =>
