@@ -216,8 +216,8 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'session-saved-without-its-fence',
     file: 'traffic/sessions/session-store.ts',
-    find: `compare: [fenceCompare(fence)],
-      then: [await this.#put(id, value)],`,
+    find: `compare: [fenceCompare(ownership.fence)],
+        then: [await this.#put(id, value)],`,
     replace: 'then: [await this.#put(id, value)],',
     source: 'a worker that lost the session overwrites what the next one has saved',
     recipe: 'sessions',

@@ -184,7 +184,8 @@ export class LiveSession<State> implements Session<State> {
     const { number, data } = frame
     // Sent again, as the client could not know that it came.
     if (number <= this.#arrived) return
-    const characters = JSON.stringify(data).length
+    const characters = jsonLength(data)
+    if (characters === undefined) return this.#link?.close('refused', 'a message is nested too deeply')
     const { messages, characters: charactersMax } = inFlightMax
     const isTooMuch = this.#waiting.length >= messages || this.#waitingCharacters > charactersMax
     if (number !== this.#arrived + 1 || isTooMuch)
@@ -275,5 +276,14 @@ export class LiveSession<State> implements Session<State> {
     this.#safe = received
     this.tell()
     this.#release(sent)
+  }
+}
+
+/** `undefined` for a value that `JSON.parse` could read, but that is too deep to be written. */
+function jsonLength(data: unknown): number | undefined {
+  try {
+    return JSON.stringify(data).length
+  } catch {
+    return undefined
   }
 }

@@ -17,7 +17,7 @@ export const messageCharactersMax = 65_536
 export const inFlightMax = { messages: 100, characters: 262_144 } as const
 
 /** What a frame has around its message. */
-export const frameCharactersMax = messageCharactersMax + 256
+const frameCharactersMax = messageCharactersMax + 256
 
 /** Why a connection was closed. Both sides know them; the client tries again after any other code. */
 export const closeCodes = {

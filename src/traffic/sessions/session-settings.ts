@@ -4,7 +4,7 @@ import { invalidArgument } from '../../contracts/errors.ts'
 import { leaseTtlMs, wholeNumber } from '../../coordination/names.ts'
 import type { SessionsOptions } from './session-types.ts'
 
-export const sessionDefaults = {
+const sessionDefaults = {
   durable: false,
   keepFor: '2m',
   unreceivedMax: 1_000,

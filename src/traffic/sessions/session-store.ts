@@ -1,7 +1,8 @@
 import { anySignal } from '../../base/any-signal.ts'
 import { equalBytes } from '../../base/bytes.ts'
+import { errorText } from '../../base/error-text.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
-import { isAlthingError, refusal } from '../../contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
 import { retry } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
@@ -80,7 +81,7 @@ export class SessionStore {
 
   /** A new session. Rejects when the store cannot be reached. */
   async begin(id: string, user: string | undefined, record: SessionRecord | undefined): Promise<Ownership> {
-    const writes = record === undefined ? [] : [await this.#put(id, jsonBytes(record))]
+    const writes = record === undefined ? [] : [await this.#put(id, recordBytes(record))]
     const owned = await this.#own(id, user, [], writes)
     if (owned === undefined) throw refusal('conflict', 'there is a session with this id', { session: id })
     return owned
@@ -103,21 +104,26 @@ export class SessionStore {
   }
 
   /** False when the session is not this worker's any more. */
-  async save(id: string, { fence }: Ownership, record: SessionRecord): Promise<boolean> {
-    const value = jsonBytes(record)
-    const reply = await this.#txn(async () => ({
-      compare: [fenceCompare(fence)],
-      then: [await this.#put(id, value)],
-    }))
-    return reply.succeeded
+  async save(id: string, ownership: Ownership, record: SessionRecord): Promise<boolean> {
+    try {
+      const value = recordBytes(record)
+      const reply = await this.#txn(async () => ({
+        compare: [fenceCompare(ownership.fence)],
+        then: [await this.#put(id, value)],
+      }))
+      return reply.succeeded
+    } catch (error) {
+      if (isUnstorable(error)) await this.end(id, ownership)
+      throw error
+    }
   }
 
   /** Leaves the session to whoever takes it first. False when it was not this worker's any more. */
   async release(id: string, { fence, share }: Ownership, record: SessionRecord): Promise<boolean> {
     const { keys, worker } = this.#parts
-    const value = jsonBytes(record)
     let isClean = false
     try {
+      const value = recordBytes(record)
       const reply = await this.#txn(async () => ({
         compare: [fenceCompare(fence)],
         then: [
@@ -133,6 +139,9 @@ export class SessionStore {
       const [found] = reply.replies
       const kv = found?.op === 'range' ? found.kvs[0] : undefined
       return kv !== undefined && equalBytes(kv.value, value)
+    } catch (error) {
+      if (isUnstorable(error)) await this.end(id, { fence, share })
+      throw error
     } finally {
       // The owner's key may still be there: it is taken away later.
       if (isClean) share.giveBack()
@@ -227,6 +236,20 @@ export class SessionStore {
       },
     })
   }
+}
+
+/** Throws `invalid-argument`. */
+function recordBytes(record: SessionRecord): Uint8Array {
+  try {
+    return jsonBytes(record)
+  } catch (error) {
+    throw invalidArgument('state', errorText(error), 'JSON')
+  }
+}
+
+/** Such a session must end. From an older record, its client would repeat the same message and fail again, for ever. */
+function isUnstorable(error: unknown): boolean {
+  return isAlthingError(error, 'too-large') || isAlthingError(error, 'invalid-argument')
 }
 
 function placed<Name extends 'owner' | 'record'>(name: Name, kv: KeyValue | undefined): SessionPlace {

@@ -269,6 +269,66 @@ describe('sessions', () => {
   })
 })
 
+describe('limits', () => {
+  test('a message has 65,536 characters as JSON, and 262,144 or 1,000 messages wait for a client', async () => {
+    const worker = (await openStore()).sessions.open('chat', counting)
+    const entrance = await Entrance.open(worker)
+    await Promise.all([entrance.openPlainly(), entrance.openPlainly()])
+    const [long, many] = worker
+    const refusedAs = (code: string) => expect.objectContaining({ code })
+    expect(() => long?.send('x'.repeat(65_535))).toThrow(refusedAs('too-large'))
+    for (let n = 0; n < 4; n++) long?.send('x'.repeat(65_534))
+    for (let n = 0; n < 1_000; n++) many?.send(n)
+    for (const session of worker) expect(() => session.send(1)).toThrow(refusedAs('overloaded'))
+  })
+
+  test('a full worker takes no new session and none of another worker, but resumes its own', async () => {
+    const { sessions } = await openStore()
+    const entrance = await Entrance.open(sessions.open('chat', counting))
+    const foreign = await entrance.openPlainly()
+    entrance.worker = sessions.open('chat', { ...counting, sessionsMax: 1 })
+    const own = await entrance.openPlainly()
+    for (const session of [undefined, foreign.secret]) {
+      const { socket, frames, closed } = await entrance.connectPlainly()
+      socket.send(JSON.stringify({ type: 'open', version: 1, session, received: 0 }))
+      await Promise.race([closed, once(socket, 'message')])
+      expect(frames).toEqual([])
+      expect(await closed).toBe(closeCodes.busy)
+    }
+    expect((await entrance.openPlainly(own.secret)).isNew).toBe(false)
+  })
+
+  test.each([
+    { durable: true, what: 'too large', count: 'x'.repeat(1024 * 1024) },
+    { durable: true, what: 'no JSON', count: 1n },
+    { durable: false, what: 'too large', count: 'x'.repeat(1024 * 1024) },
+    { durable: false, what: 'no JSON', count: 1n },
+  ])('a session whose state is $what begins anew (durable: $durable)', async ({ durable, count }) => {
+    const { sessions, world } = await openStore()
+    vi.spyOn(world.logger, 'log').mockImplementation(() => {})
+    const receive = vi.fn(({ state }: Session<Count>) => Object.assign(state, { count }))
+    const first = sessions.open('chat', { ...counting, durable, receive })
+    const entrance = await Entrance.open(first)
+    const { socket, seen } = entrance.connect()
+    await until(() => expect(seen).toEqual(['open']))
+    entrance.worker = sessions.open('chat', { ...counting, durable, receive })
+    socket.send('grow')
+    await until(() => expect(receive).toHaveBeenCalled())
+    await first.drain({ over: 0 })
+    await until(() => expect(seen).toEqual(['open', 'restart']))
+    expect(receive).toHaveBeenCalledTimes(1)
+  })
+
+  test('a deeply nested message does not end the process', async () => {
+    const worker = (await openStore()).sessions.open('chat', { ...counting, receive: () => {} })
+    const { socket, frames, closed } = await (await Entrance.open(worker)).openPlainly()
+    socket.send(`{"type":"message","number":1,"data":${'['.repeat(30_000)}${']'.repeat(30_000)}}`)
+    // Newer versions of Node.js can write JSON of any depth, and take the message.
+    const received = once(socket, 'message').then(() => frames.at(-1)?.['type'])
+    expect([closeCodes.refused, 'received']).toContain(await Promise.race([closed, received]))
+  })
+})
+
 test('an operator sees sessions, and moves one', async () => {
   const { sessions, raw: store, world } = await openStore()
   const desk = { store, world } as Desk

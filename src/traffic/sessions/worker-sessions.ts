@@ -173,6 +173,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     session.ownership.share.abandon()
   }
 
+  get #isFull(): boolean {
+    return this.#live.size + this.#coming.size >= this.#settings.sessionsMax
+  }
+
   async #close(): Promise<void> {
     await this.drain({ over: 0 })
     this.#upkeep?.cancel()
@@ -183,11 +187,12 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #open(link: ClientLink, frame: OpenFrame, user: string | undefined): Promise<void> {
     try {
+      const needsRoom = frame.session === undefined || !this.#live.has(sessionIdOf(frame.session))
+      if (needsRoom && this.#isFull && !this.#isDraining) return link.close('busy', 'this worker is full')
       const known = frame.session === undefined ? undefined : await this.#find(frame.session, user)
       if (known !== undefined) return known.connect(link, frame.received, false)
       if (this.#isDraining) return link.close('moved', 'this worker is about to stop')
-      if (this.#live.size + this.#coming.size >= this.#settings.sessionsMax)
-        return link.close('busy', 'this worker is full')
+      if (this.#isFull) return link.close('busy', 'this worker is full')
       const secret = Buffer.from(this.world.random.bytes(32)).toString('base64url')
       const begun = await this.#come(secret, () => this.#begin(secret, user))
       if (link.isClosed) begun.end()
