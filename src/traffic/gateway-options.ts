@@ -143,6 +143,9 @@ export function parseRoutingOptions(options: RoutingOptions): RoutingConfig {
     throw invalidArgument('routeHeaders', given.routeHeaders, 'one of none, node, route')
   if (options.loadFactor !== undefined && !(options.loadFactor > 1))
     throw invalidArgument('loadFactor', options.loadFactor, 'a number greater than 1')
+  for (const field of ['userOf', 'priorityOf'] as const)
+    if (options[field] !== undefined && typeof options[field] !== 'function')
+      throw invalidArgument(field, options[field], 'a function that gets the request')
   const trustedProxies = new IpNetworks(options.trustedProxies ?? [])
   const idleMs = milliseconds('sessionIdle', given.sessionIdle)
   const { cookie, token, hangAfter, hedgeAfter } = options

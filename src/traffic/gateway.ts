@@ -167,13 +167,18 @@ export async function createGateway(
   const proxyOptions = { ...options.limits, address, ...(tls === undefined ? {} : { tls }) }
   const server = await dependencies.http.listen(proxyOptions, services)
   const gateway = new RunningGateway(parts, options, config, services, server)
-  if (plan !== undefined) services.apply(plan)
-  if (isSource(routes)) gateway.follow(routes)
+  try {
+    if (plan !== undefined) services.apply(plan)
+    if (isSource(routes)) gateway.follow(routes)
+  } catch (error) {
+    await gateway.close()
+    throw error
+  }
   return gateway
 }
 
 function isSource(routes: RoutedGatewayOptions['routes'] | undefined): routes is RuleSource {
-  return routes !== undefined && 'subscribe' in routes
+  return typeof routes === 'object' && routes !== null && 'subscribe' in routes
 }
 
 function planOf(routes: readonly GatewayRule[], options: RoutingOptions): GatewayPlan {

@@ -10,7 +10,7 @@ interface Load {
 }
 
 /** A single slow request says nothing of an instance. */
-export const silentRequestsMin = 5
+const silentRequestsMin = 5
 
 const none = { requests: 0, tunnels: 0 } as const
 

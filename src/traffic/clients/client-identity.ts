@@ -29,7 +29,7 @@ export interface ClientIdentity {
 export const identityLengthMax = 256
 
 /** Hops of `X-Forwarded-For` that are looked at, from the nearest one. */
-export const forwardedHopsMax = 32
+const forwardedHopsMax = 32
 
 /**
  * User id, else device id, else address. It decides where a request goes and nothing else: it is the client's claim and no

@@ -44,7 +44,7 @@ export class IpNetworks {
 }
 
 function parseNetwork(text: string): { bytes: Uint8Array; bits: number } {
-  const [address = '', length, ...rest] = text.split('/')
+  const [address = '', length, ...rest] = typeof text === 'string' ? text.split('/') : []
   const bytes = parseIpAddress(address)
   const bits = length === undefined ? (bytes?.length ?? 0) * 8 : parseDecimal(length)
   if (bytes === undefined || bits === undefined || bits > bytes.length * 8 || rest.length > 0)
