@@ -163,6 +163,7 @@ export class Host implements ActorHost, LocalHost {
   async #serve(): Promise<void> {
     const { world, kind } = this.#parts
     const { signal } = this.#closing
+    let isFailureLogged = false
     for (;;) {
       const tenure = this.receiver
       if (tenure !== undefined) await untilFired(anySignal([signal, tenure.ended]))
@@ -177,10 +178,18 @@ export class Host implements ActorHost, LocalHost {
       if (signal.aborted) return
       try {
         this.#caller.follow()
-        if (this.#caller.view !== undefined) await this.#join()
+        if (this.#caller.view === undefined) continue
+        await this.#join()
+        isFailureLogged = false
       } catch (error) {
         await this.#endTerm()
-        if (isAlthingError(error, 'closed')) return
+        if (signal.aborted || isAlthingError(error, 'closed')) return
+        if (!isFailureLogged)
+          world.logger.log('warn', 'a host cannot join again, and keeps trying', {
+            actors: kind.name,
+            error: errorText(error),
+          })
+        isFailureLogged = true
       }
     }
   }
