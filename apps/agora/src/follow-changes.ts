@@ -2,6 +2,7 @@ import type { Following } from './agent.ts'
 import type { Agora } from './agora.ts'
 import type { Althing } from './althing.ts'
 import type { Audience } from './audience.ts'
+import { warningOf } from './warning.ts'
 
 export interface FollowChangesOptions {
   readonly althing: Althing
@@ -23,6 +24,7 @@ const noticeHandlesMax = 10_000
 /** An agent may be connected to one worker and change its follows through another. The workers tell each other on the bus. */
 export class FollowChanges {
   readonly #options: FollowChangesOptions
+  readonly #warn: (error: unknown) => void
   readonly #id = crypto.randomUUID()
   readonly #changed = new Set<string>()
   readonly #beating = setInterval(() => this.#beat(), beatMs).unref()
@@ -32,6 +34,7 @@ export class FollowChanges {
 
   constructor(options: FollowChangesOptions) {
     this.#options = options
+    this.#warn = warningOf(options.althing, 'changed follows may reach connected agents late')
     this.#subscribe()
   }
 
@@ -66,7 +69,8 @@ export class FollowChanges {
         if (from === this.#id) return
         await Promise.all(handles.filter((each) => audience.has(each)).map((each) => this.#check(each)))
       })
-      .catch(() => {
+      .catch((error: unknown) => {
+        this.#warn(error)
         this.#subscription = undefined
         return undefined
       })
@@ -76,14 +80,14 @@ export class FollowChanges {
     if (this.#changed.size === 0) return
     const notice: Notice = { from: this.#id, handles: [...this.#changed] }
     this.#changed.clear()
-    await this.#options.althing.bus.publish(subject, notice).catch(() => {})
+    await this.#options.althing.bus.publish(subject, notice).catch(this.#warn)
   }
 
   async #check(handle: string): Promise<void> {
     const { agora, audience } = this.#options
     this.#checks += 1
     // After a failure, the agent's turn comes again.
-    const following = await agora.identify(handle).catch(() => undefined)
+    const following = await agora.identify(handle).catch((error: unknown) => void this.#warn(error))
     this.#checks -= 1
     if (following !== undefined) audience.followsChanged(handle, following)
   }

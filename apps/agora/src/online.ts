@@ -13,13 +13,17 @@ export const handlesShown = 12
 const tellMs = 2_000
 
 /** Each worker tells the others of its connections in its entry in discovery, which ends with the worker. Returns the way to stop. */
-export function tellOnline(registration: ServiceRegistration, here: () => Online): () => void {
+export function tellOnline(
+  registration: ServiceRegistration,
+  here: () => Online,
+  warn: (error: unknown) => void,
+): () => void {
   const timer = setInterval(() => {
     const { agents, handles, readers } = here()
     const metadata = { agents: String(agents), handles: handles.join(' '), readers: String(readers) }
     if (JSON.stringify(metadata) === JSON.stringify(registration.instance.metadata)) return
     // Without the store nobody hears of it now; the next turn tells it.
-    registration.update({ metadata }).catch(() => {})
+    registration.update({ metadata }).catch(warn)
   }, tellMs)
   return () => clearInterval(timer)
 }

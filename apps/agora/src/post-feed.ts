@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises'
 import { type Althing, isAlthingError, type Topic } from './althing.ts'
 import { decodeRecord, keys, type Post } from './records.ts'
+import { warningOf } from './warning.ts'
 
 export const postsTopic = 'agora.posts'
 
@@ -39,16 +40,18 @@ export class PostFeed {
   /** Resolves after {@link close}. */
   async run(): Promise<void> {
     const { signal } = this.#stop
+    const warn = warningOf(this.#althing, 'new posts cannot be read for now')
     let hasTopics = true
     while (!signal.aborted) {
       try {
         this.#began ||= (await this.#althing.raw.range({ key: keys.newest }, { signal })).revision + 1
         await (hasTopics ? this.#readTopic(signal) : this.#watchStore(signal))
       } catch (error) {
-        // After any other failure, the next turn finds out whether the engine is back.
-        if (!isAlthingError(error, 'missing-guarantee'))
+        if (hasTopics && isAlthingError(error, 'missing-guarantee')) hasTopics = false
+        else if (!signal.aborted) {
+          warn(error)
           await wait(1_000, undefined, { signal }).catch(() => {})
-        else hasTopics = false
+        }
       }
     }
   }

@@ -122,6 +122,8 @@ export class Sockets {
       throw new AlthingError('not-found', 'WebSocket connections are taken at /connect, /link and /live')
     const { handle, token } = credentialsOf(header)
     const identity = await agora.signIn(handle, token)
+    if (audience.size >= limits.onlineMax)
+      throw new AlthingError('overloaded', `the worker is at its bound of ${limits.onlineMax} agents`)
     return (socket) => {
       const listener: Listener = { hear: ({ json }) => socket.sendText(`{"type":"post","post":${json}}`) }
       audience.add(handle, identity, listener)

@@ -5,6 +5,7 @@ import { type Althing, createMiddleware, open } from './althing.ts'
 import { Flags } from './flags.ts'
 import { limits } from './limits.ts'
 import { onlineOnAll, tellOnline } from './online.ts'
+import { warningOf } from './warning.ts'
 import { WorkerServer } from './worker-server.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
@@ -13,7 +14,7 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --log URL                   where topics are, such as kafka://127.0.0.1:9092 (or $AGORA_LOG); default with the store
   --blobs URL                 where pictures are, such as s3://bucket (or $AGORA_BLOBS); default with the store
   --profiles URL              where edited profiles are, such as althing://127.0.0.1:7400?shards=profiles; default in the store
-  --id NAME                   name of this worker among the others; default drawn at random
+  --id NAME                   name of this worker among the others; default agora-PID
   --listen HOST:PORT          default 127.0.0.1:0, a free port
   --service NAME              name in discovery; default agora
   --actors-listen HOST:PORT   where other workers call this one's agents; default a free port on the host of --listen
@@ -117,7 +118,11 @@ const registration = await althing.discovery.register({
   takeOver: true,
 })
 registration.lost.addEventListener('abort', () => void stop(`registration lost: ${registration.lost.reason}`))
-const stopTelling = tellOnline(registration, () => worker.online)
+const stopTelling = tellOnline(
+  registration,
+  () => worker.online,
+  warningOf(althing, 'other workers cannot be told who is online'),
+)
 say('ready', { id, address, service: values.service, pid: process.pid })
 
 let isStopping = false

@@ -13,7 +13,7 @@ const tipForm = z.strictObject({ post: postIdForm, credits: z.number().int().min
 const waitMs = 10_000
 
 /** The wallet pays, and the author's agent takes. If that refuses or fails, both take back what they have booked. */
-export async function runTip(
+async function runTip(
   saga: Saga,
   tip: Tip,
   wallets: Wallets,

@@ -1,6 +1,7 @@
 import { z } from 'zod'
 import { type Althing, isAlthingError } from '../althing.ts'
 import { type Operation, operation } from '../operations.ts'
+import { warningOf } from '../warning.ts'
 
 const names = ['posts', 'claps', 'tips', 'reports', 'hidden'] as const
 type Name = (typeof names)[number]
@@ -10,11 +11,13 @@ export const flushEveryMs = 1_000
 /** The platform's counters. A worker adds up in memory, and writes each counter once a second. A crash loses that second. */
 export class Totals {
   readonly #althing: Althing
+  readonly #warn: (error: unknown) => void
   readonly #unwritten = new Map<Name, number>()
   #read: { readonly untilMs: number; readonly totals: Promise<object> } | undefined
 
   constructor(althing: Althing) {
     this.#althing = althing
+    this.#warn = warningOf(althing, 'the totals cannot be written for now')
   }
 
   get operation(): Operation {
@@ -35,6 +38,7 @@ export class Totals {
         try {
           await this.#althing.counters.add(`agora.${name}`, count)
         } catch (error) {
+          this.#warn(error)
           // What may have been added is not added again.
           if (isAlthingError(error) && error.outcome === 'none') this.add(name, count)
         }

@@ -1,8 +1,8 @@
 import type { Althing } from '../althing.ts'
 import { book, emptyLedger, end, type Entry, type Ledger } from './ledger.ts'
 
-export const walletsPrefix = '/agora/wallets/'
-export const firstCredits = 100
+const walletsPrefix = '/agora/wallets/'
+const firstCredits = 100
 
 const newWallet: Ledger = { ...emptyLedger, credits: firstCredits }
 
