@@ -81,6 +81,20 @@ describe.each(Object.entries(servers))('a lock around a route of %s', (framework
     await expect.poll(async () => (await fetch(url)).status).toBe(200)
   })
 
+  test('is held until the handler has ended, though its client got 504', async () => {
+    const end = createDeferred<void>()
+    const work = vi.fn(() => end.promise)
+    const url = await urlOf(work)
+    const statuses: number[] = []
+    // On a busy machine, the time may be up before the handler begins.
+    while (work.mock.calls.length === 0)
+      statuses.push((await fetch(url, { headers: { 'althing-deadline-ms': '50' } })).status)
+    expect(statuses).toContain(504)
+    expect((await fetch(url)).status).toBe(409)
+    end.resolve()
+    await expect.poll(async () => (await fetch(url)).status).toBe(200)
+  })
+
   test('is released when the handler throws', async () => {
     const url = await urlOf(() => Promise.reject(new Error('broken')))
     expect((await fetch(url)).status).toBe(500)

@@ -19,7 +19,7 @@ export interface SessionStoreOptions {
   readonly bytesMax?: number
 }
 
-export const sessionStoreDefaults = { name: 'web', idle: '1d', bytesMax: 64 * 1024 } as const
+const sessionStoreDefaults = { name: 'web', idle: '1d', bytesMax: 64 * 1024 } as const
 
 type Done = (error?: unknown) => void
 // Each framework has a type of its own for sessions, which users extend.

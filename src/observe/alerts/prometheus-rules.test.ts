@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { prometheusExpression, prometheusRule } from './prometheus-rules.ts'
+import { prometheusExpression, prometheusRule } from './prometheus-rules.test-support.ts'
 import { readyRules } from './ready-rules.ts'
 
 const file = fileURLToPath(new URL('../../../docs/examples/alerts.yml', import.meta.url))

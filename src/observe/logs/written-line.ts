@@ -6,24 +6,14 @@ import type { LogLine } from './log-line.ts'
 /** OTLP holds nanoseconds in 64 bits. */
 const atMsMax = 2 ** 63 / 1_000_000
 
-const levels: Readonly<Record<string, LogLevel>> = {
-  silly: 'debug',
-  trace: 'debug',
-  debug: 'debug',
-  verbose: 'debug',
-  info: 'info',
-  warn: 'warn',
-  warning: 'warn',
-  error: 'error',
-  err: 'error',
-  fatal: 'error',
-  crit: 'error',
-  critical: 'error',
-  alert: 'error',
-  emerg: 'error',
-  emergency: 'error',
-  panic: 'error',
-}
+/** By the names that loggers and syslog use. Any other is `info`. */
+const levels = new Map<string, LogLevel>([
+  ...['silly', 'trace', 'debug', 'verbose'].map((name) => [name, 'debug'] as const),
+  ...['warn', 'warning'].map((name) => [name, 'warn'] as const),
+  ...['error', 'err', 'fatal', 'crit', 'critical', 'alert', 'emerg', 'emergency', 'panic'].map(
+    (name) => [name, 'error'] as const,
+  ),
+])
 
 /** A line as a logger writes it: JSON by the names that pino, bunyan and winston use. Any other text is a message. */
 export function writtenLine(
@@ -77,7 +67,7 @@ function timeOf(value: unknown): number | undefined {
 
 /** Pino and bunyan count from 10 (trace) to 60 (fatal). */
 function levelOf(level: unknown): LogLevel {
-  if (typeof level === 'string') return levels[level.toLowerCase()] ?? 'info'
+  if (typeof level === 'string') return levels.get(level.toLowerCase()) ?? 'info'
   if (typeof level !== 'number') return 'info'
   if (level >= 50) return 'error'
   return level >= 40 ? 'warn' : level >= 30 ? 'info' : 'debug'
