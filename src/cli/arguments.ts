@@ -54,3 +54,14 @@ export function durationMs(field: string, text: string | undefined, least: 0 | 1
     process.stderr.write(`althing: ${field} is read as '${formatDurationMs(ms)}'\n`)
   return ms
 }
+
+/** The files of the options `PREFIXcert` and `PREFIXkey`, which go together. Throws `invalid-argument`. */
+export function certificateFiles(
+  prefix: string,
+  certFile: string | undefined,
+  keyFile: string | undefined,
+): { readonly certFile: string; readonly keyFile: string } | undefined {
+  if (certFile === undefined && keyFile === undefined) return undefined
+  if (certFile !== undefined && keyFile !== undefined) return { certFile, keyFile }
+  throw invalidArgument(`${prefix}key`, keyFile, `given together with ${prefix}cert`)
+}

@@ -7,8 +7,7 @@ import type { World } from '../contracts/world.ts'
 import { type Althing, open, type OpenOptions } from '../node/althing.ts'
 import { tlsOf } from '../node/client-security.ts'
 import { runningPlaces, urlOf } from '../node/cluster-note.ts'
-import { NodeLogger } from '../world/logger.ts'
-import { createNodeWorld } from '../world/node-world.ts'
+import { quietWorld } from '../node/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 
@@ -79,9 +78,7 @@ function nameOf(command: Command): string {
 
 /** A world for a command: only what is wrong is worth a line. */
 export function commandWorld(): World {
-  const tls = tlsOf({})
-  const options = { dataFolder: '.', logger: new NodeLogger('warn') }
-  return createNodeWorld(tls === undefined ? options : { ...options, tls })
+  return quietWorld('.', { tls: tlsOf({}) })
 }
 
 /** The URL asked for, that of the environment, or that of a store found here, which is then named on stderr. Rejects with `unavailable`. */

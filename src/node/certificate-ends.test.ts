@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { hasOpenssl, TestAuthority } from '../world/certificates.test-support.ts'
-import { certificateEnds, wallMsOf } from './certificate-ends.ts'
+import { certificateEnds } from './certificate-ends.ts'
 
 describe('the files of certificates', () => {
   let folder = ''
@@ -48,7 +48,7 @@ describe('the files of certificates', () => {
       const absent = join(folder, 'absent.pem')
       const { certificates, unreadableCertificates } = certificateEnds(clock, [caFile, absent, caFile])()
       expect(certificates?.map((each) => each.file)).toEqual([caFile])
-      expect(certificates?.[0]?.endsWallMs).toBeGreaterThan(wallMsOf('Jan  1 00:00:00 2020 GMT'))
+      expect(certificates?.[0]?.endsWallMs).toBeGreaterThan(Date.parse('Jan  1 00:00:00 2020 GMT'))
       expect(unreadableCertificates?.map((each) => each.file)).toEqual([absent])
       const pem = readFileSync(caFile, 'utf8')
       expect(problemOf(file('second-half.pem', `${pem}${pem.slice(0, 100)}`))).toBe(
@@ -80,17 +80,4 @@ describe('the files of certificates', () => {
       })
     },
   )
-})
-
-test.each([
-  ['Jan  1 00:00:00 1970 GMT', 0],
-  ['Feb 29 12:00:00 2024 GMT', 1_709_208_000_000],
-  ['Mar  1 00:00:00 2024 GMT', 1_709_251_200_000],
-  ['Dec 31 23:59:59 2099 GMT', 4_102_444_799_000],
-])('the end of a certificate, %s, is %i', (text, wallMs) => {
-  expect(wallMsOf(text)).toBe(wallMs)
-})
-
-test('another form of time is refused', () => {
-  expect(() => wallMsOf('2026-11-21')).toThrow(/validTo/)
 })

@@ -1,5 +1,6 @@
 import type { Credentials } from '../access/access-control.ts'
 import { invalidArgument } from '../contracts/errors.ts'
+import { readPlainFile } from '../world/input-file.ts'
 import type { CertificateTls, TlsOptions } from '../world/tls-options.ts'
 
 /** How a program shows who it is, and how its connections are secured. Never part of a URL: those end up in logs. */
@@ -61,6 +62,27 @@ export function tlsOf(
     ...named('certFile', env['ALTHING_TLS_CERT']),
     ...named('keyFile', env['ALTHING_TLS_KEY']),
     ...named('serverName', env['ALTHING_TLS_SERVER_NAME']),
+  }
+}
+
+/** As `tls.connect` takes them. Throws `invalid-argument`. */
+export function pemContentsOf({ caFile, certFile, keyFile }: CertificateTls): {
+  readonly ca: string
+  readonly cert?: string
+  readonly key?: string
+} {
+  return {
+    ca: readPem('tls.caFile', caFile),
+    ...(certFile === undefined ? {} : { cert: readPem('tls.certFile', certFile) }),
+    ...(keyFile === undefined ? {} : { key: readPem('tls.keyFile', keyFile) }),
+  }
+}
+
+function readPem(field: string, file: string): string {
+  try {
+    return readPlainFile(file)
+  } catch (cause) {
+    throw invalidArgument(field, file, `a PEM file that can be read (${String(cause)})`)
   }
 }
 

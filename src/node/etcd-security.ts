@@ -1,8 +1,7 @@
 import { invalidArgument } from '../contracts/errors.ts'
 import type { EtcdStoreOptions } from '../engines/etcd/etcd-store.ts'
-import { readPlainFile } from '../world/input-file.ts'
 import { isSecretTls } from '../world/tls-options.ts'
-import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
+import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './client-security.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -28,24 +27,8 @@ export function etcdSecurityOf(
   const tls = tlsOf(options, known)
   return {
     ...(name === undefined || password === undefined ? {} : { user: { name, password } }),
-    ...(tls === undefined || isSecretTls(tls) ? {} : { tls: contentsOf(tls) }),
-  }
-}
-
-function contentsOf(tls: NonNullable<ClientSecurity['tls']>): NonNullable<EtcdStoreOptions['tls']> {
-  const { caFile, certFile, keyFile, serverName } = tls
-  return {
-    ca: read('tls.caFile', caFile),
-    cert: certFile === undefined ? undefined : read('tls.certFile', certFile),
-    key: keyFile === undefined ? undefined : read('tls.keyFile', keyFile),
-    serverName,
-  }
-}
-
-function read(field: string, file: string): string {
-  try {
-    return readPlainFile(file)
-  } catch (cause) {
-    throw invalidArgument(field, file, `a PEM file that can be read (${String(cause)})`)
+    ...(tls === undefined || isSecretTls(tls)
+      ? {}
+      : { tls: { ...pemContentsOf(tls), serverName: tls.serverName } }),
   }
 }

@@ -2,7 +2,6 @@ import { Hono } from 'hono'
 import { errorText } from '../base/error-text.ts'
 import { asAlthingError } from '../contracts/errors.ts'
 import { pause } from '../contracts/waiting.ts'
-import type { World } from '../contracts/world.ts'
 import type { Registration } from '../coordination/discovery/discovery-types.ts'
 import { gatewayMetrics } from '../observe/gateway-metrics.ts'
 import { metricsText } from '../observe/metrics-text.ts'
@@ -15,8 +14,6 @@ import {
 import type { GatewayRule } from '../traffic/rules/gateway-rule.ts'
 import { expandHome } from '../world/home-folder.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
-import { NodeLogger } from '../world/logger.ts'
-import { createNodeWorld } from '../world/node-world.ts'
 import { type Althing, open, type OpenOptions } from './althing.ts'
 import { tlsOf } from './client-security.ts'
 import { adminMetadata } from './gateway/gateway-admin.ts'
@@ -24,6 +21,7 @@ import { followRules } from './gateway/gateway-rules.ts'
 import { gatewayService } from './gateway/gateway-service.ts'
 import { RememberedDirectory } from './gateway/remembered-directory.ts'
 import { HttpListener } from './http-listener.ts'
+import { quietWorld } from './open-engine.ts'
 
 /** One of `service`, `routes` and `config`. */
 export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
@@ -64,10 +62,8 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     ...gatewayOptions
   } = options
   const traces = wish === true ? { service: 'gateway' } : wish
-  const althing =
-    data === undefined
-      ? await open(url, { traces })
-      : await open(url, { traces, world: worldIn(data), awaitStore: false })
+  const own = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
+  const althing = await open(url, { traces, world: own, awaitStore: own === undefined })
   const { world, discovery } = althing
   const ending = new AbortController()
   let gateway: Gateway | undefined
@@ -95,13 +91,6 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     await althing.close()
     throw error
   }
-}
-
-/** Keeps its files in the folder. */
-function worldIn(data: string): World {
-  const tls = tlsOf({})
-  const options = { dataFolder: expandHome(data), logger: new NodeLogger('warn') }
-  return createNodeWorld(tls === undefined ? options : { ...options, tls })
 }
 
 /** Tries again while the store is away. `undefined`: the gateway ended before. */

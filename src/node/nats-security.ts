@@ -1,7 +1,6 @@
 import { invalidArgument } from '../contracts/errors.ts'
-import { readPlainFile } from '../world/input-file.ts'
 import { isSecretTls } from '../world/tls-options.ts'
-import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
+import { type ClientSecurity, credentialsOf, tlsOf, pemContentsOf } from './client-security.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -28,22 +27,4 @@ function shown(options: ClientSecurity, env: Environment): Readonly<Record<strin
   const { token, user, password } = credentialsOf(options, env) ?? {}
   if (token !== undefined) return { token }
   return user === undefined || password === undefined ? {} : { user, pass: password }
-}
-
-/** `ca`, `cert` and `key`, as `tls.connect` takes them. */
-export function pemContentsOf(tls: NonNullable<ClientSecurity['tls']>): Readonly<Record<string, string>> {
-  const { caFile, certFile, keyFile } = tls
-  return {
-    ca: read('tls.caFile', caFile),
-    ...(certFile === undefined ? {} : { cert: read('tls.certFile', certFile) }),
-    ...(keyFile === undefined ? {} : { key: read('tls.keyFile', keyFile) }),
-  }
-}
-
-function read(field: string, file: string): string {
-  try {
-    return readPlainFile(file)
-  } catch (cause) {
-    throw invalidArgument(field, file, `a PEM file that can be read (${String(cause)})`)
-  }
 }

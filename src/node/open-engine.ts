@@ -11,7 +11,7 @@ import type { World } from '../contracts/world.ts'
 import type { LocalStoreOptions } from '../engines/local/local-store.ts'
 import { expandHome } from '../world/home-folder.ts'
 import { NodeLogger } from '../world/logger.ts'
-import { createNodeWorld } from '../world/node-world.ts'
+import { createNodeWorld, type NodeWorldOptions } from '../world/node-world.ts'
 import { type SimulatedPlace, simulatedPlace } from '../world/simulated-place.ts'
 import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
 import { endpointsIn, parseClusterUrl } from './cluster-url.ts'
@@ -136,7 +136,7 @@ export function localPlaceOf(
   { world = simulatedPlace()?.world }: EngineOptions,
 ): Pick<LocalStoreOptions, 'world' | 'directory'> {
   // Nothing is lost with the process: it need not live for a lease or a watch.
-  if (url === 'memory:') return { world: world ?? quietWorld('.', false) }
+  if (url === 'memory:') return { world: world ?? quietWorld('.', { keepAlive: false }) }
   if (!url.startsWith('file:')) throw invalidUrl(url)
   const folder = folderOf(url)
   if (world === undefined) return { world: quietWorld(folder), directory: 'store' }
@@ -189,18 +189,17 @@ function invalidUrl(url: unknown): AlthingError {
 
 function worldOf(options: EngineOptions): World {
   const { world, secret, tls } = options
-  if (world === undefined) {
-    const secured = tlsOf(options)
-    const quiet = { dataFolder: '.', logger: new NodeLogger('warn') }
-    return createNodeWorld(secured === undefined ? quiet : { ...quiet, tls: secured })
-  }
+  if (world === undefined) return quietWorld('.', { tls: tlsOf(options) })
   if (secret === undefined && tls === undefined) return world
   throw invalidArgument('world', 'given', 'absent where `secret` or `tls` is given: the world has its own')
 }
 
 /** An application's own world: only what is wrong is worth a line in its log. */
-export function quietWorld(dataFolder: string, keepAlive = true): World {
-  return createNodeWorld({ dataFolder, keepAlive, logger: new NodeLogger('warn') })
+export function quietWorld(
+  dataFolder: string,
+  options: Pick<NodeWorldOptions, 'keepAlive' | 'tls'> = {},
+): World {
+  return createNodeWorld({ ...options, dataFolder, logger: new NodeLogger('warn') })
 }
 
 function folderOf(url: string): string {

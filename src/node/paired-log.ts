@@ -3,8 +3,8 @@ import { invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { Log } from '../contracts/log.ts'
 import type { Store } from '../contracts/store.ts'
-import type { ClientSecurity } from './client-security.ts'
-import { natsSecurityOf, pemContentsOf } from './nats-security.ts'
+import { type ClientSecurity, pemContentsOf } from './client-security.ts'
+import { natsSecurityOf } from './nats-security.ts'
 import {
   engineKindOf,
   type EngineOptions,

@@ -2,7 +2,7 @@ import type { RateLimitOptions } from '../../access/rate-limits.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { NodeServerOptions } from '../../node/node-server.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
-import { wholeNumber } from '../arguments.ts'
+import { wholeNumber, certificateFiles } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 
 /** How a node is protected, as a command takes it. */
@@ -26,18 +26,11 @@ type Security = Pick<NodeServerOptions, 'tls' | 'httpTls' | 'isHttpInsecure' | '
 
 /** Throws `invalid-argument` where the arguments do not go together. */
 export function securityFrom(given: SecurityArguments): Security {
-  const tls = tlsFrom(given)
-  const { httpCert, httpKey, httpInsecure } = given
-  if ((httpCert === undefined) !== (httpKey === undefined))
-    throw invalidArgument('--http-key', httpKey, 'given together with --http-cert')
-  const rateLimits = rateLimitsFrom(given)
   return {
-    tls,
-    ...(httpCert === undefined || httpKey === undefined
-      ? {}
-      : { httpTls: { certFile: httpCert, keyFile: httpKey } }),
-    isHttpInsecure: httpInsecure,
-    rateLimits,
+    tls: tlsFrom(given),
+    httpTls: certificateFiles('--http-', given.httpCert, given.httpKey),
+    isHttpInsecure: given.httpInsecure,
+    rateLimits: rateLimitsFrom(given),
   }
 }
 

@@ -3,8 +3,7 @@ import type { Command } from 'commander'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import { LocalCluster } from '../../node/local-cluster.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
@@ -79,7 +78,7 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
   const asked = demoOf(options)
   const { nodes, dataFolder } = asked
   const stopped = untilStopped()
-  const world = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
+  const world = quietWorld(dataFolder)
   const cluster = await LocalCluster.start({ world, nodes, dataFolder, ...agoraCluster })
   try {
     await Promise.race([run(world, cluster, asked), stopped])

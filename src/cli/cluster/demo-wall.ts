@@ -1,8 +1,6 @@
-import { fileURLToPath } from 'node:url'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { LocalCluster } from '../../node/local-cluster.ts'
-
-const script = fileURLToPath(new URL('../../../apps/agora/src/wall.js', import.meta.url))
+import { agoraScript } from './agora-processes.ts'
 
 /** Starts Agora's wall, and resolves with its address. It finds the workers and gateways by itself, so it can start first. */
 export function startWall(
@@ -14,7 +12,7 @@ export function startWall(
     supervisor.add({
       name: 'wall',
       kind: 'wall',
-      script,
+      script: agoraScript('wall'),
       args: ['--nodes', nodes, '--control', controlAddress, '--agents', String(agents)],
       onLine: (line) => resolve((JSON.parse(line) as { url: string }).url),
     })

@@ -3,9 +3,8 @@ import { freePorts } from '../../node/free-ports.ts'
 import { localDoors } from '../../node/front-doors/door-ports.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
 import { newClusterId } from '../../engines/cluster/backup/restore-backup.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { readIdentity } from '../../replication/wal/identity.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
 import { namingOptions } from '../address-options.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
@@ -34,7 +33,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
   const address = `127.0.0.1:${await portFor('--port', options.port, 7400)}`
   const http = `127.0.0.1:${await portFor('--http-port', options.httpPort, 7500)}`
   const [doors = {}] = await localDoors(doorPortsFrom(options), [{ address, http }])
-  const world = createNodeWorld({ dataFolder: options.data, logger: new NodeLogger('warn') })
+  const world = quietWorld(options.data)
   const identity = await readIdentity(world.disk, storeDirectory)
   const flags = {
     '--port': address,

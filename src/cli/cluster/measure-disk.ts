@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
+import { quietWorld } from '../../node/open-engine.ts'
 import { RecentQuantile } from '../../observe/recent-quantile.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
 
 const writes = 100
 const block = new Uint8Array(4_096).fill(0x61)
@@ -12,7 +11,7 @@ export async function measureDiskSync(
   folder: string,
 ): Promise<{ readonly folder: string; readonly p50Ms: number; readonly p99Ms: number } | undefined> {
   if (!existsSync(folder)) return undefined
-  const { disk, clock } = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('warn') })
+  const { disk, clock } = quietWorld(folder)
   const times = new RecentQuantile()
   const file = await disk.open(fileName, { create: true })
   try {

@@ -5,10 +5,9 @@ import { invalidArgument } from '../../contracts/errors.ts'
 import { decodeJoinToken, type JoinToken } from '../../engines/cluster/membership/join-token.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
 import type { NodeServerOptions } from '../../node/node-server.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import type { Member } from '../../replication/transport/peer-transport.ts'
 import { readIdentity, type StorageIdentity } from '../../replication/wal/identity.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
 import { fileReason } from '../../world/system-errors.ts'
 
 /** Who a node is, and in which cluster. */
@@ -67,7 +66,7 @@ function isSameMember({ clusterId, nodeId }: StorageIdentity, token: JoinToken):
 
 async function identityIn(dataFolder: string): Promise<StorageIdentity | undefined> {
   if (!existsSync(join(dataFolder, storeDirectory))) return undefined
-  const { disk } = createNodeWorld({ dataFolder, logger: new NodeLogger('warn') })
+  const { disk } = quietWorld(dataFolder)
   return await readIdentity(disk, storeDirectory)
 }
 

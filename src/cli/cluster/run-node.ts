@@ -3,7 +3,7 @@ import { checkLocation } from '../../contracts/location.ts'
 import { LinkDelays } from '../../engines/cluster/serving/link-delays.ts'
 import type { NodeServer, NodeServerOptions } from '../../node/node-server.ts'
 import { namingOptions } from '../address-options.ts'
-import { durationMs } from '../arguments.ts'
+import { durationMs, certificateFiles } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 import { startNotedNode } from './noted-node.ts'
 import { securityForm, securityFrom } from '../access/security-arguments.ts'
@@ -94,9 +94,7 @@ function doorsFrom(
   given: Typed<typeof nodeForm>,
 ): Pick<NodeServerOptions, 'doors' | 'doorTls' | 'isDoorInsecure'> {
   const { etcd, zookeeper, doorCert: certFile, doorKey: keyFile, doorInsecure: isDoorInsecure } = given
-  if ((certFile === undefined) !== (keyFile === undefined))
-    throw invalidArgument('--door-key', keyFile, 'given together with --door-cert')
-  const doorTls = certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
+  const doorTls = certificateFiles('--door-', certFile, keyFile)
   if (etcd === undefined && zookeeper === undefined && (doorTls !== undefined || isDoorInsecure === true)) {
     const flag = doorTls === undefined ? '--door-insecure' : '--door-cert'
     throw invalidArgument(flag, certFile ?? true, 'given together with --etcd or --zookeeper')

@@ -1,8 +1,7 @@
 import type { Command } from 'commander'
 import { describeProtocol } from '../../node/diagnosis/member-answer.ts'
 import { LocalCluster } from '../../node/local-cluster.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { withProgress } from '../progress.ts'
@@ -40,7 +39,7 @@ export function registerUpCommand(program: Command): void {
 
 async function up(options: UpOptions): Promise<void> {
   const stopped = untilStopped()
-  const world = createNodeWorld({ dataFolder: options.data, logger: new NodeLogger('warn') })
+  const world = quietWorld(options.data)
   const cluster = await LocalCluster.start({
     world,
     nodes: wholeNumber('--nodes', options.nodes),

@@ -3,6 +3,7 @@ import { invalidArgument } from '../../contracts/errors.ts'
 import { open } from '../../node/althing.ts'
 import { isLoopback } from '../../node/exposure.ts'
 import { namingOptions } from '../address-options.ts'
+import { certificateFiles } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
@@ -35,9 +36,7 @@ export function registerS3Command(program: Command): void {
 
 async function runS3(options: Typed<typeof takes>): Promise<void> {
   const { listen, keys: keysFile, cert: certFile, key: keyFile } = options
-  if ((certFile === undefined) !== (keyFile === undefined))
-    throw invalidArgument('--key', keyFile, 'given together with --cert')
-  const tls = certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
+  const tls = certificateFiles('--', certFile, keyFile)
   if (!isLoopback(listen) && tls === undefined && options.insecure !== true)
     throw invalidArgument(
       '--listen',

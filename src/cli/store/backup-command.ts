@@ -9,10 +9,9 @@ import { type TakenBackup, takeBackup } from '../../engines/cluster/backup/take-
 import type { NodeClient } from '../../engines/cluster/node-client.ts'
 import type { GroupStatus } from '../../engines/cluster/node-status.ts'
 import { credentialsOf } from '../../node/client-security.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { openShardedStore } from '../../shards/open-sharded-store.ts'
 import { openNode } from '../open-node.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
 import { once, wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../node/diagnosis/member-answer.ts'
 import { askMembers } from '../cluster/ask-members.ts'
@@ -122,7 +121,7 @@ async function save(
   bytes: AsyncGenerator<Uint8Array[], TakenBackup, undefined>,
 ): Promise<TakenBackup> {
   if (file !== '-') {
-    const { disk } = createNodeWorld({ dataFolder: dirname(file), logger: new NodeLogger('warn') })
+    const { disk } = quietWorld(dirname(file))
     return writeBackupFile(disk, basename(file), bytes)
   }
   for (;;) {

@@ -17,11 +17,10 @@ import { bumpRevisionDefault } from '../../engines/cluster/backup/restored-state
 import { PieceFiles } from '../../engines/cluster/blobs/piece-files.ts'
 import { tlsOf } from '../../node/client-security.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { consensusProtocols } from '../../protocols/consensus.ts'
 import { openNodeStorage } from '../../replication/storage/node-storage.ts'
 import type { Member } from '../../replication/transport/peer-transport.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
 import { formatLacking, formatLostBlocks, formatMissing, formatRestored } from './format-backup.ts'
@@ -70,7 +69,7 @@ async function restore(options: RestoreOptions): Promise<void> {
 }
 
 async function restoreFile({ file, ...options }: RestoreOptions, name: string): Promise<void> {
-  const { timers, random } = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('warn') })
+  const { timers, random } = quietWorld('.')
   const members = parseMembers(options.members)
   const tls = tlsOf({})
   const chosen = membersToMake(members, options)
@@ -151,7 +150,7 @@ async function makeFolder(
   plan: RestorePlan,
   readAgain: () => AsyncIterable<BackupPart>,
 ): Promise<void> {
-  const world = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('warn') })
+  const world = quietWorld(folder)
   const partial = `${storeDirectory}.partial`
   await rm(join(folder, partial), { recursive: true, force: true })
   const storage = await openNodeStorage(world, partial, { identity })

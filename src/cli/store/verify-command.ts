@@ -2,8 +2,7 @@ import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
 import { fileBytes } from '../../engines/cluster/backup/backup-file.ts'
 import { type VerifiedBackup, verifyBackup } from '../../engines/cluster/backup/verify-backup.ts'
-import { NodeLogger } from '../../world/logger.ts'
-import { createNodeWorld } from '../../world/node-world.ts'
+import { quietWorld } from '../../node/open-engine.ts'
 import { formatBlocks, formatShards, formatTopics, formatVerified } from './format-backup.ts'
 import { print } from '../output.ts'
 
@@ -37,6 +36,6 @@ export async function readBackupFile(file: string): Promise<VerifiedBackup> {
 }
 
 export function bytesOfFile(file: string): AsyncIterable<Uint8Array> {
-  const { disk } = createNodeWorld({ dataFolder: dirname(file), logger: new NodeLogger('warn') })
+  const { disk } = quietWorld(dirname(file))
   return fileBytes(disk, basename(file))
 }

@@ -10,7 +10,7 @@ export interface DoorAddresses {
 export type DoorName = keyof DoorAddresses
 
 /** Each is loaded only where it is asked for. */
-const starters: Partial<Record<DoorName, (doorway: Doorway, listen: string) => Promise<FrontDoor>>> = {
+const starters: Record<DoorName, (doorway: Doorway, listen: string) => Promise<FrontDoor>> = {
   etcd: async (doorway, listen) => (await import('./etcd/etcd-door.ts')).startEtcdDoor(doorway, listen),
   zookeeper: async (doorway, listen) =>
     (await import('./zookeeper/zookeeper-door.ts')).startZooKeeperDoor(doorway, listen),
@@ -26,11 +26,11 @@ export class FrontDoors {
     const doors = new FrontDoors()
     try {
       for (const name of doorNames) {
-        const [listen, start] = [addresses[name], starters[name]]
-        if (listen === undefined || start === undefined) continue
+        const listen = addresses[name]
+        if (listen === undefined) continue
         const doorway = new Doorway(name, options)
         doors.#doorways.push(doorway)
-        doors.#doors.set(name, await start(doorway, listen))
+        doors.#doors.set(name, await starters[name](doorway, listen))
       }
       return doors
     } catch (error) {

@@ -1,10 +1,10 @@
 import { hostname } from 'node:os'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
+import { isLoopback } from '../exposure.ts'
 
 const replyTimeoutMs = 800
 const replyBytesMax = 4 * 1024 * 1024
-const loopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/
 
 /** What a gateway registers of itself, so that it can be asked on its own machine. */
 export function adminMetadata(admin: string): Readonly<Record<string, string>> {
@@ -15,7 +15,7 @@ export function adminMetadata(admin: string): Readonly<Record<string, string>> {
 export async function askGateway({ metadata }: ServiceInstance, target: string): Promise<unknown> {
   const { admin, machine = hostname() } = metadata
   // Anyone who may write to the store can write this address: only this machine's own are asked.
-  if (admin === undefined || !loopback.test(admin))
+  if (admin === undefined || !isLoopback(admin))
     throw refusal('unavailable', 'it has registered no admin address of this machine')
   if (machine !== hostname()) throw refusal('unavailable', `it runs on ${machine}, and answers only there`)
   const { request } = await import('undici')

@@ -2,6 +2,7 @@ import { refusal } from '../../../contracts/errors.ts'
 import type { KeyRange, WatchBatch, WatchEvent } from '../../../contracts/store.ts'
 import type { StoreHost } from '../../../engines/core/store-host.ts'
 import type { Watcher } from '../../../engines/core/watch-hub.ts'
+import { eventKey, eventRevision } from '../../../models/store/key-space.ts'
 import { systemPrefix } from '../../../models/store/system-keys.ts'
 
 export interface FeedListener {
@@ -17,16 +18,8 @@ interface Waiter {
   reject(error: Error): void
 }
 
-export function keyOf(event: WatchEvent): string {
-  return event.type === 'put' ? event.kv.key : event.key
-}
-
-export function revisionOf(event: WatchEvent): number {
-  return event.type === 'put' ? event.kv.modRevision : event.modRevision
-}
-
 export function isIn({ key, end }: KeyRange, event: WatchEvent): boolean {
-  return keyOf(event) >= key && (typeof end !== 'string' || keyOf(event) < end)
+  return eventKey(event) >= key && (typeof end !== 'string' || eventKey(event) < end)
 }
 
 /**
@@ -81,8 +74,8 @@ export class ChangeFeed {
 
   #tell(events: readonly WatchEvent[]): void {
     for (let from = 0, to = 0; from < events.length; from = to) {
-      const revision = revisionOf(events[from] as WatchEvent)
-      while (to < events.length && revisionOf(events[to] as WatchEvent) === revision) to++
+      const revision = eventRevision(events[from] as WatchEvent)
+      while (to < events.length && eventRevision(events[to] as WatchEvent) === revision) to++
       this.#listener.changed(to - from === events.length ? events : events.slice(from, to))
     }
   }

@@ -4,8 +4,9 @@ import { textFromBytes } from '../../../base/bytes.ts'
 import { jsonBytes } from '../../../base/json-bytes.ts'
 import { refusal } from '../../../contracts/errors.ts'
 import type { KeyValue, LeaseId, WatchEvent } from '../../../contracts/store.ts'
+import { eventKey, eventRevision } from '../../../models/store/key-space.ts'
 import type { Doorway } from '../doorway.ts'
-import { type ChangeFeed, keyOf, revisionOf } from './change-feed.ts'
+import type { ChangeFeed } from './change-feed.ts'
 import type { ConnectRequest } from './records.ts'
 import { Renewals } from './renewals.ts'
 import {
@@ -110,8 +111,8 @@ export class Sessions {
 
   /** A change of a key below {@link sessionsPrefix}. */
   follow(event: WatchEvent): void {
-    const session = this.#held.get(Number(keyOf(event).slice(sessionsPrefix.length)))
-    if (session === undefined || revisionOf(event) <= session.revision) return
+    const session = this.#held.get(Number(eventKey(event).slice(sessionsPrefix.length)))
+    if (session === undefined || eventRevision(event) <= session.revision) return
     if (event.type === 'put') session.state = 'moved'
     else session.end()
   }

@@ -4,9 +4,10 @@ import { errorText } from '../../../base/error-text.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
 import type { WatchEvent } from '../../../contracts/store.ts'
 import type { Timer } from '../../../contracts/world.ts'
+import { eventKey } from '../../../models/store/key-space.ts'
 import type { DoorListener } from '../door-listener.ts'
 import type { Doorway, FrontDoor } from '../doorway.ts'
-import { ChangeFeed, isIn, keyOf } from './change-feed.ts'
+import { ChangeFeed, isIn } from './change-feed.ts'
 import { Connection } from './connection.ts'
 import type { DoorParts } from './door-parts.ts'
 import { answerWord } from './four-letter-words.ts'
@@ -101,7 +102,7 @@ class ZooKeeperDoor implements FrontDoor, DoorParts {
 
   #changed(events: readonly WatchEvent[]): void {
     // Sessions first: a client whose session has ended must not hear of its successor.
-    for (const event of events) if (keyOf(event).startsWith(sessionsPrefix)) this.sessions.follow(event)
+    for (const event of events) if (eventKey(event).startsWith(sessionsPrefix)) this.sessions.follow(event)
     if (this.watches.size === 0) return
     for (const change of changesOf(events.filter((event) => isIn(znodeKeys, event))))
       this.watches.fire(change)

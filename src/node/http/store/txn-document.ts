@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { byteStringFromText, bytesFromText, prefixEnd } from '../../../base/bytes.ts'
-import { type AlthingError, invalidArgument } from '../../../contracts/errors.ts'
+import { invalidArgument } from '../../../contracts/errors.ts'
 import {
   type Compare,
   type KeyRange,
@@ -110,9 +110,9 @@ function rangeFrom(
   field: string,
 ): KeyRange {
   if ((each.key === undefined) === (each.prefix === undefined))
-    throw notOne(field, each, "of 'key' and 'prefix' exactly one")
+    throw invalidArgument(field, each, "of 'key' and 'prefix' exactly one")
   if (each.prefix !== undefined) {
-    if (each.end !== undefined) throw notOne(field, each, "'end' only with 'key'")
+    if (each.end !== undefined) throw invalidArgument(field, each, "'end' only with 'key'")
     const start = byteStringFromText(each.prefix)
     return { key: start, end: prefixEnd(start) ?? null }
   }
@@ -125,12 +125,8 @@ function valueFrom(
   field: string,
 ): Uint8Array {
   if ((each.value === undefined) === (each.valueBase64 === undefined))
-    throw notOne(field, each, "of 'value' and 'valueBase64' exactly one")
+    throw invalidArgument(field, each, "of 'value' and 'valueBase64' exactly one")
   return each.value === undefined ? Buffer.from(each.valueBase64 ?? '', 'base64') : bytesFromText(each.value)
-}
-
-function notOne(field: string, given: unknown, allowed: string): AlthingError {
-  return invalidArgument(field, given, allowed)
 }
 
 /** What a transaction did, as JSON. The replies stand in the order of the operations of the branch that was taken. */
