@@ -1,8 +1,9 @@
+import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
+import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../cli/command-run.test-support.ts'
 import { type Althing, open } from './althing.ts'
 import { operations } from './gateway/gateway-operations.ts'
@@ -154,4 +155,25 @@ test('a gateway starts with the last rules and instances while the store is away
     await second.close()
   }
   await expect(startGatewayServer(options)).rejects.toMatchObject({ code: 'unavailable' })
+})
+
+test('a gateway that ends lets its requests finish, even if the store refuses it', async () => {
+  await using own = await openHttpTestBed()
+  const at = `althing://${own.server.node.address}`
+  const slow = createServer().listen(0, '127.0.0.1')
+  onTestFinished(() => void slow.close())
+  await once(slow, 'listening')
+  const address = `127.0.0.1:${(slow.address() as AddressInfo).port}`
+  const body = JSON.stringify({ address, ttl: '1h' })
+  await own.json('/api/v1/services/slow/1', { method: 'PUT', body })
+  const { gateway, close } = await startGatewayServer({ url: at, service: 'slow', listen: '127.0.0.1:0' })
+  const asked = fetch(`http://${gateway.address}/`).then((reply) => reply.text())
+  const [, response] = (await once(slow, 'request')) as [unknown, ServerResponse]
+  await own.server.node.operators.call(['access.enable', null], { name: 'test', remoteAddress: 'test' })
+  const drain = vi.spyOn(gateway, 'drain')
+  const closed = close().catch(() => {})
+  await Promise.race([asked, expect.poll(() => drain).toHaveBeenCalled()])
+  response.end('whole')
+  expect(await asked).toBe('whole')
+  await closed
 })

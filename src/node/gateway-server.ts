@@ -125,7 +125,12 @@ function openGateway(
     try {
       ending.abort()
       const registration = await registering.catch(() => undefined)
-      await registration?.drain()
+      // Requests under way do not need the store.
+      await registration?.drain().catch((error: unknown) =>
+        althing.world.logger.log('warn', 'the gateway cannot announce its end', {
+          error: errorText(error),
+        }),
+      )
       await gateway.drain({ within: '5s' })
       await registration?.deregister()
     } finally {
