@@ -1,4 +1,5 @@
 import type { Credentials } from '../../../access/access-control.ts'
+import { refusal } from '../../../contracts/errors.ts'
 import type { World } from '../../../contracts/world.ts'
 import { NodeClient } from '../../../engines/cluster/node-client.ts'
 import type { Member } from '../../../replication/transport/peer-transport.ts'
@@ -47,7 +48,7 @@ export class MemberClients {
     }
   }
 
-  /** Rejects with `unavailable`, `timeout` or what the member answers. */
+  /** Rejects with `unavailable`, `timeout`, `closed` or what the member answers. */
   async call<T>(member: Member, use: (client: NodeClient) => Promise<T>): Promise<T> {
     const opening = this.#client(member)
     try {
@@ -66,10 +67,12 @@ export class MemberClients {
   #client({ address }: Member): Promise<NodeClient> {
     const existing = this.#clients.get(address)
     if (existing !== undefined) return existing
+    // Nobody would close a connection that is made now.
+    if (this.#isClosed) throw refusal('closed', 'this node is closing')
     const { world, clusterId, timeoutMs, credentials } = this.#options
     const shown = { credentials: credentials(), as: 'node' } as const
     const opening = NodeClient.open(world, address, { clusterId, timeoutMs, ...shown })
-    if (!this.#isClosed) this.#clients.set(address, opening)
+    this.#clients.set(address, opening)
     return opening
   }
 

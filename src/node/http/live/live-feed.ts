@@ -1,4 +1,5 @@
 import { createDeferred, type Deferred } from '../../../base/deferred.ts'
+import { untilAborted } from '../../../contracts/waiting.ts'
 import type { Timer, World } from '../../../contracts/world.ts'
 
 /** Milliseconds from one snapshot to the next, while somebody listens. */
@@ -30,9 +31,6 @@ export class LiveFeed {
 
   /** Snapshots as they come, until the signal fires or the loop is left. */
   async *follow(signal: AbortSignal): AsyncGenerator<string> {
-    const onAbort = createDeferred<void>()
-    const abort = (): void => onAbort.resolve()
-    signal.addEventListener('abort', abort, { once: true })
     this.#listeners += 1
     this.#run()
     let seenMs = this.#isFresh() ? -1 : (this.#latest?.atMs ?? -1)
@@ -42,11 +40,10 @@ export class LiveFeed {
         if (latest !== undefined && latest.atMs > seenMs) {
           seenMs = latest.atMs
           yield latest.text
-        } else await Promise.race([this.#next.promise, onAbort.promise])
+        } else await untilAborted(this.#next.promise, signal).catch(() => {})
       }
     } finally {
       this.#listeners -= 1
-      signal.removeEventListener('abort', abort)
     }
   }
 

@@ -142,6 +142,32 @@ test('a webhook that fails is told later, with the same id', () =>
     expect(new Set(cluster.requests.map(({ headers }) => headers?.['webhook-id'])).size).toBe(1)
   }))
 
+test('a webhook that fails is asked again after 1, 2, 4 … and at most 30 rounds', () =>
+  withCluster(async (cluster, { world }, config) => {
+    await config.set('alerts', { rules: [rule], webhook: 'http://app/hook' }, signed)
+    cluster.status = 500
+    cluster.heat.set('attic', 40)
+    await sleep(world, 120_000)
+    // Each round is a second, and a little more for its calls.
+    const seconds = cluster.requests.map(({ headers }) => Number(headers?.['webhook-timestamp']))
+    for (const [i, rounds] of [1, 3, 7, 15, 31, 61, 91].entries())
+      expect((seconds[i + 1] ?? 0) - (seconds[0] ?? 0)).toSatisfy((s) => s >= rounds && s < rounds * 1.1 + 1)
+  }))
+
+test('an alert that came and went is told when the webhook is back', () =>
+  withCluster(async (cluster, { world }, config) => {
+    await config.set('alerts', { rules: [rule], webhook: 'http://app/hook' }, signed)
+    cluster.status = 500
+    cluster.heat.set('attic', 40)
+    await sleep(world, 10_000)
+    cluster.heat.set('attic', 20)
+    await sleep(world, 120_000)
+    cluster.status = 200
+    const failed = cluster.requests.length
+    await sleep(world, 40_000)
+    expect(cluster.texts.slice(failed)).toEqual([ended])
+  }))
+
 test('an operator silences what is known, for a while', () =>
   withCluster(async (cluster, app, config) => {
     const { world } = app

@@ -27,7 +27,7 @@ const toldMax = 100
 /** What nobody could be told of for so long is no news. */
 const newsMs = 3_600_000
 /** A webhook that fails is left alone for twice as long each time, up to so many rounds. */
-const pausesMax = 32
+const pausesMax = 30
 
 /**
  * Judges by the rules, again and again, on the node that leads. All that its successor needs is in the store. A new leader waits for one round, so
@@ -142,7 +142,7 @@ export class AlertWatch {
       this.#pause = { rounds: 0, next: 1 }
     } catch (error) {
       const { next } = this.#pause
-      this.#pause = { rounds: next, next: Math.min(pausesMax, next * 2) }
+      this.#pause = { rounds: next - 1, next: Math.min(pausesMax, next * 2) }
       world.logger.log('warn', 'the webhook for alerts fails; it is tried again', { error: errorText(error) })
       return
     }
@@ -160,8 +160,8 @@ export class AlertWatch {
 
   /** So that wrong rules are refused when they are written. */
   async #storeForm(): Promise<void> {
-    this.#hasForm = true
     const { schema } = await this.#config.get(alertsConfig, { timeoutMs: callTimeoutMs })
+    this.#hasForm = true
     if (schema !== undefined) return
     const signed = { author: 'althing', message: 'the form of rules' }
     await this.#config.setSchema(alertsConfig, alertSettings, signed).catch((error: unknown) => {

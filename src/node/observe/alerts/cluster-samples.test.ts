@@ -32,5 +32,7 @@ test('the metrics of all nodes, and which of them answer', async () => {
     ])
     expect(values('heat').toSorted()).toEqual([own.id, other.id].toSorted().map((id) => [id, id]))
     members.close()
+    const late = members.call(own.members[0] ?? silent, (client) => client.status())
+    await expect(late).rejects.toMatchObject({ code: 'closed' })
   })
 })
