@@ -3,7 +3,7 @@ import { invalidArgument } from '../../contracts/errors.ts'
 import { open } from '../../node/althing.ts'
 import { isLoopback } from '../../node/exposure.ts'
 import { namingOptions } from '../address-options.ts'
-import { certificateFiles } from '../arguments.ts'
+import { certificateFiles, durationMs } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
@@ -20,6 +20,8 @@ const takes = {
   '--cert <file>': 'certificate for HTTPS (PEM), read again when it changes',
   '--key <file>': 'key of that certificate (PEM)',
   '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
+  '--abort-uploads-after <duration>':
+    'abort unfinished uploads in parts so long after their start, such as 7d (default: never)',
 } as const
 
 const more = `
@@ -44,13 +46,14 @@ async function runS3(options: Typed<typeof takes>): Promise<void> {
       'an address of this machine (127.0.0.1, localhost or [::1]) without --cert and --key; ' +
         'behind a proxy that adds TLS, or in a trusted network, use --insecure',
     )
+  const abortUploadsAfterMs = durationMs('--abort-uploads-after', options.abortUploadsAfter)
   const { S3Endpoint } = await import('../../node/s3/s3-endpoint.ts')
   const url = await targetUrl(commandWorld(), options)
   const blobs = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
   const althing = await open(url, { blobs })
   try {
     const endpoint = await namingOptions({ '--listen': listen }, () =>
-      S3Endpoint.start(althing, { url, blobs, listen, keysFile, tls }),
+      S3Endpoint.start(althing, { url, blobs, listen, keysFile, tls, abortUploadsAfterMs }),
     )
     const stopped = untilStopped()
     process.stdout.write(`${JSON.stringify({ event: 'listening', address: endpoint.address })}\n`)

@@ -21,7 +21,7 @@ export function parseAccessKeys(
       refusal('invalid-argument', `line ${i + 1} of ${file} ${problem}`)
     if (!/^[\w.-]{1,128}$/.test(id) || !/^[!-~]{16,128}$/.test(secret) || rest.length > 0)
       throw wrong(
-        "must be 'ID SECRET' or 'ID SECRET TOKEN': an id of letters and digits, and a secret of 16 to 128 signs",
+        "must be 'ID SECRET' or 'ID SECRET TOKEN': an id of letters and digits, and a secret of 16 to 128 characters",
       )
     if (keys.has(id)) throw wrong('repeats the id of another')
     if (token !== undefined && parseToken(token) === undefined)

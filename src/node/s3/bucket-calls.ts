@@ -34,7 +34,7 @@ export async function createBucket(call: S3Call): Promise<S3Reply> {
   if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket) || /\.\.|\.-|-\.|^\d+(\.\d+){3}$/.test(bucket))
     throw new S3Error(
       'InvalidBucketName',
-      "the name of a bucket is a host name of 3 to 63 signs: a-z, 0-9, '-' and '.'",
+      "the name of a bucket is a host name of 3 to 63 characters: a-z, 0-9, '-' and '.'",
     )
   const configuration = await readXml(call.payload().data, 'CreateBucketConfiguration')
   const other = configuration?.names.find((name) => name !== 'LocationConstraint')

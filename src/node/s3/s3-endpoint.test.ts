@@ -6,10 +6,13 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { readText } from '../../../test/architecture/source-tree.ts'
 import { NodeClient } from '../../engines/cluster/node-client.ts'
 import type { Plain } from '../../engines/cluster/operating/operator-calls.ts'
+import { Buckets } from '../../files/buckets/buckets.ts'
+import { Uploads } from '../../files/buckets/uploads.ts'
 import { patterned } from '../../files/files.test-support.ts'
 import { openHttpTestBed } from '../http/http-test-bed.test-support.ts'
 import { parseAccessKeys } from './access-keys.ts'
 import { credentials, type EndpointBed, startEndpoint } from './s3-endpoint.test-support.ts'
+import { S3Endpoint } from './s3-endpoint.ts'
 
 const Bucket = 'media'
 let bed: EndpointBed
@@ -198,6 +201,44 @@ describe('the S3 endpoint', () => {
     for (const [sent, told] of cases) expect([sent, await send('/media/signed', sent)]).toEqual([sent, told])
     expect((await fetch(`${bed.origin}/media/signed`)).status).toBe(403)
     await expect(bed.client('nobody').listBuckets({})).rejects.toMatchObject({ name: 'InvalidAccessKeyId' })
+  })
+
+  test('takes keys and metadata up to their limits', async () => {
+    const [names, long] = [(count: number) => 'p/'.repeat(count - 1) + 'n', `${'x'.repeat(255)}/`.repeat(3)]
+    const cases: [key: string, metadataBytes: number, told: string][] = [
+      [names(31), 1, '200'],
+      [names(32), 1, '400 InvalidArgument'],
+      [`${long}y/${'z'.repeat(254)}`, 1, '200'],
+      [`${long}y/${'z'.repeat(255)}`, 1, '400 KeyTooLongError'],
+      ['described', 2_048, '200'],
+      ['described', 2_049, '400 MetadataTooLarge'],
+    ]
+    for (const [key, bytes, told] of cases) {
+      const headers = { 'x-amz-meta-a': 'v'.repeat(bytes - 1) }
+      expect([key, await send(`/media/${key}`, { body: 'text', headers })]).toEqual([key, told])
+    }
+  })
+
+  test('aborts unfinished uploads when they are old, if it is told to', async () => {
+    const { althing, s3, keysFile } = bed
+    await s3.createBucket({ Bucket: 'parts' })
+    const begin = (Key: string) => s3.createMultipartUpload({ Bucket: 'parts', Key })
+    const left = async () =>
+      (await s3.listMultipartUploads({ Bucket: 'parts' })).Uploads?.map(({ Key }) => Key)
+    await begin('a-young')
+    const dayAgo = vi.spyOn(althing.world.clock, 'wallMs').mockReturnValue(Date.now() - 86_400_000)
+    await new Uploads(new Buckets(althing.files, new AbortController().signal)).begin(
+      { bucket: 'parts', key: 'b-old' },
+      {},
+    )
+    dayAgo.mockRestore()
+    await begin('c-young')
+    expect(await left()).toEqual(['a-young', 'b-old', 'c-young'])
+    const options = { url: 'memory:', listen: '127.0.0.1:0', keysFile, abortUploadsAfterMs: 3_600_000 }
+    const sweeping = await S3Endpoint.start(althing, options)
+    await expect.poll(left).not.toContain('b-old')
+    await sweeping.close()
+    expect(await left()).toEqual(['a-young', 'c-young'])
   })
 
   test('refuses what it cannot hold or does not offer, before the body is sent', async () => {

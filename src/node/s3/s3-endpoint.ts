@@ -8,6 +8,7 @@ import { FreshFiles } from '../../world/fresh-files.ts'
 import { type Althing, open, type OpenOptions } from '../althing.ts'
 import { HttpListener, type HttpTls } from '../http-listener.ts'
 import { type AccessKey, parseAccessKeys } from './access-keys.ts'
+import { abortOldUploads } from './old-uploads.ts'
 import { payloadOf } from './payload.ts'
 import { type S3Reply, xmlReply } from './s3-call.ts'
 import { asS3Error, S3Error } from './s3-error.ts'
@@ -23,6 +24,8 @@ export interface S3EndpointOptions extends Pick<OpenOptions, 'blobs'> {
   /** It is read again when it changes. */
   readonly keysFile: string
   readonly tls?: HttpTls | undefined
+  /** Unfinished uploads are aborted so long after their start. Default: never, as on S3. */
+  readonly abortUploadsAfterMs?: number | undefined
 }
 
 const connectionsMax = 1_024
@@ -41,7 +44,9 @@ export class S3Endpoint {
   readonly #keys: FreshFiles<ReadonlyMap<string, AccessKey>>
   /** By token. The nodes check each one's rights. */
   readonly #logins = new Map<string, Promise<Althing>>()
+  readonly #closing = new AbortController()
   #listener: HttpListener | undefined
+  #sweeping: Promise<void> | undefined
 
   /** The caller closes `althing` after the endpoint. */
   static async start(althing: Althing, options: S3EndpointOptions): Promise<S3Endpoint> {
@@ -60,6 +65,8 @@ export class S3Endpoint {
       options.listen,
       settings,
     )
+    if (options.abortUploadsAfterMs !== undefined)
+      endpoint.#sweeping = abortOldUploads(althing, options.abortUploadsAfterMs, endpoint.#closing.signal)
     return endpoint
   }
 
@@ -83,7 +90,9 @@ export class S3Endpoint {
 
   /** Cuts requests that are under way; their clients try again. */
   async close(): Promise<void> {
+    this.#closing.abort()
     await this.#listener?.close()
+    await this.#sweeping
     await this.#endLogins([])
   }
 
