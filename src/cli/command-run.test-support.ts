@@ -22,7 +22,7 @@ class Exit extends Error {
 /** The command as `main.ts` runs it, in this process. */
 export async function runCommand(
   args: readonly string[],
-  stdin: string | Uint8Array = '',
+  stdin: string | Uint8Array | Readable = '',
 ): Promise<CommandRun> {
   let [out, err] = ['', '']
   const spies = [
@@ -32,7 +32,9 @@ export async function runCommand(
       .mockImplementation(writer((text) => (err += text.endsWith(' ...\n') ? '' : text))),
     vi
       .spyOn(process, 'stdin', 'get')
-      .mockReturnValue(Readable.from([Buffer.from(stdin)]) as typeof process.stdin),
+      .mockReturnValue(
+        (stdin instanceof Readable ? stdin : Readable.from([Buffer.from(stdin)])) as typeof process.stdin,
+      ),
     vi.spyOn(process, 'exit').mockImplementation((code) => {
       throw new Exit(Number(code))
     }),

@@ -1,12 +1,14 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
 import { visibleJson } from '../base/visible-text.ts'
+import { storeLimits } from '../contracts/store.ts'
 import type { Operation } from '../coordination/operation.ts'
 import { declaredOperations } from '../declared-operations.ts'
 import { checkedDocument } from '../coordination/checked-document.ts'
 import { kindOf, typedText } from '../node/typed-text.ts'
 import { withDesk } from './command-desk.ts'
 import { print } from './output.ts'
+import { readTextInput } from './read-input.ts'
 import { type TargetOptions, withTargetOptions } from './target.ts'
 
 interface Extension {
@@ -74,7 +76,8 @@ export function registerOperation(parent: Command, name: string, operation: Oper
     const unset = schema.safeParse(undefined)
     if (!unset.success && !(field in commandDefaults)) {
       needed.push(field)
-      command.argument(`<${dashed(field)}>`, schema.description)
+      const more = field === 'data' ? '; - reads standard input, and @FILE a file' : ''
+      command.argument(`<${dashed(field)}>`, `${schema.description ?? ''}${more}`)
       continue
     }
     flags[field] = `--${dashed(field)}`
@@ -89,8 +92,20 @@ export function registerOperation(parent: Command, name: string, operation: Oper
       ...needed.map((field, i) => [field, field, given[i]] as const),
       ...Object.entries(flags).map(([field, flag]) => [field, flag, options[field]] as const),
     ]
-    await run(operation, valuesOf(input, typed), options)
+    const values = valuesOf(input, typed)
+    await run(operation, needed.includes('data') ? await withData(operation, values) : values, options)
   })
+}
+
+/** Neither JSON nor base64 can be `-` or begin with `@`. Plain text can, so it stays as it was typed. */
+async function withData(
+  { bytesMax = storeLimits.valueBytesMax }: Operation,
+  values: Values,
+): Promise<Values> {
+  const typed = String(values['data'])
+  if (values['encoding'] === 'text' || !/^(-$|@)/.test(typed)) return values
+  const text = await readTextInput(typed, bytesMax)
+  return { ...values, data: values['encoding'] === 'base64' ? text.replaceAll(/\s/g, '') : text.trim() }
 }
 
 function run(operation: Operation, input: Values, options: TargetOptions): Promise<void> {

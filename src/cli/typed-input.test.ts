@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { runCommand } from './command-run.test-support.ts'
 
@@ -170,6 +171,39 @@ test.each([
   ['del', ''],
 ])('%s refuses an empty key, as a variable without a value gives it', async (...typed) => {
   expect((await runCommand(typed)).err).toMatch(/key is "", but must be at least one character/)
+})
+
+test.each([
+  ['a terminal that says no', [], 'no\n', 1],
+  ['a terminal that closes', [], '', 1],
+  ['a terminal that says yes', [], 'yes\n', 0],
+  ['a terminal, with --yes', ['--yes'], '', 0],
+  ['a program', [], undefined, 0],
+])('an empty prefix deletes every key unless a person refuses: %s', async (_, flags, answer, code) => {
+  const url = ['--url', `file:${folder}/emptied`]
+  await runCommand(['put', 'kept', '1', ...url])
+  const stdin = Object.assign(Readable.from([answer ?? '']), { isTTY: answer !== undefined })
+  const { isTTY } = process.stderr
+  process.stderr.isTTY = true
+  const deleted = await runCommand(['del', '', '--prefix', ...flags, ...url], stdin)
+  process.stderr.isTTY = isTTY
+  expect(deleted.code).toBe(code)
+  expect((await runCommand(['get', 'kept', ...url])).out).toBe(code === 0 ? '' : '1')
+})
+
+test('messages and jobs come from a file or standard input, and plain text stays as typed', async () => {
+  await runCommand(['topics', 'create', 'news', '--partitions', '1'])
+  await runCommand(['topics', 'publish', 'news', `@${saved('message', `${json}\n`)}`])
+  await runCommand(['topics', 'publish', 'news', '-', '--encoding', 'base64'], 'aG\nk=\n')
+  await runCommand(['topics', 'publish', 'news', '@ann', '--encoding', 'text'])
+  expect((await runCommand(['topics', 'messages', 'news'])).out).toMatch(/München.*hi.*@ann/s)
+  await runCommand(['queues', 'add', 'mails', '-', '--id', 'one'], json)
+  expect((await runCommand(['queues', 'job', 'mails', 'one', '--json'])).out).toContain('München')
+})
+
+test('config release refuses --instance, which cannot narrow a release', async () => {
+  const { code, err } = await runCommand(['config', 'release', 'shop', '--share', '50', '--instance', 'a'])
+  expect([code, err]).toEqual([2, expect.stringContaining('--instance')])
 })
 
 describe('put', () => {

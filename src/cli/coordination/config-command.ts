@@ -173,9 +173,12 @@ function registerRollbackAndSchema(config: Command): void {
 function registerReleases(config: Command): void {
   addCommand(config, 'release', {
     about: 'give the staged version to more instances (--share, --match)',
-    takes: { ...scope, ...written },
-    run: ({ scope, ...options }) =>
-      change(options, (service, write) => service.release(scope, write.release ?? {}, write)),
+    takes: { ...scope, ...written, '--instance <id>': 'refused: choose instances with --share or --match' },
+    run: ({ scope, instance, ...options }) => {
+      if (instance !== undefined)
+        throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
+      return change(options, (service, write) => service.release(scope, write.release ?? {}, write))
+    },
   })
   addCommand(config, 'promote', {
     about: 'give the staged version to all instances',

@@ -1,4 +1,7 @@
+import { createInterface } from 'node:readline'
 import type { Command } from 'commander'
+import { withoutCredentials } from '../../base/url-text.ts'
+import { refusal } from '../../contracts/errors.ts'
 import { keyRange, prefixKeyRange } from '../../node/http/store/key-range.ts'
 import { addCommand } from '../command-form.ts'
 import { print } from '../output.ts'
@@ -8,13 +11,33 @@ import { withStore } from '../target.ts'
 export function registerDelCommand(program: Command): void {
   addCommand(program, 'del', {
     about: 'delete a key',
-    takes: { '<key>': '', '--prefix': 'delete all keys that start with KEY, in one revision' },
-    run: async ({ key, prefix, ...options }) => {
+    takes: {
+      '<key>': '',
+      '--prefix': 'delete all keys that start with KEY, in one revision',
+      '--yes': 'do not ask at a terminal before an empty prefix deletes every key',
+    },
+    run: async ({ key, prefix, yes, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)
-      const reply = await withStore(options, ({ raw }) => raw.txn({ then: [{ op: 'delete', ...range }] }))
+      const reply = await withStore(options, async ({ raw }, url) => {
+        if (key === '' && yes !== true && options.json !== true) await confirmEveryKey(url)
+        return await raw.txn({ then: [{ op: 'delete', ...range }] })
+      })
       const [first] = reply.replies
       const deleted = first?.op === 'delete' ? first.deleted : 0
       await print(options.json, { deleted, revision: reply.revision }, `${deleted} deleted\n`)
     },
   })
+}
+
+/** A variable without a value gives an empty prefix. Only a person at a terminal is asked. Rejects with `aborted`. */
+async function confirmEveryKey(url: string): Promise<void> {
+  const { stdin: input, stderr } = process
+  if (!input.isTTY || !stderr.isTTY) return
+  stderr.write(
+    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, with all locks, queues and files.\nType yes to go on: `,
+  )
+  const lines = createInterface({ input })
+  const { value } = await lines[Symbol.asyncIterator]().next()
+  lines.close()
+  if (value?.trim().toLowerCase() !== 'yes') throw refusal('aborted', 'nothing was deleted')
 }
