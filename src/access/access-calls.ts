@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument } from '../contracts/errors.ts'
+import { AlthingError, asAlthingError, invalidArgument, withOutcome } from '../contracts/errors.ts'
 import type { Clock, Random } from '../contracts/world.ts'
 import type { Grant } from './grants.ts'
 import type { Passwords } from './passwords.ts'
@@ -45,8 +45,12 @@ interface Change {
   readonly value: unknown
 }
 
+type Plan = (settings: AccessSettings | undefined) => readonly Change[]
+
 const recordsMax = 100_000
 const attemptsMax = 8
+/** Records in one transaction, which has 128 operations at most. */
+const writtenMax = 100
 const rootUser = 'root'
 
 /**
@@ -168,16 +172,17 @@ export class AccessCalls {
   /** Its tokens go with it. */
   async #removeUser({ name }: Fields): Promise<{ name: string; tokens: number }> {
     validateName('name', name)
-    let tokens: readonly string[] = []
+    let count = 0
     await this.#change(() => {
       this.#needUser(name)
-      tokens = this.#store
+      const tokens = this.#store
         .list<TokenRecord>(tokensPrefix)
         .filter(({ value }) => value.user === name)
         .map(({ key }) => key)
+      count = Math.max(count, tokens.length)
       return [usersPrefix + name, ...tokens].map((key) => ({ key, value: undefined }))
     })
-    return { name, tokens: tokens.length }
+    return { name, tokens: count }
   }
 
   /** Whoever has signed in with the old one is signed out. */
@@ -296,11 +301,10 @@ export class AccessCalls {
   }
 
   async #listRoles() {
-    const own = this.#store.list<RoleRecord>(rolesPrefix).map(({ key, value }) => ({
+    return this.#store.list<RoleRecord>(rolesPrefix).map(({ key, value }) => ({
       name: key.slice(rolesPrefix.length),
       grants: value.grants,
     }))
-    return own
   }
 
   /** The text is in this answer and nowhere else. */
@@ -342,8 +346,21 @@ export class AccessCalls {
     }))
   }
 
-  /** `plan` is asked again when another change came in between. */
-  async #change(plan: (settings: AccessSettings | undefined) => readonly Change[]): Promise<void> {
+  /**
+   * `plan` is asked again when another change came in between. A plan that is too large for one transaction is written from its end, and made anew after each
+   * part: so a user or a role goes last, after all that names it.
+   */
+  async #change(plan: Plan): Promise<void> {
+    let hasWritten = false
+    try {
+      while ((await this.#writePart(plan)) > 0) hasWritten = true
+    } catch (error) {
+      throw hasWritten ? withOutcome(asAlthingError(error), 'unknown') : error
+    }
+  }
+
+  /** Resolves with the number of changes that are left. */
+  async #writePart(plan: Plan): Promise<number> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const settings = this.#store.get<AccessSettings>(settingsKey)
       const changes = plan(settings?.value)
@@ -354,7 +371,9 @@ export class AccessCalls {
         value: own?.value ?? this.#settingsOr(settings?.value),
         modRevision: settings?.modRevision ?? 0,
       }
-      if (await this.#store.change([guard, ...changes.filter(({ key }) => key !== settingsKey)])) return
+      const others = changes.filter(({ key }) => key !== settingsKey)
+      if (await this.#store.change([guard, ...others.slice(-writtenMax)]))
+        return Math.max(0, others.length - writtenMax)
     }
     throw new AlthingError('conflict', 'the users and roles are being changed by others all the time', none)
   }

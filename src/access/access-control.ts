@@ -209,10 +209,10 @@ export class AccessControl {
       if (this.#state.user(user)?.epoch !== before) ref = await this.#passwordRef(user, password)
     }
     if (ref === undefined) {
-      this.#guard.failed(remoteAddress)
+      this.#guard.failed(remoteAddress, user)
       throw refused('the user or the password is not right')
     }
-    this.#guard.succeeded(remoteAddress)
+    this.#guard.succeeded(remoteAddress, user)
     return ref
   }
 

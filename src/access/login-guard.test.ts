@@ -42,14 +42,26 @@ describe('an address that fails to sign in', () => {
   test('begins anew once it has succeeded, or kept quiet for a quarter of an hour', () => {
     const clock = new HandClock()
     const guard = new LoginGuard(clock)
-    for (let i = 0; i < 7; i++) guard.failed('[::1]:1')
+    for (let i = 0; i < 7; i++) guard.failed('[::1]:1', 'ann')
     expect(waitMs(guard, '[::1]:2')).toBe(1_000)
-    guard.succeeded('[::1]:3')
+    guard.succeeded('[::1]:3', 'ann')
     expect(waitMs(guard, '[::1]:2')).toBe(0)
-    for (let i = 0; i < 7; i++) guard.failed('[::1]:1')
+    for (let i = 0; i < 7; i++) guard.failed('[::1]:1', 'ann')
     clock.nowMs += 16 * 60_000
-    guard.failed('[::1]:1')
+    guard.failed('[::1]:1', 'ann')
     expect(waitMs(guard, '[::1]:2')).toBe(0)
+  })
+
+  test('is not forgiven its guesses of one password for knowing another', () => {
+    const guard = new LoginGuard(new HandClock())
+    for (let i = 0; i < 6; i++) {
+      guard.failed('10.0.0.1:1', 'root')
+      guard.failed('10.0.0.1:1', 'ann')
+      guard.succeeded('10.0.0.1:1', 'ann')
+    }
+    guard.failed('10.0.0.1:1', 'root')
+    guard.succeeded('10.0.0.1:1', 'ann')
+    expect(waitMs(guard, '10.0.0.1:1')).toBe(1_000)
   })
 
   test('is one of a bounded number remembered', () => {

@@ -7,6 +7,9 @@ interface Failures {
   count: number
   untilMs: number
   lastMs: number
+  /** The user that the newest failures named, and how many they are. */
+  user: string | undefined
+  ofUser: number
 }
 
 /** Failures that cost nothing: a wrong configuration is tried a few times before anybody looks. */
@@ -14,6 +17,8 @@ const freeFailures = 5
 const delays = { minMs: 500, maxMs: 60_000 }
 /** Addresses remembered; past it the one that failed longest ago is forgotten. */
 const addressesMax = 10_000
+/** No user has a longer name, so a longer one is not kept. */
+const nameCharsMax = 64
 /** A quiet time after which an address begins anew. */
 const forgetMs = 15 * 60_000
 
@@ -35,15 +40,19 @@ export class LoginGuard {
     throw refusal('overloaded', 'too many failed sign-ins from this address: wait', { retryAfterMs })
   }
 
-  failed(remoteAddress: string): void {
+  /** `user`: the name that was given with a password. */
+  failed(remoteAddress: string, user?: string): void {
     const host = hostOf(remoteAddress)
     const nowMs = this.#clock.monotonicMs()
-    const before = this.#failures.get(host)
-    const count = before === undefined || nowMs - before.lastMs > forgetMs ? 1 : before.count + 1
+    const found = this.#failures.get(host)
+    const before = found !== undefined && nowMs - found.lastMs <= forgetMs ? found : undefined
+    const count = (before?.count ?? 0) + 1
+    const name = user !== undefined && user.length <= nameCharsMax ? user : undefined
+    const ofUser = (before !== undefined && before.user === name ? before.ofUser : 0) + 1
     const over = count - freeFailures
     const delayMs = over <= 0 ? 0 : doubledMs(delays, over - 1)
     this.#failures.delete(host)
-    this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs })
+    this.#failures.set(host, { count, untilMs: nowMs + delayMs, lastMs: nowMs, user: name, ofUser })
     if (this.#failures.size <= addressesMax) return
     for (const oldest of this.#failures.keys()) {
       this.#failures.delete(oldest)
@@ -51,7 +60,12 @@ export class LoginGuard {
     }
   }
 
-  succeeded(remoteAddress: string): void {
-    this.#failures.delete(hostOf(remoteAddress))
+  /** Forgives only the user's own mistakes. Otherwise one who knows any password could guess all others without a wait. */
+  succeeded(remoteAddress: string, user: string): void {
+    const found = this.#failures.get(hostOf(remoteAddress))
+    if (found?.user !== user) return
+    found.count -= found.ofUser
+    found.ofUser = 0
+    if (found.count <= freeFailures) found.untilMs = 0
   }
 }

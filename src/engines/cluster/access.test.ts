@@ -413,6 +413,25 @@ describe('access control', () => {
     })
   })
 
+  test('a user with more tokens, and a role with more users, than a transaction holds can be removed', async () => {
+    const cluster = new GuardedCluster(12)
+    await cluster.run(async (world) => {
+      const { token: root = '' } = await cluster.operate(world, 'access.enable')
+      const operate = (name: string, argument: Plain = null) => cluster.operate(world, name, argument, root)
+      await operate('access.role.add', { name: 'staff' })
+      for (let i = 0; i < 130; i++) {
+        await operate('access.user.add', { name: `user${i}`, roles: ['staff'] })
+        await operate('access.token.create', { user: 'user0' })
+        await operate('access.token.create', { user: 'root' })
+      }
+      expect(await codeOf(operate('access.user.remove', { name: 'root' }))).toBe('conflict')
+      expect(await operate('access.user.remove', { name: 'user0' })).toEqual({ name: 'user0', tokens: 130 })
+      await operate('access.role.remove', { name: 'staff' })
+      expect(await operate('access.status')).toMatchObject({ users: 130, roles: 0, tokens: 131 })
+      expect(JSON.stringify(await operate('access.user.list'))).not.toContain('staff')
+    })
+  })
+
   test('nobody can lock himself out', async () => {
     const cluster = new GuardedCluster(10)
     await cluster.run(async (world) => {
