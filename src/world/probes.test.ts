@@ -71,6 +71,17 @@ test('a program: exit code and output, without a shell and without this processâ
   await expect(probes.command(['/no/such/program'], limit)).rejects.toMatchObject({ code: 'not-found' })
 })
 
+test('a probe that cannot begin is rejected, and leaves no timer that throws later', async () => {
+  const soon = { timeoutMs: 1 }
+  await expect(probes.command(['/bin/sh', 'a\0b'], soon)).rejects.toThrow('null bytes')
+  const request = { url: `http://${address}/`, headers: { 'x-a': 'a\nb' } }
+  await expect(probes.http(request, soon)).rejects.toThrow('Invalid character')
+  // This timer fires after theirs would have. An uncaught error fails the run.
+  await expect(probes.http({ url: `http://${address}/slow` }, { timeoutMs: 5 })).rejects.toMatchObject({
+    code: 'timeout',
+  })
+})
+
 test('a program past its time is killed with its children', async () => {
   const marker = `${process.pid}${Math.trunc(performance.now() * 1000)}`
   const script = `sleep 30.${marker} & sleep 30.${marker}`

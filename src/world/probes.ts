@@ -1,4 +1,5 @@
 import net from 'node:net'
+import type { Readable } from 'node:stream'
 import { parseAddress } from '../contracts/address.ts'
 import { AlthingError, invalidArgument } from '../contracts/errors.ts'
 import {
@@ -55,8 +56,6 @@ export class NodeProbes implements Probes {
         detached: true,
       })
       const text = new HeadOfText()
-      child.stdout.on('data', (chunk: Buffer) => text.add(chunk))
-      child.stderr.on('data', (chunk: Buffer) => text.add(chunk))
       child.once('error', (cause) => {
         reject(
           new AlthingError('not-found', `${program} cannot be started: ${spawnReason(program, cause)}`, {
@@ -64,6 +63,9 @@ export class NodeProbes implements Probes {
           }),
         )
       })
+      // Without a free file descriptor there are no streams.
+      for (const stream of [child.stdout, child.stderr] as (Readable | undefined)[])
+        stream?.on('data', (chunk: Buffer) => text.add(chunk))
       child.once('close', (code) => resolve({ exitCode: code ?? undefined, output: text.text }))
       return () => killGroup(child.pid)
     })
@@ -88,11 +90,12 @@ function limited<T>(
     }
     const fail = (error: AlthingError): void => end(() => reject(error))
     const onAbort = (): void => fail(aborted())
+    // First: if it throws, no timer and no listener must be left.
+    const stop = start((value) => end(() => resolve(value)), fail)
     const timer = setTimeout(() => {
       fail(new AlthingError('timeout', `${what}: no answer within ${timeoutMs} ms`))
     }, timeoutMs)
     signal?.addEventListener('abort', onAbort, { once: true })
-    const stop = start((value) => end(() => resolve(value)), fail)
   })
 }
 
