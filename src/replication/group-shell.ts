@@ -488,7 +488,7 @@ export class GroupShell {
       case 'configurationChanged':
         return this.#observer.configurationChanged?.(effect.configuration, effect.index)
       case 'peerLostData':
-        return this.#peerLostData(effect.peer, effect.matchIndex)
+        return this.#observer.lostData?.(effect.peer, effect.matchIndex)
       case 'readReady':
         this.#readers.ready(effect.id, effect.index)
         return this.#readers.serve(this.#applier.index)
@@ -564,13 +564,6 @@ export class GroupShell {
     if (this.#role !== 'leader' || this.#readyTerm === term || this.#applier.term !== term) return
     this.#readyTerm = term
     this.#observer.leaderReady?.()
-  }
-
-  #peerLostData(peer: NodeId, matchIndex: number): void {
-    const problem =
-      'a member has lost entries that it had acknowledged: remove it, and add it again with a new id'
-    this.#world.logger.log('error', problem, { member: peer, acknowledgedIndex: matchIndex })
-    this.#observer.lostData?.(peer, matchIndex)
   }
 
   #decideEligibility(): void {

@@ -6,9 +6,11 @@ import { operationsChannel, type TracedOperation, traceOperation } from '../../c
 import type { World } from '../../contracts/world.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { raftDefaults } from '../../protocols/raft/types.ts'
+import { peerVersion } from '../../replication/transport/message-codec.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { type ClusterNode, openClusterNode } from './cluster-node.ts'
 import { type ClusterStore, openClusterStore } from './cluster-store.ts'
+import { encodeHello } from './protocol.ts'
 
 const put = (key: string, value: string, lease = 0) =>
   ({ op: 'put', key: byteStringFromText(key), value: bytesFromText(value), lease }) as const
@@ -290,6 +292,20 @@ describe('cluster engine', () => {
       })
       await expect(stranger.connect()).rejects.toMatchObject({ code: 'unavailable' })
       await stranger.close()
+
+      const isRefused = async (clusterId: string): Promise<boolean> => {
+        const connection = await world.network.connect('node1:7400')
+        let isClosed = false
+        connection.handle({ frame() {}, closed: () => (isClosed = true) })
+        connection.send(encodeHello({ kind: 'peer', clusterId, from: 9, peerVersion, address: 'node9:7400' }))
+        await sleep(world, 100)
+        return isClosed
+      }
+      expect([await isRefused('other'), await isRefused(''), await isRefused('test')]).toEqual([
+        true,
+        true,
+        false,
+      ])
     })
   })
 })

@@ -29,8 +29,6 @@ export interface RpcConnectionOptions {
   readonly hello: Hello
   /** As whom to show up where connections are secured (default: as a client). */
   readonly as?: 'client' | 'node'
-  /** Requests under way past which more are refused (default 20 000). */
-  readonly requestsMax?: number
   /** The node says who leads now; 0: nobody known. */
   onLeader?(leader: number): void
   /** The node says who the members are now; `version` grows with each change. */
@@ -38,6 +36,8 @@ export interface RpcConnectionOptions {
   onClosed?(connection: RpcConnection, error: Error | undefined): void
 }
 
+/** Requests under way past which more are refused. */
+const requestsMax = 20_000
 /** While replies are awaited and nothing comes, the node is asked this often whether it still answers ... */
 const pingMs = 1_000
 /** ... and taken for lost after so many questions without an answer: a stopped process keeps its connections open. */
@@ -132,7 +132,7 @@ export class RpcConnection {
       handler.done(refusal('unavailable', `not connected to ${this.address}`), undefined)
       return 0
     }
-    if (this.#handlers.size >= (this.#options.requestsMax ?? 20_000)) {
+    if (this.#handlers.size >= requestsMax) {
       handler.done(refusal('overloaded', `${this.#handlers.size} requests are under way`), undefined)
       return 0
     }

@@ -2,6 +2,7 @@ import { bytesFromText, prefixRange, textFromBytes } from '../../base/bytes.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { Compare, KeyValue, Operation } from '../../contracts/store.ts'
 import { encodeCommand } from '../../models/store/codec.ts'
+import { eventKey } from '../../models/store/key-space.ts'
 import type { StoreCommand } from '../../models/store/types.ts'
 import type { StoreHost } from '../core/store-host.ts'
 import { unwrapReply } from '../core/unwrap-reply.ts'
@@ -40,15 +41,12 @@ export class SystemStore {
     return allUnder(this.#host, prefix).map((kv) => entryOf<T>(kv))
   }
 
-  /** Calls `changed` after each change of a key with that prefix, and when the whole copy was replaced. Call `get` or `list` then. */
+  /** Calls `changed` now, after each change of a key with that prefix, and when the whole copy was replaced. Call `get` or `list` then. */
   follow(prefix: string, changed: () => void): void {
-    const sink = {
-      push: (): boolean => {
-        changed()
-        return true
-      },
-    }
-    this.#host.watches.add(prefixRange(prefix), sink)
+    this.#host.onSystemChange((events) => {
+      if (events?.some((event) => eventKey(event).startsWith(prefix)) ?? true) changed()
+    })
+    changed()
   }
 
   /** Calls `changed` in the turn of the loop in which any of these keys changes, or the whole copy is replaced. */

@@ -27,7 +27,7 @@ import type { Configuration, SnapshotMeta } from '../../protocols/raft/types.ts'
  * Version 2 says that the configuration has learners or is joint: a node of the first release, which reads the voters alone, must not take it. What else a
  * configuration holds (addresses) such a node passes over, so a file without those two stays of version 1 and can be sent to it.
  */
-export const snapshotFormatVersionMax = 2
+const snapshotFormatVersionMax = 2
 export const snapshotPreludeBytes = 24
 export const blockHeaderBytes = 8
 export const blockBytesDefault = 128 * 1024

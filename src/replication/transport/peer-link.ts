@@ -11,9 +11,6 @@ export interface PeerLinkOptions {
   readonly hello: Uint8Array
   /** Bytes waiting for the peer past which messages to it are dropped: raft sends again what matters (default 32 MiB). */
   readonly queuedBytesMax?: number
-  /** Bounds of the back-off between attempts to connect (default 20 to 1000 ms, doubling, with jitter). */
-  readonly reconnectMsMin?: number
-  readonly reconnectMsMax?: number
   /**
    * When messages have been sent to the peer for so long and none has come from it, the connection to it is made anew: one to a machine that lost power hangs
    * for minutes after that machine is back (default 3000).
@@ -32,7 +29,8 @@ export interface PeerLinkState {
   gone(): void
 }
 
-const reconnectMsMaxDefault = 1_000
+/** Between attempts to connect: doubling, with jitter. */
+const reconnect = { minMs: 20, maxMs: 1_000 }
 /** Bytes of messages, about, past which a frame is sent without waiting for more. */
 const frameBytesFull = 1024 * 1024
 
@@ -206,7 +204,7 @@ export class PeerLink {
     this.#state.broken()
     if (this.#abort.signal.aborted) return
     const livedMs = this.#world.clock.monotonicMs() - this.#connectedMs
-    if (livedMs < (this.#options.reconnectMsMax ?? reconnectMsMaxDefault)) {
+    if (livedMs < reconnect.maxMs) {
       // One that will not have this node closes at once, again and again.
       this.#retryLater()
       return
@@ -230,8 +228,7 @@ export class PeerLink {
 
   #retryLater(): void {
     if (this.#abort.signal.aborted || this.#retry !== undefined) return
-    const { reconnectMsMin: minMs = 20, reconnectMsMax: maxMs = reconnectMsMaxDefault } = this.#options
-    const delayMs = backoffMs(this.#world.random, { minMs, maxMs }, this.#attempts++)
+    const delayMs = backoffMs(this.#world.random, reconnect, this.#attempts++)
     this.#retry = this.#world.timers.after(delayMs, () => {
       this.#retry = undefined
       void this.#dial()

@@ -77,7 +77,7 @@ export function corruptFile(path: string, offset: number, reason: string): Althi
   return new AlthingError(
     'corrupt',
     `${path} is damaged at offset ${offset}: ${reason}. Nothing was changed. Rebuild this node: keep its folder aside, ` +
-      'and let a new member with an empty folder take its place (althing member replace ID); where it is the only one, restore a backup',
+      'and let a new member with an empty folder take its place (althing member replace ID). If it is the only member, or the cluster runs pbft, restore a backup',
     { details: { file: path, offset } },
   )
 }

@@ -5,7 +5,7 @@ import { segmentPath } from './segment-files.ts'
 import type { WalDependencies } from './write-ahead-log.ts'
 
 /** With more segments than this, a group that needs the oldest one is told that it holds them back. */
-export const pinnedSegmentsMax = 4
+const pinnedSegmentsMax = 4
 /** Groups that may be told at once: each answers with a snapshot. */
 const toldMax = 16
 

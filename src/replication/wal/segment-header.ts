@@ -35,7 +35,7 @@ export interface SegmentSeal {
   readonly crc: number
 }
 
-export const walFormatVersion = 2
+const walFormatVersion = 2
 /** Where the first record stands. */
 export const recordsOffset = 3 * sectorBytes
 export const sealOffset = sectorBytes

@@ -38,9 +38,9 @@ export interface BackupCallsOptions {
 }
 
 /** Backups open at a time: each holds on to a state that would otherwise be let go. */
-export const backupsOpenMax = 4
+const backupsOpenMax = 4
 /** One that nobody reads from for so long is closed. */
-export const backupIdleMs = 60_000
+const backupIdleMs = 60_000
 
 /** A partition's snapshot is cut into pieces of this size. */
 const pieceBytes = 256 * 1024

@@ -138,6 +138,9 @@ describe('a restored state', () => {
     )
     const next = model.apply(put('after', 'restore'))
     expect(next).toMatchObject({ reply: { revision: old.revision + 1_001 } })
+    const [before, after] = [old.freeze(), model.freeze()]
+    expect(after.leases.nextLease).toBe(before.leases.nextLease + 1_000_000)
+    expect(after.sessions.nextSession).toBe(before.sessions.nextSession + 1_000_000)
   })
 
   test('keeps the revision when it is not to be raised', () => {

@@ -46,7 +46,7 @@ import { ClusterBlockAdmin } from './cluster-block-admin.ts'
 import { infoOf, listBlobs } from './list-blobs.ts'
 import { droppingPart, OpenWrite, putting } from './open-write.ts'
 
-export const clusterBlobCapabilities: contract.BlobCapabilities = {
+const clusterBlobCapabilities: contract.BlobCapabilities = {
   durability: 'replicated',
   conditionalWrites: true,
   verifiesReads: true,

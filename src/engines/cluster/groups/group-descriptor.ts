@@ -82,7 +82,7 @@ export function checkGroupName(name: unknown): string {
   return name
 }
 
-export const minInSyncDefault = 2
+const minInSyncDefault = 2
 
 /** What the machine of a copy is told of the descriptor that was written at `revision`. */
 export function viewOf(group: GroupDescriptor, revision: number): GroupView {
@@ -94,7 +94,8 @@ export function syncOf({ sync, founders }: GroupDescriptor): SyncSet {
   return sync ?? { epoch: 1, inSync: founders }
 }
 
-function holdersOf({ placed, founders }: GroupDescriptor): readonly NodeId[] {
+/** Before the first report these are the ones that it began with. */
+export function holdersOf({ placed, founders }: GroupDescriptor): readonly NodeId[] {
   return placed.length > 0 ? placed : founders
 }
 

@@ -4,7 +4,7 @@ import { Pace } from './pace.ts'
 /** A learner this many entries behind, or less, is near enough to vote; so is one that keeps its {@link Pace}. */
 export const nearEntries = 1_000
 /** ... and it must have at least this share of the log. */
-export const nearShare = 0.9
+const nearShare = 0.9
 
 /**
  * Which learners have caught up, by the leader's view: near the end of the log and answering, without a break for one election timeout, so that the first

@@ -3,7 +3,14 @@ import { minimumOf } from '../../../protocols/in-sync/view-rules.ts'
 import { isSyncProtocol } from '../../../protocols/machine.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
-import { type GroupDescriptor, isSettled, syncOf, viewOf, votersNeeded } from '../groups/group-descriptor.ts'
+import {
+  type GroupDescriptor,
+  holdersOf,
+  isSettled,
+  syncOf,
+  viewOf,
+  votersNeeded,
+} from '../groups/group-descriptor.ts'
 
 /** A group whose copies are not as they should be, as the leader of the cluster sees it. Plain data. */
 export interface TroubledGroup {
@@ -83,7 +90,7 @@ export class TroubledGroups {
 function isIn(trouble: Trouble, group: GroupDescriptor, view: GroupsView): boolean {
   if (trouble === 'moving') return !isSettled(group)
   if (trouble === 'few-copies') return copiesOf(group, view).length < wantedOf(group, view)
-  const voters = votersOf(group)
+  const voters = holdersOf(group)
   const answering = voters.filter((id) => view.answering.has(id))
   if (!isSyncProtocol(group.protocol)) return answering.length < votersNeeded(group, voters.length)
   const own = viewOf(group, 0)
@@ -92,16 +99,11 @@ function isIn(trouble: Trouble, group: GroupDescriptor, view: GroupsView): boole
 
 function described(group: GroupDescriptor, view: GroupsView, trouble: Trouble, forMs: number): TroubledGroup {
   const { name, members } = group
-  const voters = votersOf(group)
+  const voters = holdersOf(group)
   const concerned = [...members, ...voters, ...(trouble === 'few-copies' ? view.places : [])]
   const silent = [...new Set(concerned)].filter((id) => !view.answering.has(id))
   const sync = isSyncProtocol(group.protocol) && { inSync: syncOf(group).inSync }
   return { name, trouble, forMs, members, voters, silent, wanted: wantedOf(group, view), ...sync }
-}
-
-/** Before the first report these are the ones that it began with. */
-function votersOf({ placed, founders }: GroupDescriptor): readonly NodeId[] {
-  return placed.length === 0 ? founders : placed
 }
 
 function copiesOf({ members }: GroupDescriptor, { places }: GroupsView): readonly NodeId[] {

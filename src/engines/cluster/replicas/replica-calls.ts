@@ -67,7 +67,8 @@ function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
   if (own === undefined) return { isStopped: false }
   const fault = faultOf(own, requiredText(fields, 'hash'), requiredText(fields, 'sessionsHash'))
   if (fault === undefined) return { isStopped: false }
-  const advice = "replace this node with 'althing member replace' (docs/blocks/operations.md)"
+  const advice =
+    "replace this node with 'althing member replace', or on pbft restore a backup (docs/blocks/operations.md)"
   options.fail(
     new AlthingError(
       'corrupt',

@@ -23,8 +23,6 @@ export interface ReplicaCheckerOptions {
   readonly world: World
   /** From one comparison of a group's copies to the next, at the node that leads it. */
   readonly everyMs: number
-  /** From the start of the node to its first, whether it leads or not (default 10 s). */
-  readonly firstMs?: number
   groups(): readonly CheckedGroup[]
   /** The nodes that have a copy of the group. */
   replicas(group: number): readonly NodeId[]
@@ -32,7 +30,8 @@ export interface ReplicaCheckerOptions {
   callsOf(node: NodeId): CalledNode
 }
 
-const firstMsDefault = 10_000
+/** From the start of the node to its first comparison, whether it leads or not. */
+const firstMs = 10_000
 
 /**
  * Compares the copies of groups in the background: those that this node leads every so often, and all of its groups once after it has started. A node whose copy is
@@ -47,7 +46,7 @@ export class ReplicaChecker {
 
   constructor(options: ReplicaCheckerOptions) {
     this.#options = options
-    this.#arm(options.firstMs ?? firstMsDefault)
+    this.#arm(firstMs)
   }
 
   /** Of the groups that this node has compared, and still has a copy of. */

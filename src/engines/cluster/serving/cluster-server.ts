@@ -41,10 +41,10 @@ export interface ClusterServerOptions {
   readonly protocol: ConsensusProtocol
   /** Calls back when what this node knows of the groups is as new as the call. */
   catchUp(done: (error?: AlthingError) => void): void
-  /** Client connections past which more are closed at once (default 10 000). */
-  readonly clientsMax?: number
 }
 
+/** Client connections past which more are refused. */
+const clientsMax = 10_000
 /** A caller that has not greeted by then is cut off. */
 const helloTimeoutMs = 5_000
 /** Callers that have not greeted yet, past which more are cut off at once. */
@@ -181,8 +181,7 @@ export class ClusterServer {
       transport.accept(hello.from, hello.peerVersion ?? peerVersionMin, connection)
       return
     }
-    if (this.#sessions.size >= (this.#options.clientsMax ?? 10_000))
-      throw new AlthingError('overloaded', 'too many clients')
+    if (this.#sessions.size >= clientsMax) throw new AlthingError('overloaded', 'too many clients')
     this.#signIn(connection, hello)
   }
 

@@ -14,7 +14,7 @@ export interface LeaseReaperOptions {
 }
 
 /** A key outlives its lease by at most this and a write. */
-export const reapEveryMs = 50
+const reapEveryMs = 50
 const leasesAtOnce = 500
 
 /** On the leader of a shard: deletes the keys whose lease has ended. An id is never used again, so a copy of group 1 that is behind can only be late. */

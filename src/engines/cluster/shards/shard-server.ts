@@ -14,6 +14,7 @@ import { isSettled } from '../groups/group-descriptor.ts'
 import type { KnownGroups } from '../groups/known-groups.ts'
 import type { AddressBook } from '../membership/address-book.ts'
 import { isWhole, malformed } from '../protocol.ts'
+import { whenCurrent } from '../when-current.ts'
 import { type PlacedMap, type ShardPlace, shardVerbs } from './shard-calls.ts'
 import type { ShardCatalog } from './shard-catalog.ts'
 import { isShardCopy } from './shard-copy.ts'
@@ -49,21 +50,23 @@ export class ShardServer {
   /** Throws, or calls `connection.done`. */
   serve(body: unknown, connection: ShardConnection): void {
     const [verb, first, second, request] = Array.isArray(body) ? (body as unknown[]) : []
-    const { catalog, copies } = this.#options
+    const { catalog, copies, group } = this.#options
     const answer = (value: unknown): void => connection.done(undefined, value)
     if (verb === shardVerbs.ask && isWhole(first)) {
       const ask = (): void => this.#ask(first, second === true, request, connection)
       const error = connection.rehearse(ask)
       // This node may only not have heard yet of the shard, or of a right.
       if (isAlthingError(error, 'not-found') || isAlthingError(error, 'permission-denied'))
-        this.#whenCurrent(connection, ask)
+        whenCurrent(group, connection.done, ask)
       else if (error !== undefined) throw asAlthingError(error)
     } else if (verb === shardVerbs.map && typeof first === 'string' && isWhole(second)) {
       const tell = (): void => answer(JSON.stringify(this.placed(first)))
       if ((catalog.find(first)?.version ?? -1) >= second) tell()
-      else this.#whenCurrent(connection, tell)
+      else whenCurrent(group, connection.done, tell)
     } else if (verb === shardVerbs.list) {
-      this.#whenCurrent(connection, () => answer(JSON.stringify(catalog.all.map(({ settings }) => settings))))
+      whenCurrent(group, connection.done, () =>
+        answer(JSON.stringify(catalog.all.map(({ settings }) => settings))),
+      )
     } else if (verb === shardVerbs.report && isWhole(first)) {
       const copy = copies.get(first)
       answer(isShardCopy(copy) ? copy.report() : null)
@@ -84,18 +87,6 @@ export class ShardServer {
       return address === undefined ? [] : [{ node, address, ...placeOf(node) }]
     })
     return { id, copies, isMoving: group !== undefined && group.placed.length > 0 && !isSettled(group) }
-  }
-
-  /** Once this node knows of all that group 1 decided before the request. */
-  #whenCurrent({ done }: ShardConnection, work: () => void): void {
-    this.#options.group.readBarrier((error) => {
-      try {
-        if (error !== undefined) throw withOutcome(error, 'none')
-        work()
-      } catch (cause) {
-        done(asAlthingError(cause), undefined)
-      }
-    })
   }
 
   #ask(shard: GroupId, isForLeader: boolean, request: unknown, connection: ShardConnection): void {

@@ -12,6 +12,7 @@ import type { KnownGroups } from '../groups/known-groups.ts'
 import type { AddressBook } from '../membership/address-book.ts'
 import type { Plain } from '../operating/operator-calls.ts'
 import { isWhole, malformed } from '../protocol.ts'
+import { whenCurrent } from '../when-current.ts'
 import { topicVerbs } from './topic-calls.ts'
 
 export interface TopicServerOptions {
@@ -47,7 +48,7 @@ export class TopicServer {
     const [verb, index, name, more, bytes] = Array.isArray(body) ? (body as unknown[]) : []
     if (!isWhole(index)) throw malformed('call about topics')
     if (verb === topicVerbs.list) {
-      this.#whenCurrent(caller, () => this.#list(caller))
+      whenCurrent(this.#options.group, caller.done, () => this.#list(caller))
       return
     }
     const topic = checkTopicName(name)
@@ -67,21 +68,9 @@ export class TopicServer {
         const { group, catalog } = this.#options
         const ask = (): void => this.#ask(partition, bytes, caller.done)
         if (group.appliedIndex >= index && catalog.has(topic)) ask()
-        else this.#whenCurrent(caller, ask)
+        else whenCurrent(group, caller.done, ask)
       })
     } else throw malformed('call about topics')
-  }
-
-  /** Once this node knows of all topics that were made before the request. */
-  #whenCurrent({ done }: TopicCaller, work: () => void): void {
-    this.#options.group.readBarrier((error) => {
-      try {
-        if (error !== undefined) throw withOutcome(error, 'none')
-        work()
-      } catch (cause) {
-        done(asAlthingError(cause), undefined)
-      }
-    })
   }
 
   #list(caller: TopicCaller): void {
