@@ -136,10 +136,10 @@ describe('leader election', () => {
     expect(server.status).toMatchObject({ role: 'follower', term: 1, leader: 3, vote: 1 })
   })
 
-  test('5.2: election timeouts are drawn anew between one and two times the timeout', () => {
+  test('5.2: election timeouts are drawn anew between one and one and a half times the timeout', () => {
     const deadlines = Array.from({ length: 50 }, (_, seed) => new Driver({ seed }).status.nextDeadlineMs)
     expect(Math.min(...deadlines)).toBeGreaterThanOrEqual(1_000)
-    expect(Math.max(...deadlines)).toBeLessThan(2_000)
+    expect(Math.max(...deadlines)).toBeLessThan(1_500)
     expect(new Set(deadlines).size).toBeGreaterThan(45)
   })
 
