@@ -1,3 +1,4 @@
+import { errorText } from '../../base/error-text.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
@@ -29,6 +30,7 @@ export class Bridge {
   readonly #running: Promise<void>
   #closed: Promise<void> | undefined
   #moved = 0
+  #isStuck = false
 
   constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
     this.#world = world
@@ -55,12 +57,22 @@ export class Bridge {
   }
 
   async #move(to: BridgeEnd, message: BridgedMessage, lost: AbortSignal): Promise<void> {
+    const mayRepeat = (error: unknown): boolean => {
+      if (isRefused(error) || lost.aborted) return false
+      if (!this.#isStuck)
+        this.#world.logger.log('warn', 'a bridge cannot deliver, and tries again', {
+          error: errorText(error),
+        })
+      this.#isStuck = true
+      return true
+    }
     await retry(this.#world, () => to.send(message), {
       timeoutMs: Infinity,
       backoff,
-      mayRepeat: (error) => !isRefused(error) && !lost.aborted,
+      mayRepeat,
       signal: this.#closing.signal,
     })
+    this.#isStuck = false
     this.#moved += 1
   }
 

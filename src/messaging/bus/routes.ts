@@ -26,7 +26,7 @@ export function checkRule(kind: ExchangeKind, rule: BindingRule): void {
 }
 
 function checkHeaderRule(rule: BindingRule): void {
-  const [[kind, headers] = []] = typeof rule === 'object' ? Object.entries(rule) : []
+  const [[kind, headers] = []] = typeof rule === 'object' ? Object.entries(rule ?? {}) : []
   const isRight = (kind === 'all' || kind === 'any') && Object.keys(rule ?? {}).length === 1
   if (!isRight || Object.keys(checkedHeaders(kind, headers as Headers)).length === 0)
     throw invalidArgument('rule', rule, '{ all: HEADERS } or { any: HEADERS }, with one header or more')

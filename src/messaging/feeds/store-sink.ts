@@ -3,11 +3,11 @@ import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { limitsOf } from '../../contracts/store.ts'
 import { checkedName, leaseTtlMs } from '../../coordination/names.ts'
 import { bytesCodec } from '../../store/codecs.ts'
+import { inChunks } from '../in-chunks.ts'
 import { Runner } from '../runner.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import type { TopicMessage } from '../topics/topic-types.ts'
 import type { TopicTransaction } from '../topics/transaction-draft.ts'
-import { inChunks } from './in-chunks.ts'
 import { checkUserPrefix, ownPrefix } from './user-prefix.ts'
 
 export interface SinkOptions {

@@ -22,6 +22,16 @@ function planOf(limits: Limits, jobs: readonly JobFacts[], capacity = 100): Disp
 const taken = (plan: DispatchPlan, nowMs = 0): string[] => plan.take(nowMs, 100).map(({ id }) => id)
 
 describe('the plan of a dispatcher', () => {
+  test('does not remember every delayed job that was cancelled', () => {
+    const plan = planOf({}, [job('kept', { notBeforeMs: 9_000 })])
+    for (let n = 1; n <= 1_500; n++) {
+      plan.add(job(`gone${n}`, { notBeforeMs: n }))
+      plan.remove(`gone${n}`)
+    }
+    expect(plan.nextMs()).toBeGreaterThan(1_000)
+    expect([taken(plan, 8_999), taken(plan, 9_000)]).toEqual([[], ['kept']])
+  })
+
   test('takes jobs by priority, then in their order', () => {
     const plan = planOf({}, [
       job('a', { order: 2 }),

@@ -86,6 +86,8 @@ interface Worker {
   readonly active: Set<Job>
 }
 
+const goneDelaysMax = 1_000
+
 /** Jobs that were added by one transaction have one place: then their ids decide, which grow from one to the next. */
 function isEarlier(a: Job, b: Job): boolean {
   if (a.priority !== b.priority) return a.priority > b.priority
@@ -392,7 +394,15 @@ export class DispatchPlan {
     job.state = 'delayed'
     this.#countAs(job, isRetry ? 'retrying' : 'delayed')
     this.#delayed.push({ job, atMs })
+    if (this.#delayed.size > 2 * this.#jobs.size + goneDelaysMax) this.#dropGoneDelays()
     this.#list(job.group)
+  }
+
+  /** A job that is cancelled or moved stays in the heap until its time, which may be years away. */
+  #dropGoneDelays(): void {
+    this.#delayed.clear()
+    for (const job of this.#jobs.values())
+      if (job.state === 'delayed') this.#delayed.push({ job, atMs: startMsOf(job) })
   }
 
   #enqueue(job: Job): void {

@@ -50,7 +50,7 @@ export function headerFrom(options: JobOptions, atMs: number): JobHeader {
     key: key === undefined ? undefined : checkedName('key', key),
     notBeforeMs: delayMs === undefined ? at?.getTime() : atMs + delayMs,
     delayMs,
-    after: after?.map((each) => keySegment('after', typeof each === 'string' ? each : each.id)),
+    after: after?.map((each) => keySegment('after', typeof each === 'string' ? each : each?.id)),
     afterAny,
     attemptsMax: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1_000),
     uniqueUntilMs: id === undefined ? undefined : atMs + uniqueForMs,

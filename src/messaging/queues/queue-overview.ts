@@ -1,5 +1,6 @@
 import { prefixRange } from '../../base/bytes.ts'
-import { refusal } from '../../contracts/errors.ts'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { checkOneOf, checkWhole } from '../../contracts/log-arguments.ts'
 import {
   type CallOptions,
   type Compare,
@@ -11,10 +12,18 @@ import {
 import type { World } from '../../contracts/world.ts'
 import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../coordination/names.ts'
+import { dataText } from '../message.ts'
 import { storedNames } from '../stored-names.ts'
 import { completionOfCancel } from './job-end.ts'
-import { type JobDetails, JobFinder, type JobFilter, type JobPage, type JobState } from './job-finder.ts'
-import { bodyOf, encodeRecord, headerOf, type JobHeader, jsonIn } from './job-record.ts'
+import {
+  type JobDetails,
+  type JobFilter,
+  JobFinder,
+  type JobPage,
+  type JobState,
+  jobStates,
+} from './job-finder.ts'
+import { assertFits, bodyOf, encodeRecord, headerOf, type JobHeader, jsonIn } from './job-record.ts'
 import type { QueueCounts, QueueFigures } from './queue-figures.ts'
 import { QueueKeys, queuesPrefix } from './queue-keys.ts'
 import { queueSettings } from './queue-settings.ts'
@@ -119,6 +128,8 @@ export class QueueOverview {
     const { perSecond, data, id } = options
     if (data !== undefined && id === undefined)
       throw refusal('invalid-argument', 'data can be given for one job only: say its id too')
+    if (perSecond !== undefined && !(perSecond > 0))
+      throw invalidArgument('perSecond', perSecond, 'a number above 0')
     const keys = new QueueKeys(queue)
     const atMs = this.#world.clock.wallMs()
     let count = 0
@@ -127,9 +138,11 @@ export class QueueOverview {
       const delayMs = perSecond === undefined ? undefined : Math.floor((count++ * 1_000) / perSecond)
       const notBeforeMs = delayMs === undefined ? undefined : atMs + delayMs
       const header: JobHeader = { ...headerOf<JobHeader>(job), atMs, delayMs, notBeforeMs }
-      const body = data === undefined ? bodyOf(job) : JSON.stringify(data)
+      const body = data === undefined ? bodyOf(job) : dataText(data)
+      const record = encodeRecord(header, body)
+      if (data !== undefined) assertFits('data', record.length, limitsOf(this.#store.capabilities))
       return [
-        { op: 'put', key: keys.of('jobs', segment), value: encodeRecord(header, body) },
+        { op: 'put', key: keys.of('jobs', segment), value: record },
         { op: 'delete', key },
       ]
     }
@@ -139,6 +152,7 @@ export class QueueOverview {
   /** Deletes dead jobs for good, or cancels those that have not ended. Returns their ids. */
   async purge(queue: string, options: PurgeOptions): Promise<readonly string[]> {
     const { state = 'dead' } = options
+    checkOneOf('state', state, jobStates)
     const remove: Change =
       state === 'dead' ? ({ key }) => [{ op: 'delete', key }] : this.#cancelling(new QueueKeys(queue))
     return await this.#changeAll(queue, state, remove, options)
@@ -176,6 +190,7 @@ export class QueueOverview {
     change: Change,
     { id, contains, limit = Infinity, dryRun = false, signal }: Selection,
   ): Promise<readonly string[]> {
+    if (limit !== Infinity) checkWhole('limit', limit, 0)
     const keys = new QueueKeys(queue)
     const finder = this.#finder(queue)
     const changed: string[] = []
@@ -185,6 +200,7 @@ export class QueueOverview {
       const done = dryRun ? segments : await this.#change(keys, kind, segments, change, { signal })
       changed.push(...done.map(nameOfSegment))
     }
+    if (limit === 0) return changed
     if (id !== undefined) {
       const job = await this.job(queue, id, { signal })
       if (job.state !== state)

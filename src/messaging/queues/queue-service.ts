@@ -80,8 +80,15 @@ export class QueueService extends Service {
 
   /** Moves messages between a queue here and another broker, until it is closed. Resolves once both sides are connected. */
   async bridge(options: BridgeOptions): Promise<Bridge> {
-    this.assertOpen()
-    return this.#kept(await openBridge({ ...options, world: this.world }))
+    return await this.whileOpen(options.signal, async (signal) => {
+      try {
+        const bridge = await openBridge({ ...options, signal, world: this.world })
+        if (this.closing.aborted) await bridge.close()
+        return this.#kept(bridge)
+      } finally {
+        this.assertOpen()
+      }
+    })
   }
 
   #kept<T extends { close(): unknown }>(opened: T): T {

@@ -77,7 +77,7 @@ describe('a queue', () => {
     })
   })
 
-  test('of a dead worker the jobs go to others, and its late end is refused', async () => {
+  test('of a dead worker the jobs go to others', async () => {
     await withBed(async (app, bed) => {
       await using queues = open(app)
       const queue = queues.open<string>('work')

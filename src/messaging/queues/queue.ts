@@ -314,7 +314,9 @@ export class Queue<Payload = unknown> {
   async close(): Promise<void> {
     this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
     this.#waits = new AbortController()
-    await this.#receiver?.close()
+    const receiver = this.#receiver
+    this.#receiver = undefined
+    await receiver?.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

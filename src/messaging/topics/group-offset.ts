@@ -58,19 +58,19 @@ export class GroupOffset {
 
   /** Never moves it back. `offset` is asked for when the write has its turn, so calls that wait together cost one write. */
   advance(offset: () => number, call: CallOptions): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       const wanted = offset()
       while (wanted > this.#stored.offset) await this.#tryWrite({ ...this.#stored, offset: wanted }, call)
     })
   }
 
   moveTo(offset: number, call: CallOptions): Promise<void> {
-    return this.#inTurn(() => this.#write({ offset }, call))
+    return this.#writes.run(() => this.#write({ offset }, call))
   }
 
   /** Commits the changes together with the offset. False: a comparison failed, and nothing was changed. */
   commitWith({ appends, compare, then }: Changes, span: Span, call: CallOptions): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       this.assertUncommitted(span)
       const record = { ...this.#stored, offset: span.last + 1 }
       const revision = await this.#parts.transactions.commit(
@@ -89,7 +89,7 @@ export class GroupOffset {
     span: Span,
     call: CallOptions,
   ): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       this.assertUncommitted(span)
       const native = this.#native ?? (await this.#turnNative(transactions, call))
       await native.writer.commit(appends, span.last + 1, call)
@@ -108,11 +108,11 @@ export class GroupOffset {
   release(call: CallOptions): Promise<void> {
     const [isOwner] = this.#guard()
     const request = { compare: [isOwner], then: [deleteKey(this.#ownerKey)] }
-    return this.#inTurn(async () => void (await this.#parts.store.txn(request, call)))
+    return this.#writes.run(async () => void (await this.#parts.store.txn(request, call)))
   }
 
   async close(): Promise<void> {
-    await this.#inTurn(async () => await this.#native?.writer.close()).catch(() => {})
+    await this.#writes.run(async () => await this.#native?.writer.close()).catch(() => {})
   }
 
   /** The mark in the store comes before the first native commit, so every later owner asks the log too. */
@@ -162,10 +162,6 @@ export class GroupOffset {
       fenceCompare({ key: this.#ownerKey, token: this.#parts.token }),
       writtenAt(this.#key, this.#revision),
     ]
-  }
-
-  #inTurn<T>(write: () => Promise<T>): Promise<T> {
-    return this.#writes.run(write)
   }
 }
 

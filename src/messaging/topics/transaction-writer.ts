@@ -6,6 +6,7 @@ import type { World } from '../../contracts/world.ts'
 import { deleteKey, isPresent, putJson, recordIn } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
+import { inChunks } from '../in-chunks.ts'
 import { type Decision, newWriterId, writeMarkers } from './open-transactions.ts'
 import { throughOutages } from './outages.ts'
 import { writerKeys } from './topic-keys.ts'
@@ -152,17 +153,6 @@ export class TransactionWriter {
   }
 }
 
-export function* inBatches(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {
-  let from = 0
-  let bytes = 0
-  for (const [at, record] of records.entries()) {
-    const size = recordBytes(record)
-    if (bytes + size > logLimits.batchBytesMax) {
-      yield records.slice(from, at)
-      from = at
-      bytes = 0
-    }
-    bytes += size
-  }
-  yield records.slice(from)
+export function inBatches(records: readonly NewRecord[]): Iterable<readonly NewRecord[]> {
+  return inChunks(records, recordBytes, { bytesMax: logLimits.batchBytesMax })
 }

@@ -6,6 +6,7 @@ import { durationArgument } from '../../../contracts/duration-argument.ts'
 import type { CallOptions } from '../../../contracts/store.ts'
 import type { Desk } from '../../../coordination/operation.ts'
 import { jsonFrom } from '../../../coordination/operation-fields.ts'
+import { bytesCodec } from '../../../store/codecs.ts'
 import { allPartitions, checkedPartition, offsetOf } from '../positions.ts'
 import type { Topic } from '../topic.ts'
 import { TopicCatalog } from '../topic-catalog.ts'
@@ -41,7 +42,6 @@ interface Choice {
 
 const pageBytesMax = 4 * 1024 * 1024
 const base64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
-const asItIs = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
 /** One call of an operator. It has a log of its own, opened with the caller's rights. Only `create` makes a topic. */
 export class TopicDesk {
@@ -159,7 +159,7 @@ export class TopicDesk {
     const { store, world } = this.#desk
     const openLog = (): Promise<Log> => this.#catalog.log()
     this.#service ??= new TopicService({ store, world, openLog, accept: topicRequirements.needs })
-    return this.#service.topic(name, { create: false, codec: asItIs })
+    return this.#service.topic(name, { create: false, codec: bytesCodec })
   }
 
   #changed(topic: TopicSettings, { retentionTime: time, retentionSize: size, compact }: TypedSettings) {

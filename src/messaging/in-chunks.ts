@@ -2,7 +2,7 @@
 export function* inChunks<Item>(
   items: readonly Item[],
   bytesOf: (item: Item) => number,
-  { countMax, bytesMax }: { readonly countMax: number; readonly bytesMax: number },
+  { countMax = Infinity, bytesMax }: { readonly countMax?: number; readonly bytesMax: number },
 ): Generator<Item[]> {
   let chunk: Item[] = []
   let bytes = 0
