@@ -55,3 +55,10 @@ describe('bad input', () => {
     expect(() => BloomFilter.fromBytes(Uint8Array.from(bytes))).toThrow('bytes is ')
   })
 })
+
+test('a filter shares no memory with the Buffer that it was read from', () => {
+  const bytes = Buffer.from(filled(10).toBytes())
+  const filter = BloomFilter.fromBytes(bytes)
+  bytes.fill(0, 2)
+  expect(filter.mayHave('user:1')).toBe(true)
+})

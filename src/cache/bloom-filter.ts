@@ -36,7 +36,8 @@ export class BloomFilter {
       throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
     }
     const filter = new BloomFilter({ keys: 1 })
-    filter.#bytes = bytes.slice()
+    // Not `slice`, which on a Buffer shares the memory.
+    filter.#bytes = new Uint8Array(bytes)
     return filter
   }
 

@@ -1,6 +1,13 @@
 import { expect, test } from 'vitest'
 import { createDeferred } from '../base/deferred.ts'
-import { type App, eventually, keysUnder, sleep, withBed } from '../coordination/test-bed.test-support.ts'
+import {
+  type App,
+  eventually,
+  keysUnder,
+  simulate,
+  sleep,
+  withBed,
+} from '../coordination/test-bed.test-support.ts'
 import { BloomFilter } from './bloom-filter.ts'
 import { CacheService } from './cache-service.ts'
 import type { CacheOptions } from './cache-types.ts'
@@ -337,4 +344,27 @@ test('refuses bad input by its name', () =>
     await expect(users.warm(['ada'])).rejects.toMatchObject(bad)
     await caches.close()
     await expect(users.get('ada')).rejects.toMatchObject({ code: 'closed' })
+  }))
+
+test('a loader that dies is replaced within 10 s by default', () =>
+  simulate(async (app, bed) => {
+    const first = bed.spawn('first', async (own) => {
+      await new CacheService(own).open('users', { load: () => new Promise(() => {}) }).get('ada')
+    })
+    await sleep(app.world, 1_000)
+    first.crash()
+    const diedMs = app.world.clock.monotonicMs()
+    const users = await opened(app, { load: () => ada, waitTimeout: '1m' })
+    expect(await users.get('ada')).toEqual(ada)
+    // The lease, and a look at the key.
+    expect(app.world.clock.monotonicMs() - diedMs).toBeLessThan(10_000 + 1_000)
+    expect(users.statistics.loadsAlone).toBe(0)
+  }))
+
+test('a value of more than 1 MiB is returned, and loaded again each time', () =>
+  simulate(async (app) => {
+    const texts = await opened<string>(app, { load: (length) => 'x'.repeat(Number(length)) })
+    for (const length of [1_000_000, 1_000_000, 2 ** 20, 2 ** 20])
+      expect(await texts.get(`${length}`)).toHaveLength(length)
+    expect(texts.statistics.loads).toBe(3)
   }))

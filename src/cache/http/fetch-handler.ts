@@ -22,10 +22,9 @@ export function fetchHandler<Rest extends readonly unknown[]>(
         headers: listOf({ ...load.request.headers, ...load.changes }),
       })
       // Its failure is the next caller's to see.
-      loaded(load, () => handler(renewal, ...rest)).then(
-        (response) => response.arrayBuffer(),
-        () => {},
-      )
+      loaded(load, () => handler(renewal, ...rest))
+        .then((response) => response.arrayBuffer())
+        .catch(() => {})
     }
     return responseOf(reply)
   }
@@ -44,7 +43,11 @@ async function loaded(load: PageLoad, call: () => Response | Promise<Response>):
   const isHeld = load.answered({ status: response.status, headers: headersOf(response.headers) }) === 'hold'
   if (load.isOver) return response
   if (isHeld) {
-    load.write(new Uint8Array(await response.arrayBuffer()))
+    const body = await response.arrayBuffer().catch((error: unknown) => {
+      load.fail()
+      throw error
+    })
+    load.write(new Uint8Array(body))
     const reply = load.end()
     return reply === undefined ? response : responseOf(reply)
   }

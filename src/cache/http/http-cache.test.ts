@@ -243,6 +243,49 @@ describe.each([
     expect(called).toHaveBeenCalledTimes(3)
   })
 
+  test('does not bring a deleted page back in place of the load that it has ended', async () => {
+    const slow = createDeferred<void>()
+    const headers = { 'cache-control': 'max-age=60, stale-if-error=600' }
+    let calls = 0
+    const { ask, called } = await start(async () => {
+      const call = ++calls
+      if (call === 2) await slow.promise
+      return new Response(String(call), { headers })
+    })
+    await textOf(ask('/'))
+    pass(61)
+    const renewing = textOf(ask('/'))
+    await vi.waitFor(() => expect(called).toHaveBeenCalledTimes(2))
+    await textOf(ask('/', { method: 'PUT' }))
+    expect(await textOf(ask('/'))).toBe('4')
+    slow.resolve()
+    await renewing
+  })
+
+  test('loses a page with each of two changes that overlap', async () => {
+    const slow = createDeferred<void>()
+    let text = 'old'
+    const { ask, called } = await start(async ({ method }) => {
+      if (method === 'POST') await slow.promise
+      if (method !== 'GET') text = method
+      return new Response(text, { headers: { 'cache-control': 'max-age=60' } })
+    })
+    const posting = textOf(ask('/', { method: 'POST' }))
+    await vi.waitFor(() => expect(called).toHaveBeenCalled())
+    await textOf(ask('/', { method: 'PUT' }))
+    expect(await textOf(ask('/'))).toBe('PUT')
+    slow.resolve()
+    await posting
+    expect(await textOf(ask('/'))).toBe('POST')
+  })
+
+  test('keeps 16 responses of one URL', async () => {
+    const { ask } = await start(counting({ 'cache-control': 'max-age=60', vary: 'x-kind' }))
+    const of = (kind: number) => textOf(ask('/', { headers: { 'x-kind': String(kind) } }))
+    for (let kind = 1; kind <= 17; kind++) await of(kind)
+    expect([await of(2), await of(1)]).toEqual(['2', '18'])
+  })
+
   test('leaves the cache in peace where a change fails', async () => {
     let calls = 0
     const { ask } = await start(
@@ -407,4 +450,49 @@ test('a host that would pass for another page is not cached', async () => {
 test('options that cannot be are refused', () => {
   expect(() => createHttpCache({ world, bytesMax: 0 })).toThrow(/bytesMax.*0/)
   expect(() => createHttpCache({ world, loadWait: 'soon' })).toThrow(/loadWait.*soon/)
+})
+
+describe('a handler that takes a Request', () => {
+  const broken = (init: ResponseInit) =>
+    new Response(new ReadableStream({ pull: (stream) => stream.error(new Error('broke off')) }), init)
+  const page = (text: string, control: string) =>
+    new Response(text, { headers: { 'cache-control': control } })
+  const askOf = (
+    answers: (() => Response | Promise<Response>)[],
+    options: Partial<HttpCacheOptions> = {},
+  ) => {
+    const cached = createHttpCache({ world, ...options }).fetch(() => (answers.shift() as () => Response)())
+    return async () => (await cached(new Request('http://127.0.0.1/'))).text()
+  }
+
+  test('whose body breaks off in the background ends no process', async () => {
+    const control = 'max-age=60, stale-while-revalidate=600'
+    const ask = askOf([() => page('old', control), () => broken({}), () => page('new', control)])
+    await ask()
+    pass(61)
+    await vi.waitFor(async () => expect(await ask()).toBe('new'))
+  })
+
+  test('whose error breaks off keeps nobody waiting', async () => {
+    const control = 'max-age=60, stale-if-error=600'
+    const ask = askOf(
+      [() => page('old', control), () => broken({ status: 500 }), () => page('new', control)],
+      { loadWait: '1h' },
+    )
+    await ask()
+    pass(61)
+    await expect(ask()).rejects.toThrow('broke off')
+    expect(await ask()).toBe('new')
+  })
+
+  test('that never answers does not stop the page from being renewed', async () => {
+    const control = 'max-age=60, stale-while-revalidate=600'
+    const ask = askOf([() => new Promise(() => {}), () => page('old', control), () => page('new', control)], {
+      loadWait: 1,
+    })
+    void ask()
+    expect(await ask()).toBe('old')
+    pass(61)
+    await vi.waitFor(async () => expect(await ask()).toBe('new'))
+  })
 })

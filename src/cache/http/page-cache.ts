@@ -49,7 +49,8 @@ export class PageCache {
   readonly #world: Pick<World, 'clock' | 'timers' | 'logger'>
   readonly #storage: PageStorage
   readonly #options: PageCacheOptions
-  readonly #loads = new Set<PageLoad>()
+  /** Each until its response is stored. */
+  readonly #loads = new Map<PageLoad, Promise<unknown>>()
   /** Loads that others wait for. */
   readonly #shared = new Map<string, Promise<LoadEnd['outcome']>>()
   readonly #ownPages = new Set<string>()
@@ -72,7 +73,7 @@ export class PageCache {
   /** `canRenew`: the caller can carry out a load that no client waits for. */
   async answer(request: HttpRequest, canRenew: boolean): Promise<PageAnswer> {
     const { method, url } = request
-    if (method !== 'GET' && method !== 'HEAD') return { load: this.#load(request, { isPlain: true }) }
+    if (!isRead(request)) return { load: this.#load(request, { isPlain: true }) }
     const awaited = new Set<string>()
     for (;;) {
       const page = await this.#read(url)
@@ -96,13 +97,18 @@ export class PageCache {
         return { load: this.#load(request, { stored, isPlain: true }) }
       if (running === undefined) return { load: this.#load(request, { stored, key }) }
       if (awaited.has(key)) return { load: this.#load(request, { stored }) }
-      if ((await this.#outcomeOf(running)) !== 'broken') awaited.add(key)
+      const outcome = await this.#outcomeOf(running)
+      // It may never end, so later requests do not wait for it.
+      if (outcome === undefined) this.#unshare(key, running)
+      if (outcome !== 'broken') awaited.add(key)
     }
   }
 
   /** Deletes all responses of the URL, and keeps out those under way. */
   async delete(url: string): Promise<void> {
-    for (const load of this.#loads) if (load.request.url === url) load.fail()
+    const reading = [...this.#loads].filter(([{ request }]) => request.url === url && isRead(request))
+    for (const [load] of reading) load.outdate()
+    await Promise.all(reading.map(([, over]) => over))
     await this.#storage.delete(keyOf(url))
   }
 
@@ -143,16 +149,16 @@ export class PageCache {
       stored,
       isPlain,
       ended: (end) => {
-        this.#loads.delete(load)
         this.#settle(request, end)
           .catch((error: unknown) => this.#report(request.url, error))
           .finally(() => {
-            if (key !== undefined) this.#shared.delete(key)
+            this.#loads.delete(load)
+            if (key !== undefined) this.#unshare(key, over.promise)
             over.resolve(end.outcome)
           })
       },
     })
-    this.#loads.add(load)
+    this.#loads.set(load, over.promise)
     if (key !== undefined) this.#shared.set(key, over.promise)
     return load
   }
@@ -170,6 +176,10 @@ export class PageCache {
     if (hasChanged && request.method !== 'HEAD' && !passedOn.includes(request.method)) {
       await Promise.all(changedUrls(request, head).map((url) => this.delete(url)))
     }
+  }
+
+  #unshare(key: string, load: Promise<unknown>): void {
+    if (this.#shared.get(key) === load) this.#shared.delete(key)
   }
 
   #markOwn(url: string): void {
@@ -207,6 +217,10 @@ export class PageCache {
       error: errorText(error),
     })
   }
+}
+
+function isRead({ method }: HttpRequest): boolean {
+  return method === 'GET' || method === 'HEAD'
 }
 
 function keyOf(url: string): string {

@@ -112,6 +112,11 @@ export class PageLoad {
     return undefined
   }
 
+  /** The page has changed: nothing of this load is kept, not even the stored response that it was to confirm. */
+  outdate(): void {
+    this.#finish('broken')
+  }
+
   /** The stored response after a 304. A cookie that came with it is for this client alone. */
   #confirmed(response: StoredResponse, { headers }: ResponseHead, nowMs: number): HttpResponse {
     if (mayStore(this.request, response)) this.#finish('kept', response)

@@ -146,10 +146,13 @@ describe('a replicated cache', () => {
     circle['self'] = circle
     for (const value of [undefined, 5n, circle, () => {}])
       expect(() => cache.set('k', value)).toThrow(/value/)
-    for (const key of ['', 'x'.repeat(2_000), 7 as unknown as string])
+    for (const key of ['', 'x'.repeat(1_025), 7 as unknown as string])
       expect(() => cache.set(key, 1)).toThrow(/key/)
-    expect(() => cache.set('k', 'x'.repeat(300_000))).toThrow(expect.objectContaining({ code: 'too-large' }))
+    expect(() => cache.set('k', 'x'.repeat(256 * 1_024 - 1))).toThrow(
+      expect.objectContaining({ code: 'too-large' }),
+    )
     expect(cache.stats.entries).toBe(0)
+    cache.set('x'.repeat(1_024), 'x'.repeat(256 * 1_024 - 2))
     for (const [field, options] of Object.entries({
       name: { name: '' },
       resolve: { resolve: 'first' as 'siblings' },
