@@ -30,6 +30,7 @@ export type Verdict =
 /** One delivery of a job to a worker: what BullMQ has happen at its end, in terms of Althing's queue. */
 export class Attempt implements JobAtWork {
   readonly job: Job
+  hasLogged = false
   readonly #data: QueueData
   readonly #delivery: Delivery
   readonly #options: AttemptOptions
@@ -87,9 +88,12 @@ export class Attempt implements JobAtWork {
     job.returnvalue = result as Any
     job.attemptsMade = this.#delivery.attempt
     job.finishedOn = this.#data.clock.wallMs()
-    const { parent } = this.#header.bullmq ?? {}
-    const kept =
-      this.#keptCompleted.count === 0 ? [] : this.#data.writer.keeping(this.#asStored(job.finishedOn))
+    const { parent, hasChildren } = this.#header.bullmq ?? {}
+    const { writer } = this.#data
+    // Most jobs leave nothing, and only writes of single keys share a transaction.
+    const leavesKeys = hasChildren === true || this.hasLogged || job.attemptsMade > 1
+    const left = leavesKeys ? writer.belongingsRemoval(job.id) : []
+    const kept = this.#keptCompleted.count === 0 ? left : writer.keeping(this.#asStored(job.finishedOn))
     const told = parent === undefined ? [] : endedChild(parent, this.#place, text)
     if (kept.length + told.length > 0) this.#delivery.atEnd([...kept, ...told])
   }

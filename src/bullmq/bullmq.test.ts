@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import { readFileSync } from 'node:fs'
 import * as theirs from 'bullmq'
 import { describe, expect, test } from 'vitest'
-import { type App, eventually, simulate, sleep } from '../coordination/test-bed.test-support.ts'
+import { type App, eventually, keysUnder, simulate, sleep } from '../coordination/test-bed.test-support.ts'
 import { queueEvents } from '../messaging/queues/queue-events.ts'
 import { Althing } from '../node/althing.ts'
 import * as ours from './index.ts'
@@ -142,3 +142,57 @@ describe('a job whose worker dies', () => {
     },
   )
 })
+
+test('a worker that is closed before it has begun takes no job', () =>
+  simulate(async (app) => {
+    const connection = open(app)
+    await new Worker('idle', async () => {}, { connection }).close()
+    const job = await new Queue('idle', { connection }).add('n', 1)
+    await sleep(app.world, 5_000)
+    expect(await job.getState()).toBe('waiting')
+  }))
+
+test('obliterate ends the schedulers too', () =>
+  simulate(async (app) => {
+    const queue = new Queue('ticks', { connection: open(app) })
+    await queue.upsertJobScheduler('tick', { every: 1_000 })
+    await queue.obliterate()
+    expect(await queue.getJobSchedulersCount()).toBe(0)
+  }))
+
+test('a parent whose child is at work is not removed, and says so', () =>
+  simulate(async (app) => {
+    const connection = open(app)
+    const leaf = { name: 'n', queueName: 'flow' }
+    const { job } = await new FlowProducer({ connection }).add({ ...leaf, children: [leaf] })
+    await new Worker('flow', null, { connection }).getNextJob('token')
+    await expect(job.remove()).rejects.toThrow('at work')
+  }))
+
+test.each([true, 1])(
+  'with removeOnComplete: %s, jobs leave no logs, results or ids behind',
+  (removeOnComplete) =>
+    simulate(async (app) => {
+      const connection = open(app)
+      const queue = new Queue('tidy', { connection })
+      const leaf = { name: 'n', queueName: 'tidy', opts: { removeOnComplete } }
+      await new FlowProducer({ connection }).add({ ...leaf, children: [leaf] })
+      for (const deduplication of [{ id: 'a' }, { id: 'b', ttl: 1_000 }])
+        await queue.add('logs', 1, { removeOnComplete, deduplication })
+      await queue.add('waits', 1, { delay: 3_600_000, deduplication: { id: 'open' } })
+      await queue.add('n', 1, {
+        removeOnComplete,
+        deduplication: { id: 'young', ttl: 3_600_000 },
+        delay: 5_000,
+      })
+      const worker = new Worker('tidy', async (job) => job.name === 'logs' && (await job.log('row')), {
+        connection,
+      })
+      await sleep(app.world, 35_000)
+      await worker.close()
+      const left = await keysUnder(app.store, '/althing/bullmq/tidy/')
+      expect(left.filter((key) => !/\/(ended|order)\//.test(key))).toEqual(
+        ['open', 'young'].map((id) => `/althing/bullmq/tidy/duplicates/${id}`),
+      )
+    }),
+)

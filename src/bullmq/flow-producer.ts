@@ -88,7 +88,13 @@ export class FlowProducer extends QueueBase {
     if (opts.deduplication !== undefined) throw lacking('the option deduplication of a job of a flow')
     const queue = QueueData.of(althing, queueName)
     const { writer, clock } = queue
-    const entry = await writer.entryOf({ name, data, opts, parent })
+    const entry = await writer.entryOf({
+      name,
+      data,
+      opts,
+      parent,
+      hasChildren: children.length > 0 || undefined,
+    })
     const place = { queue: queueName, id: decodeURIComponent(entry.id) }
     if (parent !== undefined) writes.pending.push({ compare: [], then: [pendingChild(parent, place)] })
     const home = { name: queueName, data: () => Promise.resolve(queue), emit: () => false }

@@ -1,8 +1,9 @@
 import type { Compare, Store } from '../contracts/store.ts'
 import type { Clock } from '../contracts/world.ts'
-import { putJson, writtenAt } from '../coordination/key-operations.ts'
+import { deleteKey, putJson, writtenAt } from '../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../coordination/names.ts'
 import { jsonIn } from '../messaging/queues/job-record.ts'
+import type { QueueKeys } from '../messaging/queues/queue-keys.ts'
 import type { BullKeys } from './bull-keys.ts'
 import type { JobFinder } from './job-finder.ts'
 import type { DeduplicationOptions } from './job-options.ts'
@@ -19,9 +20,12 @@ export interface DuplicatesParts {
   readonly store: Store
   readonly clock: Clock
   readonly keys: BullKeys
+  readonly queue: QueueKeys
   readonly finder: JobFinder
   readonly writer: JobWriter
 }
+
+const pageMax = 100
 
 /** Adds a job only where no other one has its id for deduplication. */
 export class JobDuplicates {
@@ -55,8 +59,34 @@ export class JobDuplicates {
   /** False where there was none. */
   async forget(id: string): Promise<boolean> {
     const { owner, compare } = await this.#read(id)
-    const then = [{ op: 'delete', key: this.#keyOf(id) } as const]
+    const then = [deleteKey(this.#keyOf(id))]
     return owner !== undefined && (await this.#parts.store.txn({ compare: [compare], then })).succeeded
+  }
+
+  /** Deletes the ids that are free again. One that is taken meanwhile keeps its page for the next sweep. */
+  async sweep(): Promise<void> {
+    const { store, clock, keys, queue } = this.#parts
+    let { key, end } = keys.range('duplicates')
+    for (let isLast = false; !isLast; ) {
+      const { kvs, more } = await store.range({ key, end, limit: pageMax })
+      if (kvs.length === 0) return
+      const owners = kvs.map(({ value }) => jsonIn(value) as Owner)
+      const { replies } = await store.txn({
+        then: owners.map(({ job }) => ({
+          op: 'range',
+          key: queue.of('jobs', keySegment('jobId', job)),
+          countOnly: true,
+        })),
+      })
+      const free = kvs.filter((_, i) => {
+        const [untilMs, reply] = [owners[i]?.untilMs, replies[i]]
+        return untilMs === undefined ? reply?.op === 'range' && reply.count === 0 : untilMs <= clock.wallMs()
+      })
+      const compare = free.map((kv) => writtenAt(kv.key, kv.modRevision))
+      if (free.length > 0) await store.txn({ compare, then: free.map((kv) => deleteKey(kv.key)) })
+      key = `${kvs.at(-1)?.key}\0`
+      isLast = !more
+    }
   }
 
   /** Who has it now, and what holds while that stays so. */

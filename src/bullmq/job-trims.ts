@@ -14,7 +14,8 @@ export interface TrimParts {
   readonly writer: JobWriter
 }
 
-const batchMax = 40
+/** Each takes five writes of a transaction. */
+const batchMax = 25
 
 /** Deletes ended jobs that are too many or too old. Of calls that come while one is at work the last is done after it. */
 export class JobTrims {
@@ -56,7 +57,7 @@ export class JobTrims {
   }
 
   async #trimCompleted({ count, ageMs }: Kept): Promise<void> {
-    const { store, clock } = this.#parts
+    const { store, clock, writer } = this.#parts
     const range = this.#keys.range('order')
     const all = count === Infinity ? 0 : (await store.range({ ...range, countOnly: true })).count
     const oldestKept = ageMs === Infinity ? '' : this.#keys.order(Math.floor(clock.wallMs() - ageMs), '')
@@ -69,7 +70,7 @@ export class JobTrims {
         then: old.flatMap(({ key }) => [
           { op: 'delete', key },
           { op: 'delete', key: this.#keys.of('ended', lastPart(key)) },
-          { op: 'delete', ...this.#keys.range('logs', lastPart(key)) },
+          ...writer.belongingsRemoval(nameOfSegment(lastPart(key))),
         ]),
       })
     }

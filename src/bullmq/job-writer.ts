@@ -22,6 +22,7 @@ export interface NewJob {
   readonly data: unknown
   readonly opts: JobsOptions
   readonly parent?: ParentLink | undefined
+  readonly hasChildren?: true | undefined
   /** The id of the scheduler that adds it. */
   readonly scheduler?: string | undefined
 }
@@ -66,7 +67,7 @@ export class JobWriter {
 
   /** `header` goes before what follows from the options. */
   async recordOf(
-    { name, data = {}, opts, parent, scheduler }: NewJob,
+    { name, data = {}, opts, parent, hasChildren, scheduler }: NewJob,
     given: { readonly id: string | undefined; readonly header: Partial<BullHeader> },
   ): Promise<JobEntry> {
     const { id, then } = await this.#core.writes(data, coreOptions(opts))
@@ -76,7 +77,7 @@ export class JobWriter {
       type: name,
       attemptsMax: Math.max(1, opts.attempts ?? 0),
       ...given.header,
-      bullmq: { opts, parent, scheduler },
+      bullmq: { opts, parent, hasChildren, scheduler },
     }
     return {
       id: keySegment('jobId', given.id ?? id),
@@ -158,11 +159,15 @@ export class JobWriter {
       then: [
         ...(['jobs', 'tries', 'dead'] as const).map((kind) => deleteKey(this.#keys.of(kind, id))),
         ...ended,
-        ...['pending', 'results', 'logs'].map((kind): Operation => {
-          return { op: 'delete', ...this.#own.range(kind, id) }
-        }),
+        ...this.belongingsRemoval(job.id),
       ],
     })
+  }
+
+  /** Writes that delete the log of a job, and what it knows of its children. */
+  belongingsRemoval(jobId: string): readonly Operation[] {
+    const id = keySegment('jobId', jobId)
+    return ['pending', 'results', 'logs'].map((kind) => ({ op: 'delete', ...this.#own.range(kind, id) }))
   }
 
   /** Replaces the data of a job that has not ended. */
@@ -193,7 +198,7 @@ export class JobWriter {
 
   /** Deletes all but the keys of the workers. */
   async obliterate(): Promise<void> {
-    const kinds = ['jobs', 'active', 'tries', 'done', 'dead', 'rates']
+    const kinds = ['jobs', 'active', 'tries', 'done', 'dead', 'rates', 'repeats']
     await this.#store.txn({
       then: [
         ...kinds.map((kind) => ({ op: 'delete', ...this.#keys.range(kind) }) as const),

@@ -22,6 +22,7 @@ export interface JobAtWork {
   progress(value: unknown): Promise<void>
   update(data: unknown): Promise<void>
   delayUntil(timestamp: number): void
+  hasLogged: boolean
   /** Where it was fetched by hand. */
   complete?(result: unknown): Promise<void>
   fail?(error: Error): Promise<void>
@@ -128,6 +129,7 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
 
   /** Returns how many rows there are. */
   async log(row: string): Promise<number> {
+    if (this.#atWork !== undefined) this.#atWork.hasLogged = true
     const { logs } = await this.#data()
     return await logs.add(this.id, row, this.opts.keepLogs)
   }
@@ -165,13 +167,12 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     return await this.#is('waiting-children')
   }
 
-  /** Throws for a job at work. */
+  /** Throws for a job at work, or with a child at work. */
   async remove(): Promise<void> {
     const stored = await this.#stored()
     if (stored === undefined) return
-    if (stored.state === 'active')
+    if (!(await (await this.#data()).remove(stored)))
       throw new Error(`Job ${this.id} could not be removed because it is at work`)
-    await (await this.#data()).remove(stored)
     this.#home.emit('removed', this)
   }
 

@@ -1,4 +1,5 @@
 import type { Clock, World } from '../contracts/world.ts'
+import { QueueKeys } from '../messaging/queues/queue-keys.ts'
 import type { Queue as CoreQueue } from '../messaging/queues/queue.ts'
 import type { Althing } from '../node/althing.ts'
 import { BullKeys } from './bull-keys.ts'
@@ -46,7 +47,7 @@ export class QueueData {
     this.children = new JobChildren(store, queue)
     this.schedulers = new JobSchedulers(store, this.core, this.writer, queue)
     const { finder, writer } = this
-    this.duplicates = new JobDuplicates({ store, clock, keys, finder, writer })
+    this.duplicates = new JobDuplicates({ store, clock, keys, queue: new QueueKeys(queue), finder, writer })
     this.trims = new JobTrims({ store, clock, queue, finder, writer })
   }
 

@@ -58,7 +58,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     return job as Job<DataType, ResultType, NameType>
   }
 
-  /** Stores about 30 jobs in one transaction: of each transaction all or none. */
+  /** Stores up to 25 jobs in one transaction: of each transaction all or none. */
   async addBulk(
     jobs: readonly { readonly name: NameType; readonly data: DataType; readonly opts?: JobsOptions }[],
   ): Promise<Job<DataType, ResultType, NameType>[]> {

@@ -32,6 +32,7 @@ export interface BullHeader extends JobHeader {
   readonly bullmq?: {
     readonly opts: JobsOptions
     readonly parent?: ParentLink | undefined
+    readonly hasChildren?: true | undefined
     readonly scheduler?: string | undefined
     /** A child has failed, and this one is to fail with it. */
     readonly failure?: string | undefined

@@ -139,7 +139,7 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
 
   /** For programs that end their jobs by hand, with `job.moveToCompleted` and `job.moveToFailed`. */
   async getNextJob(
-    token: string,
+    _token: string,
     { block = true }: { readonly block?: boolean } = {},
   ): Promise<Job<DataType, ResultType, NameType> | undefined> {
     const data = await this.data()
@@ -162,7 +162,6 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
         await this.#afterFailure(attempt, error)
       },
     })
-    void token
     return attempt.job as Job<Any, Any, NameType>
   }
 
@@ -181,6 +180,7 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
 
   async #run(): Promise<void> {
     const data = await this.dataWhenever()
+    if (this.closing !== undefined) return
     this.#worker = this.#open(data).process((delivery) => this.#process(data, delivery), {
       concurrency: this.#concurrency,
     })
@@ -189,6 +189,9 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
     void this.#emitIfDrained(data)
     while (!this.closingSignal.aborted) {
       await data.children.releaseAll().catch((error: unknown) => this.report(error))
+      await data.duplicates.sweep().catch((error: unknown) => {
+        if (this.closing === undefined) this.report(error)
+      })
       await pause(data.world, sweepMs, this.closingSignal)
     }
   }
