@@ -5,6 +5,7 @@ import { fileBlobsPrefix } from '../contracts/file-marks.ts'
 import type { Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
+import { isAbsent } from '../coordination/key-operations.ts'
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../coordination/leases/lease-keeper.ts'
 import { randomId } from '../coordination/names.ts'
@@ -98,7 +99,7 @@ export class BlobSpace {
       const own = bytesFromText(randomId(world))
       const { replies } = await store.txn(
         {
-          compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
+          compare: [isAbsent(key)],
           then: [{ op: 'put', key, value: own }],
           else: [{ op: 'range', key }],
         },

@@ -3,8 +3,9 @@
 import { bytesFromText, type KeySpan, textFromBytes } from '../base/bytes.ts'
 import { grouped } from '../base/grouped.ts'
 import { refusal } from '../contracts/errors.ts'
-import { type Compare, type KeyValue, limitsOf, type Store } from '../contracts/store.ts'
+import { type KeyValue, limitsOf, type Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
+import { isPresent, writtenAt } from '../coordination/key-operations.ts'
 import { randomId } from '../coordination/names.ts'
 import { blockName, ownersOf } from './blob-names.ts'
 import type { BlobSpace } from './blob-space.ts'
@@ -148,7 +149,8 @@ export class Collector {
           ? ({ op: 'delete', key } as const)
           : ({ op: 'put', key, value: encodePack(pack) } as const),
       ]
-      if ((await this.#store.txn({ compare: [isUnchanged(kv)], then }, { signal })).succeeded) return
+      if ((await this.#store.txn({ compare: [writtenAt(key, kv.modRevision)], then }, { signal })).succeeded)
+        return
     }
   }
 
@@ -172,10 +174,7 @@ export class Collector {
       const garbage = fileKeys.garbage(0, randomId(world))
       const { succeeded } = await this.#store.txn(
         {
-          compare: [
-            isUnchanged(record),
-            { target: 'createRevision', key: upload.liveKey, op: '>', value: 0 },
-          ],
+          compare: [writtenAt(record.key, record.modRevision), isPresent(upload.liveKey)],
           then: [
             { op: 'put', key: record.key, value: encodePack({ blob, slots }) },
             { op: 'put', key: garbage, value: encodeGarbage({ blobs: [pack.blob] }) },
@@ -266,8 +265,4 @@ export class Collector {
 /** The record of a run of blocks is empty, and stands for all of them. */
 function refersTo(record: KeyValue | undefined, name: string): boolean {
   return record !== undefined && (record.value.length === 0 || decodePack(record.value).blob === name)
-}
-
-function isUnchanged({ key, modRevision }: KeyValue): Compare {
-  return { target: 'modRevision', key, op: '=', value: modRevision }
 }

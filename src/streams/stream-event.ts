@@ -1,4 +1,4 @@
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { EventInfo } from './stream-types.ts'
 
 /** What flows through a job. */
@@ -44,4 +44,11 @@ export function checkedKey(field: string, key: unknown): string {
   if (typeof key === 'number' && Number.isFinite(key)) return String(key)
   if (typeof key === 'string' && key.length <= keyCharsMax && !loneSurrogate.test(key)) return key
   throw invalidArgument(field, key, `a number, or well-formed text of at most ${keyCharsMax} characters`)
+}
+
+/** A promise would pass for data, or for "yes". */
+export function atOnce<T>(step: string, result: T): T {
+  if (!(result instanceof Promise)) return result
+  result.catch(() => {})
+  throw refusal('invalid-argument', `the function of ${step} must not be async; process() can wait`)
 }

@@ -6,7 +6,7 @@ import type { Graph, OperatorNode, Path, Step } from './graph.ts'
 import { intervalJoin, tableJoin } from './operators/joins.ts'
 import { distinct, ownOperator, runningAggregate } from './operators/by-key.ts'
 import { sessionWindows, slidingWindows } from './operators/windows.ts'
-import { checkedKey } from './stream-event.ts'
+import { atOnce, checkedKey } from './stream-event.ts'
 import { checkFunction, checkStreamName, sourceSettings, spanMs } from './stream-options.ts'
 import type {
   Aggregate,
@@ -212,13 +212,6 @@ export class KeyedStream<Data> extends Stream<Data> {
     graph.operators.push(operator)
     return new Results(graph, operator)
   }
-}
-
-/** A promise would pass for data, or for "yes". */
-function atOnce<T>(step: string, result: T): T {
-  if (!(result instanceof Promise)) return result
-  result.catch(() => {})
-  throw refusal('invalid-argument', `the function of ${step} must not be async; process() can wait`)
 }
 
 function checkAggregate(aggregate: Pick<Aggregate<never, never>, never>): void {

@@ -460,6 +460,34 @@ describe('a job', () => {
   })
 
   const count = aggregates.count()
+  const keeping = (bytes: number) => ({ initial: () => '', add: () => 'x'.repeat(bytes), result: () => 0 })
+  test.each<[string, (clicks: KeyedStream<Click>) => unknown]>([
+    ['join must not be async', (clicks) => clicks.join('j', clicks, { within: 1 }, async () => 1)],
+    ['lookup must not be async', (clicks) => clicks.lookup('l', clicks, async () => 1)],
+    ['result must not be async', (clicks) => clicks.aggregate('a', { ...count, result: async () => 1 })],
+    ['but may have 8388608', (clicks) => clicks.aggregate('a', keeping(8 * 1024 * 1024))],
+    [
+      'but may have 900000 at a keyBy',
+      (clicks) =>
+        clicks
+          .map(() => 'x'.repeat(900_000))
+          .keyBy(() => 1)
+          .aggregate('a', count),
+    ],
+  ])('fails at a result that it cannot use: %s', (text, build) =>
+    simulated(async (althing) => {
+      const clicks = await filled(althing, 'clicks', [['a', 1]])
+      const job = await althing.streams.run('job', (flow) => build(flow.from(clicks, timed).keyBy()), {
+        until: 'end',
+        partitions: 1,
+      })
+      expect(await failureOf(job.done)).toMatchObject({
+        code: 'failed',
+        message: expect.stringContaining(text),
+      })
+    }),
+  )
+
   test.each<[string, (clicks: Stream<Click>, flow: Flow, topic: Topic<Click>) => unknown, JobOptions?]>([
     ['does nothing', (clicks) => clicks.map(String)],
     ['size is 0', (clicks) => clicks.keyBy().window('w', { size: 0 }, count)],

@@ -20,13 +20,15 @@ export class DataSet<K extends Key = string, Value = unknown> {
     if (!Array.isArray(inputs) || (input !== undefined && options.inputs !== undefined))
       throw invalidArgument('inputs', options.inputs, 'a list, given in place of input')
     for (const each of inputs) checkInput(each)
-    const run = new JobRun(parts, name, options, await parts.openMachine({}))
+    const machine = await parts.openMachine({})
+    let run: JobRun | undefined
     try {
+      run = new JobRun(parts, name, options, machine)
       const sources = inputs.map((each: JobInput) => (each instanceof DataSet ? each.#run : each))
       await untilAborted(run.compute(sources, signal), signal)
       return new DataSet(run, parts.files)
     } catch (error) {
-      await run.close()
+      await (run ?? machine).close()
       throw error
     }
   }

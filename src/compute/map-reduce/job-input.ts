@@ -18,6 +18,8 @@ const mebibyte = 1024 ** 2
 const splitBytesMax = 64 * mebibyte
 /** Enough tasks that a lost one costs little. */
 const splitsWanted = 16
+/** A reduce task's input lists a segment of each. */
+const splitsMax = 2_000
 
 export function checkInput(input: JobInput): void {
   const isObject = typeof input === 'object' && input !== null
@@ -37,7 +39,7 @@ export async function fileSplits(
 ): Promise<Split[]> {
   const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
   const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
-  return splitFiles(listed, splitBytes ?? splitBytesFor(total)).map((ranges) => ({ kind: 'lines', ranges }))
+  return splitFiles(listed, splitBytesFor(total, splitBytes)).map((ranges) => ({ kind: 'lines', ranges }))
 }
 
 export async function storedSplits(
@@ -48,11 +50,24 @@ export async function storedSplits(
 ): Promise<StoredSplit[]> {
   const blocks = await storedBlocks(files, paths, signal)
   const total = blocks.reduce((sum, { from, to }) => sum + to - from, 0)
-  return splitBlocks(blocks, splitBytes ?? splitBytesFor(total))
+  return splitBlocks(blocks, splitBytesFor(total, splitBytes))
 }
 
-function splitBytesFor(total: number): number {
-  return Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / splitsWanted)))
+/** Throws `invalid-argument`. */
+export function checkSplitCount(count: number, splitSize: unknown): void {
+  if (count > splitsMax)
+    throw invalidArgument(
+      'splitSize',
+      splitSize,
+      `larger: it gives ${count} map tasks, and ${splitsMax} are allowed`,
+    )
+}
+
+function splitBytesFor(total: number, given: number | undefined): number {
+  const bytes = given ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / splitsWanted)))
+  // Before the splits are made: they could fill the memory.
+  checkSplitCount(Math.ceil(total / bytes), given)
+  return bytes
 }
 
 /** Stores the values on the caller's disk, so that a lost task can read them again. Their total is unknown, so splits grow as more arrives. */

@@ -1,5 +1,5 @@
 import { byteCount, type ByteSize } from '../../contracts/byte-size.ts'
-import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import { pause } from '../../contracts/waiting.ts'
 import { checkedName, wholeNumber } from '../../coordination/names.ts'
 import type { FileService } from '../../files/file-service.ts'
@@ -9,7 +9,7 @@ import type { StageProgress, TaskSpec } from '../records.ts'
 import { type TaskOptions, taskSpec } from '../task-options.ts'
 import type { Machine, OpenMachine } from '../workers/machine.ts'
 import { ChunkWriter, LostData, type Pairs, readSegment } from './chunks.ts'
-import { fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
+import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { lossesMax, Part, unreachable } from './lineage.ts'
 import { merge } from './merge.ts'
@@ -45,8 +45,6 @@ export interface JobRunParts extends PresenceParts {
   readonly held: Map<object, () => unknown>
 }
 
-/** A reduce task's input lists a segment of each. */
-const splitsMax = 2_000
 const partitionsMax = 256
 const paramsBytesMax = 64 * 1024
 const ownOptions = [
@@ -136,12 +134,7 @@ export class JobRun {
     for (const [input, each] of inputs.entries())
       for (const part of await this.#mapsOf(each, input, signal)) this.#maps.push({ part, input })
     const { length } = this.#maps
-    if (length > splitsMax)
-      throw invalidArgument(
-        'splitSize',
-        splitSize,
-        `larger: it gives ${length} map tasks, and ${splitsMax} are allowed`,
-      )
+    checkSplitCount(length, splitSize)
     this.#partitions = partitions ?? Math.min(64, Math.ceil(length / 2))
     const outputs = this.#maps.map(async ({ part, input }) => {
       const output = await this.#awaitPart(part)

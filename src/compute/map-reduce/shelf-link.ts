@@ -1,5 +1,5 @@
 // How chunks travel. A request is the text `FILE/INDEX`; the reply is the sealed chunk, or one byte if there is none.
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { bytesFromText } from '../../base/bytes.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import type { Connection, Network, Timers } from '../../contracts/world.ts'
 
@@ -19,7 +19,7 @@ export function serveChunks(
       if (isBusy || frame.length > requestBytesMax || connection.queuedBytes > queuedBytesMax)
         return connection.close()
       isBusy = true
-      void read(textFromBytes(frame)).then((chunk) => {
+      void read(Buffer.from(frame).toString()).then((chunk) => {
         isBusy = false
         connection.send(chunk ?? Uint8Array.of(0))
       })

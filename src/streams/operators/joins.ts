@@ -1,6 +1,6 @@
 import type { Cell } from '../state/keyed-state.ts'
 import { plainKey, timedKey } from '../state/state-keys.ts'
-import type { KeyedEvent } from '../stream-event.ts'
+import { atOnce, type KeyedEvent } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
 /** Something with its time. */
@@ -23,7 +23,7 @@ export function intervalJoin<Left, Right>(
       const laterMs = Math.max(timeMs, otherMs)
       const result =
         input === 0 ? combine(data as Left, other as Right) : combine(other as Left, data as Right)
-      emit({ key, timeMs: laterMs, clockMs: laterMs, data: result })
+      emit({ key, timeMs: laterMs, clockMs: laterMs, data: atOnce('join', result) })
     }
   }
   return {
@@ -80,7 +80,8 @@ export function tableJoin<Data, Row>(
     fire({ timeMs, key, value }, own) {
       const versions = (own.value ?? []) as Dated[]
       const row = versions[versionAt(versions, timeMs)]?.[1] as Row | undefined
-      for (const data of value as Data[]) emit({ key, timeMs, clockMs: timeMs, data: combine(data, row) })
+      for (const data of value as Data[])
+        emit({ key, timeMs, clockMs: timeMs, data: atOnce('lookup', combine(data, row)) })
     },
   }
 }

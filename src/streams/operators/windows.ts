@@ -1,6 +1,6 @@
 import type { Cell } from '../state/keyed-state.ts'
 import { plainKey, timedKey } from '../state/state-keys.ts'
-import type { Emit, KeyedEvent } from '../stream-event.ts'
+import { atOnce, type Emit, type KeyedEvent } from '../stream-event.ts'
 import type { Aggregate, WindowResult } from '../stream-types.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
@@ -50,7 +50,7 @@ export function sessionWindows<Data, Total, Result>(
   const joined = (a: Session<Total>, b: Session<Total>): Session<Total> => [
     a[0],
     b[1],
-    aggregate.merge?.(a[2], b[2]) as Total,
+    atOnce('merge', aggregate.merge?.(a[2], b[2])) as Total,
   ]
   return {
     takesLate: [],
@@ -96,7 +96,7 @@ export function added<Data, Total>(
 }
 
 export function resultOf<Total, Result>(aggregate: Aggregate<never, Total, Result>, total: Total): unknown {
-  return aggregate.result === undefined ? total : aggregate.result(total)
+  return aggregate.result === undefined ? total : atOnce('result', aggregate.result(total))
 }
 
 function emitWindow<Total, Result>(
