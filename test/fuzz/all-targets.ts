@@ -7,10 +7,12 @@ import { dnsTargets } from './targets/dns-targets.ts'
 import { etcdTargets } from './targets/etcd-targets.ts'
 import { fileTargets } from './targets/file-targets.ts'
 import { httpTargets } from './targets/http-targets.ts'
+import { messageTargets } from './targets/message-targets.ts'
 import { partitionTargets } from './targets/partition-targets.ts'
 import { s3Targets } from './targets/s3-targets.ts'
 import { shardTargets } from './targets/shard-targets.ts'
 import { streamTargets } from './targets/stream-targets.ts'
+import { textTargets } from './targets/text-targets.ts'
 import { wireTargets } from './targets/wire-targets.ts'
 import { zooKeeperTargets } from './targets/zookeeper-targets.ts'
 
@@ -28,10 +30,12 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...s3Targets(),
     ...etcdTargets(),
     ...zooKeeperTargets(),
+    ...messageTargets(),
   ],
   log: logTargets,
   snapshot: snapshotTargets,
   http: httpTargets,
+  text: textTargets,
 }
 
 /** The targets of an area, of all areas, or the one of that name. They are to be closed. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type ErrorCode, isAlthingError } from '../../src/contracts/errors.ts'
 
-export const areas = ['wire', 'log', 'snapshot', 'http'] as const
+export const areas = ['wire', 'log', 'snapshot', 'http', 'text'] as const
 export type Area = (typeof areas)[number]
 
 /** A piece of the program that reads bytes which others have made. */
@@ -100,4 +100,32 @@ function comparable(value: unknown): unknown {
 
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
+export interface ReaderOptions {
+  readonly name: string
+  readonly area: Area
+  readonly seeds: readonly (string | Uint8Array)[]
+  /** `undefined` is a refusal too. */
+  read(input: Buffer): unknown
+  readonly codes: readonly ErrorCode[]
+}
+
+/** A parser without an inverse: it refuses with one of few codes, or gives a result in which every number is one. */
+export function readerTarget({ name, area, seeds, read, codes }: ReaderOptions): FuzzTarget {
+  const run = (input: Buffer): string => {
+    let result: unknown
+    try {
+      result = read(input)
+    } catch (error) {
+      return refusal(error, codes)
+    }
+    if (result === undefined) return 'refused'
+    const shown = JSON.stringify(result, (key, value: unknown) => {
+      if (Number.isNaN(value)) throw new PropertyViolation('number', `${key || 'the result'} is NaN`)
+      return typeof value === 'bigint' ? 1 : value instanceof Map ? [...value] : value
+    })
+    return `accepted ${Math.round(Math.log2(shown.length))}`
+  }
+  return { name, area, share: 0.2, inputBytesMax: 2_048, seeds: seeds.map((seed) => Buffer.from(seed)), run }
 }

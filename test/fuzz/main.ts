@@ -15,7 +15,7 @@ const usage = `npm run fuzz [-- OPTIONS]
   --inputs N       inputs in all (default 1000000); 10m, 500k are understood
   --minutes M      rounds of that many inputs, each with the next seed, until the time is over
   --seed S         of the first round (default 1)
-  --target NAME    wire, log, snapshot, http, all (default), or one target by its name
+  --target NAME    wire, log, snapshot, http, text, all (default), or one target by its name
   --jobs N         worker processes (default 2)
   --replay HEX     one input, for the one target named by --target
   --json           the summary as one JSON object on the last line
