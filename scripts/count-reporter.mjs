@@ -9,12 +9,14 @@ export default class CountReporter {
     const notTested = []
     const engines = {}
     const failures = []
+    const results = []
     for (const module of modules) {
       for (const test of module.children.allTests()) {
         const { state, note } = test.result()
         const part = partOf(test)
         if (note !== undefined) notTested.push({ part, reason: note })
         counts[state === 'pending' ? 'skipped' : state] += 1
+        results.push({ file: module.relativeModuleId, name: test.fullName, state })
         if (state === 'failed') failures.push(`${module.relativeModuleId}: ${test.fullName}`)
         const engine = engineOf(part)
         if (engine !== undefined) engines[engine] = (engines[engine] ?? 0) + (state === 'passed' ? 1 : 0)
@@ -28,7 +30,7 @@ export default class CountReporter {
     }))
     const file = process.env.ALTHING_TEST_COUNTS
     if (file === undefined) say(notTested, engines)
-    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines, failures, times }))
+    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines, failures, times, results }))
   }
 }
 

@@ -1,6 +1,6 @@
 // `npm test`: checks and tests from a fresh checkout, the quickest first. With `CI=true` it runs everything, otherwise the
 // selection marked `quick` in suites.mjs. The last line is `N passed, N failed`.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { checks } from './checks.mjs'
@@ -17,12 +17,14 @@ const total = { passed: 0, failed: 0 }
 const notTested = []
 const failures = []
 const times = []
+const results = []
 const engines = {}
 const scratch = mkdtempSync(path.join(tmpdir(), 'althing-test-'))
 const startedMs = Date.now()
 
 function report(name, result, partStartedMs) {
   times.push(...(result.times ?? []))
+  results.push(...(result.results ?? []))
   total.passed += result.passed
   total.failed += result.failed
   const skipped = result.skipped ? `, ${result.skipped} skipped` : ''
@@ -147,6 +149,9 @@ try {
 } finally {
   rmSync(scratch, { recursive: true, force: true })
 }
+// For `npm run promises`.
+mkdirSync(inTree('.cache'), { recursive: true })
+writeFileSync(inTree('.cache/test-results.json'), JSON.stringify(results))
 for (const { file, ms } of times.sort((a, b) => b.ms - a.ms).slice(0, isQuick ? 5 : 15))
   line(`Slowest: ${file}, ${seconds(ms)}`)
 for (const each of notTested) line(`Not tested: ${each}`)

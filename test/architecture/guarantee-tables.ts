@@ -37,7 +37,7 @@ export function guaranteesIn(page: string, table: string): Guarantee[] {
 /** The pages with guarantees, in the order in which docs/README.md lists them. */
 export function guaranteeTables(): { page: string; title: string; table: string }[] {
   const listed = [...readText('docs/README.md').matchAll(/\]\(((?:blocks|engines)\/[\w-]+\.md)\)/g)]
-  const pages = new Set(listed.map(([, page]) => page as string))
+  const pages = new Set([...listed.map(([, page]) => page as string), 'security.md'])
   for (const folder of ['blocks', 'engines'])
     for (const file of readdirSync(path.join(root, 'docs', folder))) pages.add(`${folder}/${file}`)
   return [...pages].flatMap((page) => {

@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { fileURLToPath } from 'node:url'
 import ts from 'typescript-5'
+import { packageFolder } from '../processes/support/package-folder.ts'
 
-export const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
+export const root = packageFolder
 
 export interface Import {
   /** As written: `./x.ts`, `node:fs`, `hono`. */

@@ -3,6 +3,7 @@ import path from 'node:path'
 import { expect, test } from 'vitest'
 import { readText, root } from '../architecture/source-tree.ts'
 import { promises } from './promises.ts'
+import { resultOf } from './results.ts'
 
 const all = promises()
 const has = (file: string, text: string) => existsSync(path.join(root, file)) && readText(file).includes(text)
@@ -22,4 +23,16 @@ test('every promise names a test, a line or a script that exists', () => {
     return script !== undefined && !(script in scripts)
   })
   expect(missing).toEqual([])
+})
+
+test.each([
+  ['a.test.ts', 'holds', 'passed'],
+  ['a.test.ts', 'breaks', 'FAILED'],
+  ['a.test.ts', 'on %s', 'FAILED'],
+  ['a.test.ts', 'is left out', 'not run'],
+  ['b.test.ts', 'holds', 'not run'],
+])('the result of %s: "%s" is %s', (file, text, expected) => {
+  const states = { 'a lock > holds': 'passed', 'a lock > breaks': 'failed', 'is left out': 'skipped' }
+  const results = Object.entries(states).map(([name, state]) => ({ file: 'a.test.ts', name, state }))
+  expect(resultOf({ by: 'test', file, text }, results)).toBe(expected)
 })
