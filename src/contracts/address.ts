@@ -37,6 +37,11 @@ export function hostOf(address: string): string {
   return colon < 0 ? address : address.slice(0, colon)
 }
 
+/** Of a host without brackets. */
+export function isIpAddress(host: string): boolean {
+  return host.includes(':') || /^\d+(\.\d+){3}$/.test(host)
+}
+
 const urlCharsMax = 1_024
 
 /** The address of something on the web that others may read: so it has no password in it. Throws `invalid-argument`. */

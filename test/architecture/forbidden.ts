@@ -64,6 +64,7 @@ const pureNames: Readonly<Record<string, readonly string[]>> = {
     'sign',
     'timingSafeEqual',
     'verify',
+    'X509Certificate',
   ],
 }
 

@@ -149,6 +149,10 @@ describe.skipIf(isAbsent || !hasOpenssl)('an etcd that asks who calls', () => {
     await althing.store.put('app/tls', 'x')
     expect((await althing.store.get('app/tls'))?.value).toBe('x')
     await althing.close()
+    const named = (serverName: string, timeout: string): Promise<Althing> =>
+      open(url, { world: loopWorld(), ...user, tls: { ...own, serverName }, timeout })
+    await (await named('localhost', '1m')).close()
+    await expect(named('127.0.0.2', '500ms')).rejects.toMatchObject({ code: 'unavailable' })
     const bare = { world: loopWorld(), ...user, tls: { caFile: authority.caFile }, timeout: '1s' } as const
     await expect(open(url, bare)).rejects.toMatchObject({ code: 'unavailable' })
     const stranger = new TestAuthority(folder, 'stranger')

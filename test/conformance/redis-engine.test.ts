@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Operation, RangeReply, Store, WatchBatch } from '../../src/contracts/store.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
 import { openRedisStore, type RedisStoreOptions } from '../../src/engines/redis/open-redis-store.ts'
+import { checkOptions } from '../../src/engines/redis/options.ts'
 import { placeOf } from '../../src/engines/redis/place.ts'
 import { scripts } from '../../src/engines/redis/script.ts'
 import { open } from '../../src/node/althing.ts'
@@ -325,10 +326,25 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis', () => {
     await Promise.all(programs.map((program) => program.close()))
   })
 
+  test('gives TLS a host name as the server name, and never an IP address', () => {
+    const names = { 'redis.example': { servername: 'redis.example' }, '127.0.0.1': {}, '[::1]': {} }
+    for (const [host, tls] of Object.entries(names))
+      expect(checkOptions({ url: `rediss://${host}` }).source).toEqual({
+        config: expect.objectContaining({ tls }),
+      })
+  })
+
   test('says what is wrong with an address, a database, a password, a right', async () => {
     const bad = (options: RedisStoreOptions): Promise<unknown> =>
       openRedisStore(world, { timeoutMs: 1_000, ...options })
-    for (const url of ['redis://', 'redis://h/x', 'redis://h?db=1', 'http://h', 'redis://h?prefix={a}'])
+    for (const url of [
+      'redis://',
+      'redis://h/x',
+      'redis://h?db=1',
+      'http://h',
+      'redis://h?prefix={a}',
+      'redis://app:100%@h',
+    ])
       await expect(bad({ url })).rejects.toMatchObject({ code: 'invalid-argument' })
     await expect(bad({ url: 'redis://127.0.0.1:1' })).rejects.toMatchObject({
       code: 'unavailable',

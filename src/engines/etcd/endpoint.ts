@@ -34,6 +34,11 @@ export interface OpenStream<Request> {
   cancel(): void
 }
 
+export interface ChannelSecurity {
+  readonly credentials: GrpcCredentials
+  readonly options: object
+}
+
 const channelOptions = {
   // A connection that was given up must not come back from a pool that all channels of the process share.
   'grpc.use_local_subchannel_pool': 1,
@@ -59,27 +64,17 @@ export class Endpoint {
   trouble: string | undefined
   readonly #world: World
   readonly #grpc: GrpcLibrary
-  readonly #credentials: GrpcCredentials
-  readonly #serverName: string | undefined
+  readonly #security: ChannelSecurity
   readonly #listeners = new Set<() => void>()
   #client: GrpcClient
   #isFollowed = false
   #isClosed = false
 
-  constructor(
-    world: World,
-    grpc: GrpcLibrary,
-    options: {
-      readonly address: string
-      readonly credentials: GrpcCredentials
-      readonly serverName: string | undefined
-    },
-  ) {
+  constructor(world: World, grpc: GrpcLibrary, address: string, security: ChannelSecurity) {
     this.#world = world
     this.#grpc = grpc
-    this.address = options.address
-    this.#credentials = options.credentials
-    this.#serverName = options.serverName
+    this.address = address
+    this.#security = security
     this.#client = this.#connect()
   }
 
@@ -188,11 +183,8 @@ export class Endpoint {
   }
 
   #connect(): GrpcClient {
-    const names = {
-      'grpc.ssl_target_name_override': this.#serverName,
-      'grpc.default_authority': this.#serverName,
-    }
-    return new this.#grpc.Client(this.address, this.#credentials, { ...channelOptions, ...names })
+    const { credentials, options } = this.#security
+    return new this.#grpc.Client(this.address, credentials, { ...channelOptions, ...options })
   }
 
   /** One watcher of the channel at a time, whatever the number of those who wait. */

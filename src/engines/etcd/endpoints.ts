@@ -1,7 +1,9 @@
+import { isIpAddress, parseHostPort } from '../../contracts/address.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { Timer, World } from '../../contracts/world.ts'
-import { Endpoint } from './endpoint.ts'
-import type { GrpcCredentials, GrpcLibrary } from './grpc-library.ts'
+import { addressCheck } from '../address-check.ts'
+import { type ChannelSecurity, Endpoint } from './endpoint.ts'
+import type { GrpcLibrary } from './grpc-library.ts'
 
 /** How a client's connections are secured: the contents of PEM files. */
 export interface EtcdTls {
@@ -26,10 +28,7 @@ export class Endpoints {
 
   constructor(world: World, grpc: GrpcLibrary, addresses: readonly string[], tls: EtcdTls | undefined) {
     this.#world = world
-    const credentials = credentialsOf(grpc, tls)
-    this.all = addresses.map(
-      (address) => new Endpoint(world, grpc, { address, credentials, serverName: tls?.serverName }),
-    )
+    this.all = addresses.map((address) => new Endpoint(world, grpc, address, securityOf(grpc, address, tls)))
     // Clients that are given the same list do not all go to the first.
     this.#current = this.all[world.random.integer(0, this.all.length - 1)] as Endpoint
   }
@@ -104,10 +103,20 @@ export class Endpoints {
   }
 }
 
-function credentialsOf(grpc: GrpcLibrary, tls: EtcdTls | undefined): GrpcCredentials {
-  if (tls === undefined) return grpc.credentials.createInsecure()
-  const { ca, cert, key } = tls
-  return grpc.credentials.createSsl(pem(ca), pem(key), pem(cert))
+function securityOf(grpc: GrpcLibrary, address: string, tls: EtcdTls | undefined): ChannelSecurity {
+  if (tls === undefined) return { credentials: grpc.credentials.createInsecure(), options: {} }
+  const { ca, cert, key, serverName } = tls
+  const expected = serverName ?? parseHostPort(address)?.host ?? ''
+  // gRPC always sends TLS a server name, and Node.js 26 refuses an IP address there. So it gets a name that nobody has.
+  const isAddress = isIpAddress(expected)
+  const check = isAddress ? { checkServerIdentity: addressCheck([expected]) } : {}
+  return {
+    credentials: grpc.credentials.createSsl(pem(ca), pem(key), pem(cert), check),
+    options: {
+      'grpc.ssl_target_name_override': isAddress ? 'address.invalid' : serverName,
+      'grpc.default_authority': serverName,
+    },
+  }
 }
 
 function pem(text: string | undefined): Buffer | null {

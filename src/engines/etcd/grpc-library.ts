@@ -10,6 +10,7 @@ export interface GrpcLibrary {
       rootCerts?: Buffer | null,
       privateKey?: Buffer | null,
       certChain?: Buffer | null,
+      verifyOptions?: object,
     ): GrpcCredentials
   }
 }

@@ -1,7 +1,9 @@
 import { withDefaults } from '../../base/with-defaults.ts'
+import { isIpAddress, parseHostPort } from '../../contracts/address.ts'
 import { withOutcome, refusal } from '../../contracts/errors.ts'
 import type { StoreCapabilities } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
+import { addressCheck } from '../address-check.ts'
 import { untilReady } from '../until-ready.ts'
 import { natsCapabilities, payloadBytesMin } from './nats-capabilities.ts'
 import { checkFlowControl } from './flow-control.ts'
@@ -79,14 +81,23 @@ async function connectionOf(
   if ('connection' in source) return source.connection
   const { connect } = await loadTransport()
   const settings: NatsConnectionOptions = withDefaults(connectionDefaults, source.connect)
-  const servers = [settings['servers'] ?? 'its usual address'].flat().map(placeIn).join(', ')
+  const servers = [settings['servers'] ?? 'its usual address'].flat().map(placeIn)
+  const tls = tlsOf(settings['tls'], servers)
   return await untilReady(world, timeoutMs, natsError, async (leftMs) => {
     try {
-      return await connect({ ...settings, timeout: Math.max(1, Math.min(leftMs, requestMs)) })
+      return await connect({ ...settings, ...tls, timeout: Math.max(1, Math.min(leftMs, requestMs)) })
     } catch (error) {
-      throw natsError(error, servers)
+      throw natsError(error, servers.join(', '))
     }
   })
+}
+
+/** The library checks the certificate of a server at an IP address against the name `localhost` alone. */
+function tlsOf(tls: unknown, servers: readonly string[]): NatsConnectionOptions {
+  if (typeof tls !== 'object' || tls === null || 'servername' in tls || 'host' in tls) return {}
+  const hosts = servers.map((server) => parseHostPort(server)?.host ?? server)
+  if (hosts.some((host) => host.includes('/') || !isIpAddress(host))) return {}
+  return { tls: { checkServerIdentity: addressCheck(hosts, 'localhost'), ...tls } }
 }
 
 function assertPayload({ info }: NatsConnection): void {

@@ -1,4 +1,5 @@
 import { withoutCredentials } from '../../base/url-text.ts'
+import { isIpAddress } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } from '../polling/options.ts'
 import type { RedisClient, RedisOptions } from './library.ts'
@@ -63,8 +64,12 @@ function partsOf(text: string): { readonly config: RedisOptions; readonly prefix
   const allowed = "'redis://USER:PASSWORD@HOST:PORT/DATABASE', or the same with '?prefix=NAME'"
   const refused = invalidArgument('url', withoutCredentials(text), allowed)
   let url: URL
+  let username: string
+  let password: string
   try {
     url = new URL(text)
+    username = decodeURIComponent(url.username)
+    password = decodeURIComponent(url.password)
   } catch {
     throw refused
   }
@@ -80,9 +85,10 @@ function partsOf(text: string): { readonly config: RedisOptions; readonly prefix
       host,
       port: url.port === '' ? 6379 : Number(url.port),
       db: Number(database),
-      ...(url.username === '' ? {} : { username: decodeURIComponent(url.username) }),
-      ...(url.password === '' ? {} : { password: decodeURIComponent(url.password) }),
-      ...(scheme.tls ? { tls: { servername: host } } : {}),
+      ...(username === '' ? {} : { username: username }),
+      ...(password === '' ? {} : { password: password }),
+      // Node.js 26 refuses an IP address as the server name. Without one it checks the host.
+      ...(scheme.tls ? { tls: isIpAddress(host) ? {} : { servername: host } } : {}),
     },
   }
 }

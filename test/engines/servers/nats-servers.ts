@@ -160,7 +160,8 @@ export class NatsServers {
 
 async function serves(address: string, tls?: NatsTls): Promise<string> {
   return await eventually(`NATS at ${address} serves`, readyWithinMs, async () => {
-    const secured = tls === undefined ? {} : { tls }
+    // Without a host the library checks the certificate against the name localhost.
+    const secured = tls === undefined ? {} : { tls: { ...tls, host: '127.0.0.1' } }
     const connection = await connect({ servers: address, reconnect: false, timeout: 2_000, ...secured })
     try {
       const manager = await jetstreamManager(connection, { timeout: 2_000 })
