@@ -21,6 +21,7 @@ import type {
   WatchEvent,
 } from '../contracts/store.ts'
 import type { Clock } from '../contracts/world.ts'
+import { withArgumentName } from './argument-names.ts'
 import { type Codec, plainCodec } from './codecs.ts'
 import { untilClosed } from './until-closed.ts'
 
@@ -128,9 +129,13 @@ export class TypedStore<Value = unknown> {
     options: ReadOptions & { readonly revision?: number } = {},
   ): Promise<Item<Value> | undefined> {
     const { revision, ...read } = options
-    const reply = await this.raw.range({ key: keyFrom(key), revision }, read)
-    const [kv] = reply.kvs
-    return kv === undefined ? undefined : this.#item(kv)
+    try {
+      const reply = await this.raw.range({ key: keyFrom(key), revision }, read)
+      const [kv] = reply.kvs
+      return kv === undefined ? undefined : this.#item(kv)
+    } catch (error) {
+      throw withArgumentName(error)
+    }
   }
 
   /** All versions of the key that conflict, in a store with `conflicts: 'keep-siblings'`. Merge them, and write the result with `{ replaces: context }`. */
@@ -147,12 +152,16 @@ export class TypedStore<Value = unknown> {
   async list(prefix: string, options: ListOptions = {}): Promise<List<Value>> {
     const { limit, order, revision, from, ...read } = options
     const range = listRange(prefix, order, from)
-    const reply = await this.raw.range({ ...range, limit, order, revision }, read)
-    return {
-      items: reply.kvs.map((kv) => this.#item(kv)),
-      count: reply.count,
-      more: reply.more,
-      revision: reply.revision,
+    try {
+      const reply = await this.raw.range({ ...range, limit, order, revision }, read)
+      return {
+        items: reply.kvs.map((kv) => this.#item(kv)),
+        count: reply.count,
+        more: reply.more,
+        revision: reply.revision,
+      }
+    } catch (error) {
+      throw withArgumentName(error, 'prefix')
     }
   }
 
@@ -182,26 +191,38 @@ export class TypedStore<Value = unknown> {
       value: encodeValue(this.#codec, key, value),
       lease,
     }
-    const reply = await this.raw.txn({ compare: revisionIs(key, ifRevision), then: [put] }, call)
-    assertTaken(reply, key, ifRevision)
-    return reply.revision
+    try {
+      const reply = await this.raw.txn({ compare: revisionIs(key, ifRevision), then: [put] }, call)
+      assertTaken(reply, key, ifRevision)
+      return reply.revision
+    } catch (error) {
+      throw withArgumentName(error)
+    }
   }
 
   /** Returns whether there was such a key. */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const { ifRevision, ...call } = options
-    const reply = await this.raw.txn(
-      { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: keyFrom(key) }] },
-      call,
-    )
-    assertTaken(reply, key, ifRevision)
-    return deletedBy(reply) > 0
+    try {
+      const reply = await this.raw.txn(
+        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: keyFrom(key) }] },
+        call,
+      )
+      assertTaken(reply, key, ifRevision)
+      return deletedBy(reply) > 0
+    } catch (error) {
+      throw withArgumentName(error)
+    }
   }
 
   /** Deletes all keys with the prefix in one revision. Returns their number. */
   async deletePrefix(prefix: string, options: ReplicaOptions = {}): Promise<number> {
-    const reply = await this.raw.txn({ then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
-    return deletedBy(reply)
+    try {
+      const reply = await this.raw.txn({ then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
+      return deletedBy(reply)
+    } catch (error) {
+      throw withArgumentName(error, 'prefix')
+    }
   }
 
   /**
@@ -267,12 +288,16 @@ export class TypedStore<Value = unknown> {
   }
 
   async *#watch(range: KeyRange, options: WatchOptions): AsyncIterable<Change<Value>> {
-    for await (const batch of untilClosed(this.raw.watch({ ...range, ...options }))) {
-      if (batch.kind === 'events') for (const event of batch.events) yield this.#change(event)
-      if (batch.kind === 'resync') {
-        const { fromRevision, revision } = batch
-        yield { type: 'resync', items: batch.kvs.map((kv) => this.#item(kv)), fromRevision, revision }
+    try {
+      for await (const batch of untilClosed(this.raw.watch({ ...range, ...options }))) {
+        if (batch.kind === 'events') for (const event of batch.events) yield this.#change(event)
+        if (batch.kind === 'resync') {
+          const { fromRevision, revision } = batch
+          yield { type: 'resync', items: batch.kvs.map((kv) => this.#item(kv)), fromRevision, revision }
+        }
       }
+    } catch (error) {
+      throw withArgumentName(error, range.end === undefined ? 'key' : 'prefix')
     }
   }
 
