@@ -1,3 +1,5 @@
+import { mixBits } from './mix-bits.ts'
+
 /**
  * Half-open intervals `start <= x < end` (`end: null` is beyond everything), each with a value, of which those that contain a point are found in logarithmic time plus their number
  * (an interval tree after Cormen et al., chapter 14.3, on a treap: Seidel and Aragon, 1996). The priorities follow from the order of insertion, so that a run can be repeated.
@@ -22,7 +24,7 @@ export class IntervalTree<K extends string | number, V> {
   }
 
   set(start: K, end: K | null, value: V): void {
-    const priority = spread(this.#inserted++)
+    const priority = mixBits(this.#inserted++) >>> 0
     this.#root = this.#insert(this.#root, {
       start,
       end,
@@ -153,12 +155,4 @@ function join<K extends string | number, V>(
   }
   right.left = join(left, right.left)
   return withMaxEnd(right)
-}
-
-/** Different numbers to different numbers, in no visible order (the finalizer of MurmurHash3). */
-function spread(count: number): number {
-  let mixed = count | 0
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b)
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
-  return (mixed ^ (mixed >>> 16)) >>> 0
 }

@@ -170,6 +170,15 @@ describe.skipIf(natsUnavailable() !== undefined)('the engine of NATS', () => {
     await Promise.all([store.close(), other.close()])
   })
 
+  test('refuses bad bounds before it makes a stream', async () => {
+    const options = fresh()
+    for (const bad of [{ keepMs: -1 }, { watchersMax: 0 }, { bounds: { quotaBytes: 1 } }])
+      await expect(openNatsStore(world, { ...options, ...bad })).rejects.toMatchObject({
+        code: 'invalid-argument',
+      })
+    await expect(manager.streams.info(`ALTHING_${options.store}`)).rejects.toThrow('stream not found')
+  })
+
   test('says what is wrong with an address, a password, a right', async () => {
     const nowhere = 'nats://ann:secret@127.0.0.1:1'
     await expect(openNatsStore(world, { url: nowhere, timeoutMs: 500 })).rejects.toMatchObject({
@@ -272,7 +281,7 @@ describe.skipIf(natsUnavailable() !== undefined || !hasOpenssl)('NATS over TLS',
     const authority = new TestAuthority(folder)
     const servers = await NatsServers.start({
       members: 1,
-      tls: { caFile: authority.caFile, ...authority.issue('server') },
+      tls: { caFile: authority.caFile, ...authority.issue('server', 'server', 2, 'IP:127.0.0.1') },
     })
     const url = `nats://${servers.addresses[0]}`
     try {

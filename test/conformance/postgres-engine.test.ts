@@ -250,6 +250,15 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     })
   })
 
+  test('takes keys of 2,048 bytes, and reads on after one', async () => {
+    await using(fresh(), async (store) => {
+      const [first, second] = ['a', 'b'].map((letter) => letter.repeat(2_048)) as [string, string]
+      for (const key of [first, second]) await put(store, key, 'v')
+      expect((await store.range({ key: `${first}\0`, end: null })).kvs).toMatchObject([{ key: second }])
+      await expect(put(store, `${first}a`, 'v')).rejects.toMatchObject({ code: 'too-large' })
+    })
+  })
+
   test('says what is wrong with an address, a database, a role', async () => {
     const database = server.url.replace(/\/postgres$/, '/nowhere')
     await expect(openPostgresStore(world, { url: database })).rejects.toMatchObject({ code: 'not-found' })

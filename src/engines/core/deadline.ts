@@ -5,6 +5,12 @@ import type { World } from '../../contracts/world.ts'
 /** How long a call waits when the caller does not say. */
 export const defaultTimeoutMs = 5_000
 
+/** The option `timeoutMs` of an engine, or its default. Throws `invalid-argument`. */
+export function checkTimeout({ timeoutMs = defaultTimeoutMs }: { readonly timeoutMs?: number }): number {
+  if (Number.isFinite(timeoutMs) && timeoutMs > 0) return timeoutMs
+  throw invalidArgument('timeoutMs', timeoutMs, 'milliseconds > 0')
+}
+
 /** Settles a call: the first of the two, once. */
 export interface Settle<T> {
   resolve(value: T): void

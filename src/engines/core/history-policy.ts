@@ -1,4 +1,3 @@
-import { withDefaults } from '../../base/with-defaults.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { softShare } from './store-admission.ts'
 
@@ -9,7 +8,14 @@ export interface HistoryBounds {
   readonly keepMs: number
 }
 
-export const historyBounds: HistoryBounds = { keepRevisions: 25_000, keepMs: 3_600_000 }
+/** With the defaults. Throws `invalid-argument`. */
+export function checkHistoryBounds(given: Partial<HistoryBounds>): HistoryBounds {
+  const { keepRevisions = 25_000, keepMs = 3_600_000 } = given
+  for (const [name, value] of Object.entries({ keepRevisions, keepMs }))
+    if (!(Number.isSafeInteger(value) && value >= 0))
+      throw invalidArgument(name, value, 'a whole number >= 0')
+  return { keepRevisions, keepMs }
+}
 
 export interface HistoryState {
   readonly revision: number
@@ -40,12 +46,7 @@ export class HistoryPolicy {
   #moments: Moment[] = []
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
-    this.#bounds = withDefaults(historyBounds, bounds)
-    for (const name of ['keepRevisions', 'keepMs'] as const) {
-      const value = this.#bounds[name]
-      if (!(Number.isSafeInteger(value) && value >= 0))
-        throw invalidArgument(name, value, 'a whole number >= 0')
-    }
+    this.#bounds = checkHistoryBounds(bounds)
   }
 
   /** Time between two looks at the age of the history; 0: its age does not matter. */

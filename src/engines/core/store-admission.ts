@@ -27,7 +27,7 @@ export const storeBounds: StoreBounds = {
 
 /** A smaller quota would not hold what one client can have under way. */
 export const quotaBytesMin = 16 * 1024 * 1024
-export const quotaBytesMax = 2 ** 50
+const quotaBytesMax = 2 ** 50
 
 /** Share of the quota from which on the store is called nearly full. */
 export const softShare = 0.8
@@ -55,10 +55,7 @@ export class StoreAdmission {
 
   constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}) {
     this.#model = model
-    this.#bounds = withDefaults(storeBounds, bounds)
-    validateQuota(this.#bounds.quotaBytes)
-    validateBound('leasesMax', this.#bounds.leasesMax, 1_000_000)
-    validateBound('keysPerLeaseMax', this.#bounds.keysPerLeaseMax, 1_000_000)
+    this.#bounds = checkStoreBounds(bounds)
     this.#limits = requestLimits(this.#bounds.request)
   }
 
@@ -147,6 +144,16 @@ function grows(command: GrowingCommand, mayWriteSystemKeys: boolean): boolean {
 
 function noSpace(message: string, details: Readonly<Record<string, number>>): AlthingError {
   return refusal('no-space', message, details)
+}
+
+/** With the defaults. Throws `invalid-argument`. */
+export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
+  const bounds = withDefaults(storeBounds, given)
+  validateQuota(bounds.quotaBytes)
+  validateBound('leasesMax', bounds.leasesMax, 1_000_000)
+  validateBound('keysPerLeaseMax', bounds.keysPerLeaseMax, 1_000_000)
+  requestLimits(bounds.request)
+  return bounds
 }
 
 /** Throws `invalid-argument`. */

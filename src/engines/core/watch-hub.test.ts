@@ -158,14 +158,14 @@ describe('watch hub', () => {
     })
   })
 
-  test('a resync holds the whole range, however many replies that takes', async () => {
+  test('a resync holds the whole range, however many replies that takes, and however long its keys', async () => {
     await withHub(async (bench) => {
       const value = new Uint8Array(1024 * 1024)
       for (let i = 0; i < 20; i++)
         bench.apply({
           type: 'txn',
           compare: [],
-          then: [{ op: 'put', key: `k${i}`.padEnd(4), value }],
+          then: [{ op: 'put', key: `k${i}`.padEnd(4_096), value }],
           else: [],
         })
       bench.apply({ type: 'compact', revision: 21 })

@@ -19,6 +19,12 @@ export interface WatchHubBounds {
   readonly watchersMax: number
 }
 
+/** Throws `invalid-argument`. */
+export function checkWatchersMax({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
+  if (Number.isSafeInteger(watchersMax) && watchersMax >= 1) return watchersMax
+  throw invalidArgument('watchersMax', watchersMax, 'a whole number >= 1')
+}
+
 export interface WatchStats {
   readonly watchers: number
   /** Different ranges watched. */
@@ -66,17 +72,12 @@ export class WatchHub {
   constructor(
     world: World,
     reader: StoreReader,
-    {
-      watchersMax = 100_000,
-      isInTouch = () => true,
-    }: Partial<WatchHubBounds> & { readonly isInTouch?: () => boolean } = {},
+    options: Partial<WatchHubBounds> & { readonly isInTouch?: () => boolean } = {},
   ) {
-    if (!(Number.isSafeInteger(watchersMax) && watchersMax >= 1))
-      throw invalidArgument('watchersMax', watchersMax, 'a whole number >= 1')
     this.#world = world
     this.#reader = reader
-    this.#watchersMax = watchersMax
-    this.#isInTouch = isInTouch
+    this.#watchersMax = checkWatchersMax(options)
+    this.#isInTouch = options.isInTouch ?? (() => true)
     this.#published = reader.revision
   }
 

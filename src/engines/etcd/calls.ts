@@ -1,11 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts'
-import {
-  AlthingError,
-  asAlthingError,
-  type ErrorCode,
-  isAlthingError,
-  withOutcome,
-} from '../../contracts/errors.ts'
+import { AlthingError, asAlthingError, type ErrorCode, withOutcome } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import { defaultTimeoutMs, type Settle, withDeadline } from '../core/deadline.ts'
@@ -310,7 +304,7 @@ class Call<T> {
 
 /** A read has none; what refused it was worded for calls that change something. */
 function withoutOutcome(error: AlthingError): AlthingError {
-  if (error.outcome === undefined || !isAlthingError(error)) return error
+  if (error.outcome === undefined) return error
   const { cause, retryable, details } = error
   return new AlthingError(error.code, error.message, { cause, retryable, details })
 }

@@ -73,14 +73,6 @@ function meaningOf(text: string): Meaning | undefined {
   return found === undefined ? undefined : [found[1], found[2]]
 }
 
-/** As the store model words it. */
-export function leaseNotFound(lease: number, outcome: Outcome = 'none'): AlthingError {
-  return new AlthingError('lease-not-found', `lease ${lease} does not exist: it has expired or was revoked`, {
-    outcome,
-    details: { lease },
-  })
-}
-
 /** With none of these a call was judged by who makes it: the token is not known (any more), or there was none while the server asked for none. */
 const staleTokens = ['invalid auth token', 'auth store is old', 'user name is empty']
 

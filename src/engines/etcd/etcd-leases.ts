@@ -1,10 +1,10 @@
-import { AlthingError, isAlthingError, withOutcome } from '../../contracts/errors.ts'
+import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, LeaseStatus, ReadOptions } from '../../contracts/store.ts'
 import { readsOwnCopy } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
+import { leaseNotFound } from '../../models/store/txn.ts'
 import { type Attempt, type EtcdCalls, unary } from './calls.ts'
 import type { CallHeaders, Endpoint } from './endpoint.ts'
-import { leaseNotFound } from './etcd-errors.ts'
 import { etcdRange } from './key-ranges.ts'
 import { methods } from './messages.ts'
 import { revisionOf } from './txn-plan.ts'
@@ -153,8 +153,6 @@ function renewalOf(leases: readonly LeaseId[]): Attempt<readonly (LeaseGrant | A
 }
 
 function endedEarly(endpoint: Endpoint): AlthingError {
-  return withOutcome(
-    new AlthingError('unavailable', `etcd at ${endpoint.address} ended the stream of renewals`),
-    'unknown',
-  )
+  const message = `etcd at ${endpoint.address} ended the stream of renewals`
+  return new AlthingError('unavailable', message, { outcome: 'unknown' })
 }

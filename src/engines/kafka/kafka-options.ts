@@ -1,7 +1,7 @@
 import { withoutCredentials } from '../../base/url-text.ts'
 import { parseHostPort } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { defaultTimeoutMs } from '../core/deadline.ts'
+import { checkTimeout } from '../core/deadline.ts'
 
 export interface KafkaLogOptions {
   /** `kafka://USER:PASSWORD@HOST:PORT,HOST:PORT` (`kafkas://` with TLS), with `?sasl=plain`, `scram-sha-256` or `scram-sha-512`, and `?replicas=3`. */
@@ -34,9 +34,8 @@ const mechanisms = ['plain', 'scram-sha-256', 'scram-sha-512']
 
 /** Throws `invalid-argument`. */
 export function checkKafkaOptions(options: KafkaLogOptions): CheckedKafkaOptions {
-  const { url, tls, timeoutMs = defaultTimeoutMs } = options
-  if (!(Number.isFinite(timeoutMs) && timeoutMs > 0))
-    throw invalidArgument('timeoutMs', timeoutMs, 'milliseconds > 0')
+  const { url, tls } = options
+  const timeoutMs = checkTimeout(options)
   const match = /^(kafkas?):\/\/(?:([^/?#@:]+):([^/?#@]*)@)?([^/?#@]+)\/?(?:\?([^#]*))?$/.exec(url)
   const [, scheme, user, password = '', hosts = '', query = ''] = match ?? malformed(url)
   const seeds = hosts.split(',').map((host) => parseHostPort(host) ?? malformed(url))

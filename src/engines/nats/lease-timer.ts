@@ -7,7 +7,7 @@ import type { LogMachine } from './log-machine.ts'
 /** While there are leases, the log must move: after so long without a message, or up to twice as long, a process sends a tick. */
 const tickMs = 500
 /** After a longer standstill, each lease gets its whole time anew: its holder may not have reached the log. */
-export const stallMsMax = 3_000
+const stallMsMax = 3_000
 /** Each process waits a random time, up to this, before it ends a lease. So mostly one of them does. */
 const jitterMsMax = 200
 /** Between two looks, at least. An end that the log's stamps did not agree with is proposed again. */

@@ -9,7 +9,7 @@ import { decodeMessage, type LogItem } from './log-message.ts'
 import type { LogMessage } from './shared-log.ts'
 
 /** From one message to the next, the clock of the leases moves by this at most. So neither a stop of the servers nor a step of their clocks ends a lease. */
-export const clockStepMsMax = 2_000
+const clockStepMsMax = 2_000
 
 /** Since when a lease runs. */
 export interface LeaseTerm {
@@ -46,7 +46,7 @@ export interface MachinePosition {
   readonly bytesSinceSnapshot: number
 }
 
-export const startPosition: MachinePosition = {
+const startPosition: MachinePosition = {
   sequence: 0,
   clockMs: 0,
   timeMs: 0,

@@ -1,9 +1,9 @@
 import { withoutCredentials } from '../../base/url-text.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
-import type { StoreBounds } from '../core/store-admission.ts'
-import type { WatchHubBounds } from '../core/watch-hub.ts'
-import { defaultTimeoutMs } from '../core/deadline.ts'
+import { checkHistoryBounds, type HistoryBounds } from '../core/history-policy.ts'
+import { checkStoreBounds, type StoreBounds } from '../core/store-admission.ts'
+import { checkWatchersMax, type WatchHubBounds } from '../core/watch-hub.ts'
+import { checkTimeout } from '../core/deadline.ts'
 import type { NatsConnection, NatsConnectionOptions } from './nats-library.ts'
 import { type StoreStreams, streamsOf } from './nats-streams.ts'
 import type { SnapshotBounds } from './snapshot-keeper.ts'
@@ -50,12 +50,14 @@ const form = "'nats://HOST:PORT,HOST:PORT' or 'nats://USER:PASSWORD@HOST:PORT/ST
 
 /** Throws `invalid-argument`. */
 export function checkNatsOptions(options: NatsStoreOptions): CheckedNatsOptions {
-  const { url, connect, connection, domain, timeoutMs = defaultTimeoutMs } = options
+  const { url, connect, connection, domain } = options
   if ((connection === undefined) === (url === undefined && connect === undefined))
     throw invalidArgument('options', Object.keys(options), "'url' or 'connect' or both, or 'connection'")
   const place = url === undefined ? undefined : placeOf(url)
-  if (!(Number.isFinite(timeoutMs) && timeoutMs > 0))
-    throw invalidArgument('timeoutMs', timeoutMs, 'milliseconds > 0')
+  const timeoutMs = checkTimeout(options)
+  checkHistoryBounds(options)
+  checkStoreBounds(options.bounds ?? {})
+  checkWatchersMax(options)
   const replicas = options.replicas ?? place?.replicas ?? 1
   if (![1, 3, 5].includes(replicas)) throw invalidArgument('replicas', replicas, '1, 3 or 5')
   return {

@@ -12,7 +12,7 @@ export interface SnapshotBounds {
   readonly snapshotBytes: number
 }
 
-export const snapshotBounds: SnapshotBounds = { snapshotMessages: 10_000, snapshotBytes: 64 * 1024 * 1024 }
+const snapshotBounds: SnapshotBounds = { snapshotMessages: 10_000, snapshotBytes: 64 * 1024 * 1024 }
 
 /** Messages that are kept though a snapshot holds them: whoever is a little behind needs no snapshot. */
 const keptMessages = 1_000

@@ -28,7 +28,7 @@ export interface StoreCopyOptions
 }
 
 /** The copy is whole in memory: less than a server of the engine's own would take. */
-export const defaultQuotaBytes = 512 * 1024 * 1024
+const defaultQuotaBytes = 512 * 1024 * 1024
 
 /**
  * The copy of the store in this process, with what keeps it up to date and what this process does for all:

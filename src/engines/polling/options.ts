@@ -1,6 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { defaultTimeoutMs } from '../core/deadline.ts'
-import type { HistoryBounds } from './server.ts'
+import { checkTimeout } from '../core/deadline.ts'
+import { checkHistoryBounds, type HistoryBounds } from '../core/history-policy.ts'
 
 /** What can be said of every store on the polling engine. */
 export interface PollingOptions {
@@ -19,11 +18,5 @@ export interface CheckedPollingOptions {
 
 /** Throws `invalid-argument`. */
 export function checkPollingOptions(options: PollingOptions): CheckedPollingOptions {
-  const { timeoutMs = defaultTimeoutMs, keepRevisions = 25_000, keepMs = 3_600_000 } = options
-  if (!(Number.isFinite(timeoutMs) && timeoutMs > 0))
-    throw invalidArgument('timeoutMs', timeoutMs, 'milliseconds > 0')
-  for (const [field, value] of Object.entries({ keepRevisions, keepMs }))
-    if (!(Number.isSafeInteger(value) && value >= 0))
-      throw invalidArgument(field, value, 'a whole number >= 0')
-  return { timeoutMs, history: { keepRevisions, keepMs } }
+  return { timeoutMs: checkTimeout(options), history: checkHistoryBounds(options) }
 }

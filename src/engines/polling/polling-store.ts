@@ -20,14 +20,15 @@ import {
 } from '../../contracts/store.ts'
 import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
 import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
-import { validateMutation, validateRange } from '../../models/store/validate.ts'
+import { validateMutation, validateRange, withinLimit } from '../../models/store/validate.ts'
 import { closedError, CommandStore } from '../core/command-store.ts'
+import type { HistoryBounds } from '../core/history-policy.ts'
 import { checkRequest } from '../core/request-limits.ts'
 import { BatchQueue } from './batch-queue.ts'
 import type { Calls } from './calls.ts'
 import { HistoryLine } from './history-line.ts'
 import { LeaseCalls } from './lease-calls.ts'
-import type { HistoryBounds, ServerCommands, ServerConnection } from './server.ts'
+import type { ServerCommands, ServerConnection } from './server.ts'
 import { ServerBroadcast } from './server-broadcast.ts'
 import { Upkeep } from './upkeep.ts'
 import { WatchFeed } from './watch-feed.ts'
@@ -197,6 +198,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
       ['end', range.end],
     ] as const) {
       if (typeof bytes !== 'string' || bytes.length <= limit) continue
+      if (field === 'range' && range.end !== undefined && withinLimit(bytes, limit) !== bytes) continue
       return refusal(
         'too-large',
         `${field}.${name} has ${bytes.length} bytes, but at most ${limit} are allowed here`,

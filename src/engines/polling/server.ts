@@ -11,6 +11,7 @@ import type {
 } from '../../contracts/store.ts'
 import type { TxnMutation } from '../../models/store/txn.ts'
 import type { StoreMutation } from '../../models/store/types.ts'
+import type { HistoryBounds } from '../core/history-policy.ts'
 import type { Attempt } from './calls.ts'
 
 /**
@@ -88,13 +89,6 @@ export interface Batches<Request, Reply, Call, Answer> {
   callOf(requests: readonly Request[], number: number, isRepeat: boolean): Call
   /** Of the first requests, in their order: at least one. What is not answered was not looked at. */
   repliesOf(answer: Answer, requests: readonly Request[]): readonly Reply[]
-}
-
-export interface HistoryBounds {
-  /** Revisions whose events are kept, about; 0: no bound by number. */
-  readonly keepRevisions: number
-  /** For how long events are kept, about; 0: no bound by age. */
-  readonly keepMs: number
 }
 
 export interface HistoryQuery {

@@ -1,6 +1,8 @@
+import { type AlthingError, asAlthingError, type ErrorCode } from '../../contracts/errors.ts'
 import type { Timer, World } from '../../contracts/world.ts'
+import type { HistoryBounds } from '../core/history-policy.ts'
 import type { Attempt, Calls } from './calls.ts'
-import type { HistoryBounds, ServerCommands } from './server.ts'
+import type { ServerCommands } from './server.ts'
 
 /** No client waits longer than this before it looks for leases that are over. */
 export const sweepMsMax = 500
@@ -19,69 +21,100 @@ export class Upkeep {
   readonly #calls: Calls<never, unknown>
   readonly #commands: UpkeepCommands
   readonly #bounds: HistoryBounds
-  #sweep: Timer | undefined
-  #history: Timer | undefined
+  readonly #sweep: Chore
+  readonly #history: Chore
   #isClosed = false
+  readonly #warned = new Set<ErrorCode>()
 
   constructor(calls: Calls<never, unknown>, commands: UpkeepCommands, bounds: HistoryBounds) {
     this.#world = calls.world
     this.#calls = calls
     this.#commands = commands
     this.#bounds = bounds
+    this.#sweep = new Chore(calls.world, () => this.#endLeases())
+    this.#history = new Chore(calls.world, () => this.#shortenHistory())
   }
 
   start(): void {
-    this.#sweepAfter(0)
-    this.#historyAfter(historyMs * this.#world.random.float())
+    this.#sweep.within(0)
+    this.#history.within(historyMs * this.#world.random.float())
   }
 
   /** A lease that ends in `ms` was granted: there may be no other client that looks so soon. */
   endsIn(ms: number): void {
-    if (ms < sweepMsMax) this.#sweepAfter(ms)
+    if (ms < sweepMsMax) this.#sweep.within(ms)
   }
 
   /** The history has something to clear. */
   purgeSoon(): void {
-    this.#historyAfter(purgePauseMs)
+    this.#history.within(purgePauseMs)
   }
 
   close(): void {
     this.#isClosed = true
-    this.#sweep?.cancel()
-    this.#history?.cancel()
-  }
-
-  #sweepAfter(ms: number): void {
-    if (this.#isClosed) return
-    this.#sweep?.cancel()
-    this.#sweep = this.#world.timers.after(ms, () => void this.#endLeases())
+    this.#sweep.close()
+    this.#history.close()
   }
 
   async #endLeases(): Promise<void> {
     const next = await this.#tried((attempt) => this.#commands.endLeases(attempt))
     // Half of the longest wait at least: clients that began together must not go on together.
     const longest = sweepMsMax * (0.5 + this.#world.random.float() / 2)
-    this.#sweepAfter(next === undefined ? longest : Math.min(longest, Math.max(sweepMsMin, next)))
-  }
-
-  #historyAfter(ms: number): void {
-    if (this.#isClosed) return
-    this.#history?.cancel()
-    this.#history = this.#world.timers.after(ms, () => void this.#shortenHistory())
+    this.#sweep.within(next === undefined ? longest : Math.min(longest, Math.max(sweepMsMin, next)))
   }
 
   async #shortenHistory(): Promise<void> {
     const hasMore = await this.#tried((attempt) => this.#commands.shortenHistory(this.#bounds, attempt))
     const jitter = 0.5 + this.#world.random.float()
-    this.#historyAfter((hasMore === true ? purgePauseMs : historyMs) * jitter)
+    this.#history.within((hasMore === true ? purgePauseMs : historyMs) * jitter)
   }
 
   /** `undefined` where it came to nothing: there is a next time. */
   async #tried<T>(work: (attempt: Attempt) => Promise<T>): Promise<T | undefined> {
     try {
       return await work(this.#calls.attempt(attemptMs))
-    } catch {
+    } catch (cause) {
+      this.#warn(asAlthingError(cause))
       return undefined
     }
+  }
+
+  /** Once for each kind of failure that will not pass by itself. No caller would hear of it. */
+  #warn({ code, message, retryable }: AlthingError): void {
+    if (retryable || this.#isClosed || this.#warned.has(code)) return
+    this.#warned.add(code)
+    this.#world.logger.log('warn', 'expired leases or old history could not be deleted', {
+      code,
+      reason: message,
+    })
+  }
+}
+
+/** Work that is done at the earliest time that was asked for. */
+class Chore {
+  readonly #world: World
+  readonly #work: () => Promise<void>
+  #timer: Timer | undefined
+  #dueMs = Infinity
+
+  constructor(world: World, work: () => Promise<void>) {
+    this.#world = world
+    this.#work = work
+  }
+
+  within(ms: number): void {
+    const dueMs = this.#world.clock.monotonicMs() + ms
+    if (dueMs >= this.#dueMs) return
+    this.#dueMs = dueMs
+    this.#timer?.cancel()
+    this.#timer = this.#world.timers.after(ms, () => {
+      this.#dueMs = Infinity
+      void this.#work()
+    })
+  }
+
+  close(): void {
+    this.#dueMs = -Infinity
+    this.#timer?.cancel()
   }
 }

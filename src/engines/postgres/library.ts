@@ -76,7 +76,7 @@ export const types: NonNullable<QueryConfig['types']> = {
 }
 
 /** Both forms of `bytea_output`: the server's setting is the user's. */
-export function parseBytes(text: string): Buffer {
+function parseBytes(text: string): Buffer {
   if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex')
   const unescaped = text.replace(/\\(\\|[0-7]{3})/g, (_, escaped: string) =>
     escaped === '\\' ? '\\' : String.fromCharCode(Number.parseInt(escaped, 8)),

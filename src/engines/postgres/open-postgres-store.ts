@@ -1,4 +1,5 @@
 import type { StoreCapabilities } from '../../contracts/store.ts'
+import { settledWithin } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
@@ -85,24 +86,8 @@ async function poolOf(
   }
   const pool = await openPool(source)
   outliveBrokenConnections(pool, noted)
-  return { pool, release: () => endPool(world, pool) }
-}
-
-/** A connection that is being made to a silent server ends by itself, later; nobody needs to wait for that. */
-function endPool(world: World, pool: PostgresPool): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const timer = world.timers.after(endMsMax, resolve)
-    pool.end().then(
-      () => {
-        timer.cancel()
-        resolve()
-      },
-      (error: unknown) => {
-        timer.cancel()
-        reject(error as Error)
-      },
-    )
-  })
+  // A connection that is being made to a silent server ends by itself, later. Nobody needs to wait for that.
+  return { pool, release: () => settledWithin(world, pool.end(), endMsMax) }
 }
 
 function prepare(world: World, pool: PostgresPool, checked: CheckedOptions): Promise<StoreCapabilities> {

@@ -8,16 +8,10 @@ import {
   type TxnReply,
 } from '../../contracts/store.ts'
 import type { TxnMutation } from '../../models/store/txn.ts'
+import type { HistoryBounds } from '../core/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
 import { refusalError } from '../polling/refusals.ts'
-import type {
-  Batches,
-  HistoryBounds,
-  HistoryPage,
-  HistoryQuery,
-  ServerCommands,
-  ServerMutation,
-} from '../polling/server.ts'
+import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'
 import { commandBatches } from './command-batches.ts'
 import { type Command, commandOf, decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
 import { getBatches } from './get-batches.ts'

@@ -1,6 +1,6 @@
 import { byteStringFromBytes } from '../../base/bytes.ts'
 import { type KeyValue, type RangeReply, type RangeRequest, storeLimits } from '../../contracts/store.ts'
-import { compactedError, futureRevisionError } from '../polling/refusals.ts'
+import { compacted, futureRevision } from '../../models/store/key-space.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
@@ -64,8 +64,8 @@ export function rangeReplyOf(rows: readonly Row[], request: RangeRequest): Range
   const revision = Number(first.newest)
   const at = request.revision
   if (at !== undefined) {
-    if (at > revision) throw futureRevisionError(at, revision)
-    if (at < Number(first.compacted)) throw compactedError(at, Number(first.compacted))
+    if (at > revision) throw futureRevision(at, revision)
+    if (at < Number(first.compacted)) throw compacted(at, Number(first.compacted))
   }
   const kvs = rows.flatMap((row) => (Buffer.isBuffer(row.key) ? [keyValueOf(row)] : []))
   const count = first.count === undefined ? kvs.length : Number(first.count)

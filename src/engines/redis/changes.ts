@@ -1,9 +1,8 @@
 import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { KeyRange } from '../../contracts/store.ts'
-import { eventKey } from '../../models/store/key-space.ts'
+import { compacted, eventKey } from '../../models/store/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
-import { compactedError } from '../polling/refusals.ts'
 import type { HistoryEvent, HistoryPage, HistoryQuery } from '../polling/server.ts'
 import { versionOf } from './key-values.ts'
 import type { RunScript } from './redis-commands.ts'
@@ -70,7 +69,7 @@ export class ChangesReader {
       const found = await this.#script(attempt, query, { after, position, withValues: false })
       const { page, cut, changes } = found
       assertSameRun(run, found.run)
-      if (page.purgedRevision > at) throw compactedError(at, page.purgedRevision)
+      if (page.purgedRevision > at) throw compacted(at, page.purgedRevision)
       for (const [, , key, mod] of changes) {
         const name = byteStringFromBytes(key)
         if (!before.has(name)) before.set(name, mod)

@@ -7,8 +7,8 @@ import {
   type RangeRequest,
   storeLimits,
 } from '../../contracts/store.ts'
+import { compacted, futureRevision } from '../../models/store/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
-import { compactedError, futureRevisionError } from '../polling/refusals.ts'
 import { assertSameRun, type ChangesReader } from './changes.ts'
 import { boundArgs, flag } from './command-args.ts'
 import { keyValueOf, type RawKeyValue, versionField, versionOf } from './key-values.ts'
@@ -67,8 +67,8 @@ export class RangeReader {
     const keysMax = isOlder || request.countOnly === true ? 0 : Math.min(bounds.limit, pageKeysMax)
     const first = await this.#page(attempt, request, keysMax)
     const at = request.revision ?? first.revision
-    if (at > first.revision) throw futureRevisionError(at, first.revision)
-    if (at < first.compactRevision) throw compactedError(at, first.compactRevision)
+    if (at > first.revision) throw futureRevision(at, first.revision)
+    if (at < first.compactRevision) throw compacted(at, first.compactRevision)
     const { revision, count, kvs } = first
     const isWhole =
       at === revision && (request.countOnly === true || !first.more || kvs.length >= bounds.limit)
@@ -130,13 +130,13 @@ export class RangeReader {
       const last = page.kvs.at(-1)?.key
       if (!page.more || last === undefined) return { shown, span: request, newest }
       const isDescending = request.order === 'descending'
-      rest = isDescending ? { key: request.key, end: last } : { ...endOf(request), key: `${last}\u0000` }
+      rest = isDescending ? { key: request.key, end: last } : { end: request.end, key: `${last}\u0000` }
       if (shown.length < enough.limit && bytes <= enough.bytesMax) continue
       // What is shown is complete up to the last key that was looked at.
       return {
         shown,
         newest,
-        span: isDescending ? { ...endOf(request), key: last } : { key: request.key, end: `${last}\u0000` },
+        span: isDescending ? { end: request.end, key: last } : { key: request.key, end: `${last}\u0000` },
       }
     }
   }
@@ -208,11 +208,7 @@ export class RangeReader {
       ...fields,
     ])) as [Buffer, number, ...Buffer[]]
     assertSameRun(run, nowRun.toString())
-    if (purged > revision) throw compactedError(revision, purged)
+    if (purged > revision) throw compacted(revision, purged)
     return records
   }
-}
-
-function endOf(range: KeyRange): { readonly end?: ByteString | null } {
-  return { end: range.end }
 }

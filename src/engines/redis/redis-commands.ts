@@ -1,4 +1,5 @@
 import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
+import { refusal } from '../../contracts/errors.ts'
 import {
   type LeaseId,
   type LeaseStatus,
@@ -9,16 +10,10 @@ import {
 } from '../../contracts/store.ts'
 import type { Random } from '../../contracts/world.ts'
 import type { TxnMutation } from '../../models/store/txn.ts'
+import type { HistoryBounds } from '../core/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
-import { refused, refusalError } from '../polling/refusals.ts'
-import type {
-  Batches,
-  HistoryBounds,
-  HistoryPage,
-  HistoryQuery,
-  ServerCommands,
-  ServerMutation,
-} from '../polling/server.ts'
+import { refusalError } from '../polling/refusals.ts'
+import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'
 import { ChangesReader } from './changes.ts'
 import { bufferOf, bytesOf, commandArgs, type RawTxnReply, txnArgs, txnReplyOf } from './command-args.ts'
 import { headedOf } from './key-values.ts'
@@ -206,23 +201,23 @@ function accepted(reply: unknown): readonly unknown[] {
 function refusalOf(name: string, first = 0, second = 0): Error {
   switch (name) {
     case 'too-many':
-      return refused(
+      return refusal(
         'too-large',
         `the transaction would delete ${first} keys, but at most ${second} are allowed here: delete smaller ranges`,
         { limit: second },
       )
     case 'too-far':
-      return refused(
+      return refusal(
         'too-large',
         `a transaction cannot read at revision ${first}: there are more than ${second} newer ones. Read it by itself`,
         { limit: second },
       )
     case 'lease-full':
-      return refused('no-space', `lease ${first} has ${second} keys, the most allowed`, { limit: second })
+      return refusal('no-space', `lease ${first} has ${second} keys, the most allowed`, { limit: second })
     case 'too-many-leases':
-      return refused('no-space', `there are ${first} leases, the most allowed`, { limit: first })
+      return refusal('no-space', `there are ${first} leases, the most allowed`, { limit: first })
     case 'no-space':
-      return refused(
+      return refusal(
         'no-space',
         'the memory of the server is full (maxmemory): delete keys, compact, or give it more',
       )

@@ -20,7 +20,7 @@ import { positionOf } from './division.ts'
 import type { Position } from './spans.ts'
 
 /** A store begins with at most so many shards: they are made in one transaction. */
-export const firstShardsMax = 120
+const firstShardsMax = 120
 export const shardsMax = 256
 
 /** Throws `invalid-argument`. */

@@ -1,3 +1,4 @@
+import { mixBits } from '../../base/mix-bits.ts'
 import type { KeyValue, LeaseId } from '../../contracts/store.ts'
 
 /**
@@ -130,15 +131,8 @@ function mixNumber(value: number): void {
 /** Spreads every bit over both lanes (the finalizer of MurmurHash3). */
 function finish(): void {
   highLane ^= lowLane
-  highLane = avalanche(highLane)
-  lowLane = avalanche(lowLane ^ highLane)
-}
-
-function avalanche(word: number): number {
-  let mixed = word
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b)
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)
-  return mixed ^ (mixed >>> 16)
+  highLane = mixBits(highLane)
+  lowLane = mixBits(lowLane ^ highLane)
 }
 
 function hex(lane: number): string {

@@ -10,8 +10,8 @@ import type { KeyValue } from '../../contracts/store.ts'
  * The constants are about what such an object takes in memory beside its bytes, measured with `npm run bench -- memory`. Sessions have bounds of their own
  * (`StoreModelLimits`) and do not count. The size follows from the state, so it is the same on all replicas that have applied the same entries.
  */
-export const versionOverheadBytes = 320
-export const eventOverheadBytes = 160
+const versionOverheadBytes = 320
+const eventOverheadBytes = 160
 export const leaseBytes = 200
 
 export function versionBytes(kv: KeyValue): number {

@@ -5,8 +5,7 @@ import type { StoreMutation } from './types.ts'
 
 /**
  * Keys that begin with the byte 0x00 are the cluster's own: users and roles, the descriptors of groups, settings. Clients of a store never see them: ranges
- * are cut to begin behind them, and naming one is refused. The rule is the same in every group and on every built-in engine, so that a program
- * behaves alike on all of them.
+ * are cut to begin behind them, and naming one is refused. The rule is the same in every group. The local engine has no such keys.
  */
 export const systemPrefix: ByteString = '\u0000'
 

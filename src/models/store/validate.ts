@@ -24,8 +24,24 @@ export function validateMutation(mutation: StoreMutation): void {
 }
 
 /** Checks a read that comes from outside. Throws `invalid-argument` or `too-large`. */
-export function validateRange(request: RangeRequest, field = 'range'): void {
-  validateKeyRange(request, field)
+export function validateRange(request: RangeRequest): void {
+  const { key, end } = request
+  const isPage = end !== undefined
+  validateBytes('range.key', isPage ? withinLimit(key, storeLimits.keyBytesMax) : key)
+  if (isPage && end !== null) validateBytes('range.end', withinLimit(end, storeLimits.keyBytesMax))
+  validateRangeOptions(request, 'range')
+}
+
+/**
+ * A page goes on at its last key followed by 0x00. After a key of the greatest length that is one byte too many, which a read may have. A
+ * transaction may not: members of older releases would refuse what the others apply.
+ */
+export function withinLimit(bound: ByteString, keyBytesMax: number): ByteString {
+  const isAfterLongest = typeof bound === 'string' && bound.length === keyBytesMax + 1 && bound.endsWith('\0')
+  return isAfterLongest ? bound.slice(0, -1) : bound
+}
+
+function validateRangeOptions(request: RangeRequest, field: string): void {
   if (request.limit !== undefined) validateInteger(`${field}.limit`, request.limit, 0)
   if (request.revision !== undefined) validateInteger(`${field}.revision`, request.revision, 1)
   if (request.order !== undefined && request.order !== 'ascending' && request.order !== 'descending') {
@@ -53,7 +69,7 @@ export function validateRenewals(leases: readonly number[]): void {
 }
 
 /** Checks `key` and `end`. Throws `invalid-argument` or `too-large`. */
-export function validateKeyRange(range: KeyRange, field = 'range'): void {
+export function validateKeyRange(range: KeyRange, field: string): void {
   validateBytes(`${field}.key`, range.key)
   if (range.end !== undefined && range.end !== null) validateBytes(`${field}.end`, range.end)
 }
@@ -125,7 +141,8 @@ function validateOperation(operation: Operation, field: string): number {
   validateObject(operation, field)
   switch (operation.op) {
     case 'range':
-      validateRange(operation, field)
+      validateKeyRange(operation, field)
+      validateRangeOptions(operation, field)
       return operation.key.length + (operation.end?.length ?? 0)
     case 'put':
       validateBytes(`${field}.key`, operation.key)
