@@ -8,6 +8,7 @@ import type { RedisClient } from '../../src/engines/redis/library.ts'
 import { openRedisStore } from '../../src/engines/redis/open-redis-store.ts'
 import { freePorts } from '../../src/node/free-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
+import { examplesOf, runExample } from '../engines/page-examples.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { eventually, ServerProcess } from '../engines/servers/server-process.ts'
 
@@ -72,6 +73,9 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
     const store = await openRedisStore(world, { config, timeoutMs: 20_000 })
     try {
       expect(store.capabilities).toMatchObject(weak)
+      const shown = examplesOf('docs/engines/redis.md').find((code) => code.includes('sentinels'))
+      const real = `'127.0.0.1', port: ${sentinel.port}`
+      await runExample(shown ?? '', { "'10.0.0.1', port: 26379": real, "'10.0.0.2', port: 26379": real })
       const watch = store.watch({ key: 'k' })[Symbol.asyncIterator]()
       await watch.next()
       const revision = await put(store, 'k', '1')

@@ -1,0 +1,80 @@
+// The programs on the pages of the engines and of errors, on real servers.
+import { expect, test } from 'vitest'
+import { openClusterNode } from '../../src/engines/cluster/cluster-node.ts'
+import { freePorts } from '../../src/node/free-ports.ts'
+import { createNodeWorld } from '../../src/world/node-world.ts'
+import { examplesOf, runExample } from '../engines/page-examples.ts'
+import { EtcdServers, etcdUnavailable, quickElections } from '../engines/servers/etcd-servers.ts'
+import { KafkaMock, kafkaMockUnavailable } from '../engines/servers/kafka-mock.ts'
+import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { temporaryFolder } from '../engines/servers/server-process.ts'
+
+async function runAll(examples: readonly string[], servers: Readonly<Record<string, string>>): Promise<void> {
+  expect(examples).not.toEqual([])
+  for (const example of examples) await runExample(example, servers)
+}
+
+test('errors', async ({ onTestFinished }) => {
+  const folder = temporaryFolder('examples')
+  onTestFinished(folder.remove)
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const world = createNodeWorld({ dataFolder: folder.path, logger: { log: () => undefined } })
+  const node = await openClusterNode({ world, id: 1, members: [{ id: 1, address }], clusterId: 'examples' })
+  onTestFinished(() => node.close())
+  await expect.poll(() => node.host.group.isLeaderReady).toBe(true)
+  await runAll(examplesOf('docs/errors.md'), { '10.0.0.1:7400': address })
+})
+
+test.skipIf(etcdUnavailable() !== undefined)('etcd', async ({ onTestFinished }) => {
+  const servers = await EtcdServers.start({ members: 1, flags: quickElections })
+  onTestFinished(() => servers.stop())
+  await runAll(examplesOf('docs/engines/etcd.md'), {
+    '10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379': servers.addresses.join(),
+  })
+})
+
+test.skipIf(postgresUnavailable() !== undefined)(
+  'PostgreSQL and Kafka',
+  async ({ annotate, onTestFinished }) => {
+    const server = await PostgresServer.start()
+    onTestFinished(() => server.stop())
+    await server.query('create role app login')
+    await server.query('create database app owner app')
+    await runAll(examplesOf('docs/engines/postgres.md'), {
+      // This server has no certificate.
+      'db.example:5432/app?sslmode=require': `${server.address}/app`,
+      'db1.example:5432,db2.example:5432': `${server.address},${server.address}`,
+      // The first example has made the tables.
+      'owner:secret@': 'app:secret@',
+      'db.example': server.address,
+    })
+    const unavailable = kafkaMockUnavailable()
+    if (unavailable !== undefined) return void (await annotate(`not tested: Kafka: ${unavailable}`))
+    const kafka = await KafkaMock.start(1)
+    onTestFinished(() => kafka.stop())
+    await runAll(examplesOf('docs/engines/kafka.md'), {
+      'db.example': server.address,
+      '10.0.0.1:9092,10.0.0.2:9092': kafka.brokers,
+    })
+  },
+)
+
+test.skipIf(redisUnavailable() !== undefined)('Redis', async ({ onTestFinished }) => {
+  const server = await RedisServer.start()
+  onTestFinished(() => server.stop())
+  await server.command('acl', 'setuser', 'app', 'on', '>secret', '~*', '&*', '+@all')
+  // redis-topologies.test.ts runs the one with Sentinels.
+  const examples = examplesOf('docs/engines/redis.md').filter((code) => !code.includes('sentinels'))
+  await runAll(examples, { 'redis.example:6379': server.address, 'managed.example:6379': server.address })
+})
+
+test.skipIf(natsUnavailable() !== undefined)('NATS', async ({ onTestFinished }) => {
+  const servers = await NatsServers.start({ members: 1 })
+  onTestFinished(() => servers.stop())
+  await runAll(examplesOf('docs/engines/nats.md'), {
+    '10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222/orders?replicas=3': `${servers.addresses[0]}/orders?replicas=1`,
+    '10.0.0.1:4222': servers.addresses.join(),
+  })
+})
