@@ -4,7 +4,8 @@ import { hasOpenssl, testTls } from '../world/certificates.test-support.ts'
 import { addressCheck } from './address-check.ts'
 
 test.skipIf(!hasOpenssl)('a certificate for 127.0.0.1 and localhost passes for these alone', () => {
-  const certificate = new X509Certificate(testTls().tls.certificates[0]?.cert ?? '')
+  const { cert } = testTls().tls.certificates[0] as { readonly cert: string }
+  const certificate = new X509Certificate(cert)
   const problemOf = (addresses: string[], name?: string): string | undefined =>
     addressCheck(addresses, name)('localhost', certificate)?.message
   expect(problemOf(['::1', '127.0.0.1'])).toBeUndefined()
