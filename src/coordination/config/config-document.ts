@@ -1,7 +1,7 @@
-import { isDeepStrictEqual } from 'node:util'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import { checkedKey, type StoredValue, type StoredValues, type StoredVersion } from './config-record.ts'
+import { equalJson } from './json-value.ts'
 
 /** Where a value of the merged view comes from. */
 export type ConfigLayer = 'global' | 'service' | 'instance'
@@ -100,9 +100,9 @@ export function differences(before: StoredVersion, after: StoredVersion): readon
 }
 
 /** Secrets are the same when their ciphertext is: the same secret written twice differs. */
-function isSameStored(a: StoredValue, b: StoredValue): boolean {
+export function isSameStored(a: StoredValue, b: StoredValue): boolean {
   if ('secret' in a || 'secret' in b) {
     return 'secret' in a && 'secret' in b && a.secret.data === b.secret.data
   }
-  return isDeepStrictEqual(a.value, b.value)
+  return equalJson(a.value, b.value)
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { JsonValue } from '../../base/json-value.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 
@@ -32,4 +33,9 @@ function jsonContainer(field: string, value: object, depth: number): JsonValue {
   return Object.fromEntries(
     Object.entries(value).map(([name, item]) => [name, jsonValue(`${field}.${name}`, item, depth + 1)]),
   )
+}
+
+/** Whether two JSON values are the same, whatever the order of their names. */
+export function equalJson(a: JsonValue, b: JsonValue): boolean {
+  return isDeepStrictEqual(a, b)
 }
