@@ -25,7 +25,7 @@ docs/blocks/local.md:
 docs/blocks/client.md:
   limits:
     'After 2 s without an answer': 'src/engines/cluster/client/call.ts: attemptTimeoutMs = 2_000'
-    '20,000 open requests to each node': 'src/engines/cluster/rpc-connection.ts: requestsMax ?? 20_000'
+    '20,000 open requests to each node': 'src/engines/cluster/rpc-connection.ts: requestsMax = 20_000'
 docs/blocks/blobs.md:
   limits:
     'text of 1 to 1,024 bytes': 'src/testing/conformance/blob-cases/calls.ts: keys and attributes have a limit in bytes'
