@@ -121,5 +121,7 @@ else {
     process.exitCode = 1
   } finally {
     await killAllChildren()
+    // After a failure, its clients would go on trying.
+    if (process.exitCode === 1) process.stdout.write('', () => process.exit())
   }
 }

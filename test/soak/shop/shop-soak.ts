@@ -104,7 +104,10 @@ class ShopSoak {
   #startInstance(options = {}): Promise<Child> {
     return eventually('an instance starts', async () => {
       const child = Child.script(built('test/soak/shop/instance.js'), [this.#cluster.url], options)
-      await child.event({ event: 'open' })
+      // The end of this child is no reason to give up.
+      await child.event({ event: 'open' }).catch((cause: unknown) => {
+        throw child.isRunning ? cause : new Error('it ended while it started', { cause })
+      })
       this.#instances.push(child)
       return child
     })
