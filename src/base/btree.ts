@@ -1,3 +1,11 @@
+/** Lets a tree keep values that are objects as strings. Each read of such a value gives a new object. */
+export interface Packing<K, V> {
+  /** `size`: how many entries the tree has. */
+  pack(value: V, size: number): V | string
+  /** `isLeaving`: it was replaced or deleted, and the caller may keep it for long. */
+  unpack(packed: string, key: K, isLeaving: boolean): V
+}
+
 /**
  * An ordered map: a B+tree whose nodes are copied on write (after the epochs of ownership of Clojure's transients). {@link BTree.clone} takes
  * constant time: both trees give up the ownership of the nodes they share, and each copies a shared node before it changes it first. So a clone serves
@@ -6,10 +14,12 @@
  * Each inner node knows the number of entries below it, so counting a range takes logarithmic time.
  */
 export class BTree<K extends string | number, V> {
-  #root: Node<K, V>
+  readonly #packing: Packing<K, V> | undefined
+  #root: Node<K, V | string>
   #owner: object
 
-  constructor() {
+  constructor(packing?: Packing<K, V>) {
+    this.#packing = packing
     this.#owner = {}
     this.#root = { owner: this.#owner, keys: [], values: [], children: undefined, size: 0 }
   }
@@ -22,7 +32,7 @@ export class BTree<K extends string | number, V> {
     let node = this.#root
     while (node.children !== undefined) node = node.children[childIndex(node, key)] as Node<K, V>
     const at = lowerBound(node.keys, key)
-    return node.keys[at] === key ? (node.values as V[])[at] : undefined
+    return node.keys[at] === key ? this.#unpacked((node.values as V[])[at], key) : undefined
   }
 
   has(key: K): boolean {
@@ -35,9 +45,9 @@ export class BTree<K extends string | number, V> {
   set(key: K, value: V): V | undefined {
     const root = owned(this.#root, this.#owner)
     this.#root = root
-    const previous = insert(root, key, value, this.#owner)
+    const previous = insert(root, key, this.#packing?.pack(value, root.size) ?? value, this.#owner)
     if (root.keys.length > entriesMax) this.#growRoot(root)
-    return previous
+    return this.#unpacked(previous, key, true)
   }
 
   /** Returns the value that was there. */
@@ -46,12 +56,12 @@ export class BTree<K extends string | number, V> {
     const root = owned(this.#root, this.#owner)
     const removed = remove(root, key, this.#owner)
     this.#root = root.children?.length === 1 ? (root.children[0] as Node<K, V>) : root
-    return removed
+    return this.#unpacked(removed, key, true)
   }
 
   /** A tree with the same entries, in constant time. Later changes of one are not seen in the other. */
   clone(): BTree<K, V> {
-    const copy = new BTree<K, V>()
+    const copy = new BTree(this.#packing)
     copy.#root = this.#root
     this.#owner = {}
     return copy
@@ -77,28 +87,37 @@ export class BTree<K extends string | number, V> {
   /** Visits the entries with `from <= key < end` in rising order until `visit` returns false. `visit` must not change the tree. */
   scan(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
-    scanUp(this.#root, from, end, visit)
+    scanUp(this.#root, from, end, this.#unpacking(visit))
   }
 
   /** As {@link scan}, in falling order. */
   scanBackwards(from: K, end: K | null, visit: (value: V, key: K) => boolean): void {
     if (end !== null && end <= from) return
-    scanDown(this.#root, from, end, visit)
+    scanDown(this.#root, from, end, this.#unpacking(visit))
   }
 
   /** All values in the order of their keys. The tree must not change meanwhile: iterate over a clone. */
   *values(): Generator<V, void, undefined> {
-    for (const leaf of leavesOf(this.#root)) yield* leaf.values as V[]
+    for (const { keys, values = [] } of leavesOf(this.#root))
+      for (let i = 0; i < keys.length; i++) yield this.#unpacked(values[i], keys[i] as K) as V
   }
 
   /** All entries in the order of their keys. The tree must not change meanwhile: iterate over a clone. */
   *entries(): Generator<readonly [K, V], void, undefined> {
-    for (const leaf of leavesOf(this.#root)) {
-      for (let i = 0; i < leaf.keys.length; i++) yield [leaf.keys[i] as K, (leaf.values as V[])[i] as V]
-    }
+    for (const { keys, values = [] } of leavesOf(this.#root))
+      for (const [i, key] of keys.entries()) yield [key, this.#unpacked(values[i], key) as V]
   }
 
-  #growRoot(root: Node<K, V>): void {
+  #unpacked(stored: V | string | undefined, key: K, isLeaving = false): V | undefined {
+    if (typeof stored !== 'string' || this.#packing === undefined) return stored as V
+    return this.#packing.unpack(stored, key, isLeaving)
+  }
+
+  #unpacking(visit: (value: V, key: K) => boolean): (stored: V | string, key: K) => boolean {
+    return (stored, key) => visit(this.#unpacked(stored, key) as V, key)
+  }
+
+  #growRoot(root: Node<K, V | string>): void {
     const [separator, right] = split(root, this.#owner)
     this.#root = {
       owner: this.#owner,

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { BTree } from '../../base/btree.ts'
+import type { BTree } from '../../base/btree.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type {
@@ -11,6 +11,7 @@ import type {
   WatchEvent,
 } from '../../contracts/store.ts'
 import { storeLimits } from '../../contracts/store.ts'
+import { newVersionTree } from './packed-versions.ts'
 import { StateDigest } from './state-digest.ts'
 import { eventBytes, versionBytes } from './store-size.ts'
 import type { StoreChange } from './types.ts'
@@ -67,7 +68,7 @@ export class KeySpace {
   constructor(state?: FrozenKeySpace, sums: KeySums = new KeySums()) {
     this.#revision = state?.revision ?? 1
     this.#compactRevision = state?.compactRevision ?? 0
-    this.#current = state?.current.clone() ?? new BTree()
+    this.#current = state?.current.clone() ?? newVersionTree()
     this.#records = state?.records.slice(0, state.recordCount) ?? []
     this.#sums = sums
   }
@@ -110,16 +111,16 @@ export class KeySpace {
   /** Takes `value` over: the caller must not change it afterwards. Returns the version before. */
   put(key: ByteString, value: Uint8Array, lease: LeaseId | 'keep'): KeyValue | undefined {
     const revision = this.#revision + 1
-    const previous = this.#current.get(key)
+    const before = this.#current.get(key)
     const kv: KeyValue = {
       key,
       value,
-      createRevision: previous?.createRevision ?? revision,
+      createRevision: before?.createRevision ?? revision,
       modRevision: revision,
-      version: (previous?.version ?? 0) + 1,
-      lease: lease === 'keep' ? (previous?.lease ?? 0) : lease,
+      version: (before?.version ?? 0) + 1,
+      lease: lease === 'keep' ? (before?.lease ?? 0) : lease,
     }
-    this.#current.set(key, kv)
+    const previous = this.#current.set(key, kv)
     if (previous !== undefined) this.#sums.remove(previous)
     this.#sums.add(kv)
     this.#pending.push(previous === undefined ? { type: 'put', kv } : { type: 'put', kv, previous })

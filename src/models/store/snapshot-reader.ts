@@ -17,6 +17,7 @@ import {
   snapshotMagic,
   type StoreState,
 } from './snapshot.ts'
+import { newVersionTree } from './packed-versions.ts'
 import { StateDigest } from './state-digest.ts'
 import { eventBytes } from './store-size.ts'
 
@@ -112,7 +113,9 @@ class StateBuilder {
   #header: Header | undefined
   #kind = 0
   readonly #ttls = new BTree<LeaseId, number>()
-  readonly #current = new BTree<ByteString, KeyValue>()
+  readonly #current = newVersionTree()
+  /** Of the current keys, those that have a lease. */
+  readonly #leased = new Map<ByteString, LeaseId>()
   readonly #keySums = new KeySums()
   readonly #leaseDigest = new StateDigest()
   readonly #records: RecordBuilder[] = []
@@ -151,8 +154,8 @@ class StateBuilder {
   *#leaseTable(leases: FrozenLeases): Generator<void, LeaseTable, undefined> {
     const table = new LeaseTable(leases, this.#leaseDigest)
     let keys = 0
-    for (const { key, lease } of this.#current.values()) {
-      if (lease !== 0 && !table.has(lease)) throw corrupt(`has a key on lease ${lease}, which does not exist`)
+    for (const [key, lease] of this.#leased) {
+      if (!table.has(lease)) throw corrupt(`has a key on lease ${lease}, which does not exist`)
       table.move(key, 0, lease)
       if (++keys % (recordsPerStep * 8) === 0) yield
     }
@@ -204,6 +207,7 @@ class StateBuilder {
     this.#lastKey = kv.key
     checkVersion(kv, baseRevision(header.compactRevision), reader)
     this.#current.set(kv.key, kv)
+    if (kv.lease !== 0) this.#leased.set(kv.key, kv.lease)
     this.#keySums.add(kv)
   }
 
@@ -219,6 +223,8 @@ class StateBuilder {
     const event =
       value === undefined ? deletion(key, revision, previous) : put(key, value, lease, revision, previous)
     const replaced = event.type === 'put' ? this.#current.set(key, event.kv) : this.#current.delete(key)
+    if (lease === 0) this.#leased.delete(key)
+    else this.#leased.set(key, lease)
     if (replaced !== undefined) this.#keySums.remove(replaced)
     if (event.type === 'put') this.#keySums.add(event.kv)
     const record = this.#recordOf(revision, key, header, reader)
