@@ -40,6 +40,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'log', engine: 'cluster', seed: 114 },
     // The disk is full while a topic is made.
     { recipe: 'streams', engine: 'local', seed: 26 },
+    // An instance refilled a shared limit for a time in which the bucket had been full.
+    { recipe: 'resilience', engine: 'local', seed: 100_004 },
   ]
 
 async function run(

@@ -4,9 +4,9 @@ import type { KeyValue } from '../../contracts/store.ts'
 /** What the store knows of a limit. Its absence means a full bucket. */
 export interface TokenRecord {
   readonly tokens: number
-  /** Time that is known to have passed since the bucket was last full, in milliseconds. */
+  /** Time that is known to have passed since its time began, in milliseconds. */
   readonly atMs: number
-  /** How often it was full: its time begins anew then. */
+  /** How often its time has begun anew. */
   readonly fillings: number
 }
 
@@ -21,6 +21,9 @@ export interface TokenBounds {
  * No clock is shared. Each instance adds to the record's time only what it has measured itself since it saw an earlier state of the record. So the record's time is
  * never ahead of real time, and neither is the refill. A bucket that is full gains nothing until something is taken, and the moment of a write is known only to lie before its answer: so
  * the time of a bucket that was full begins with the answer.
+ *
+ * The record's time can lag, when a newcomer writes after a quiet spell. Another instance may make up for the lag later, but the bucket might have run over meanwhile. So half a
+ * bucket is the most that is made up, and the time begins anew whenever the bucket is at least half full.
  */
 export class TokenLedger {
   readonly #bounds: TokenBounds
@@ -53,7 +56,7 @@ export class TokenLedger {
     kv: Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'> | undefined,
     nowMs: number,
   ): void {
-    const { calls } = this.#bounds
+    const { calls, everyMs } = this.#bounds
     const { tokens = calls, atMs = 0, fillings = 0 } = (kv && objectFromBytes<TokenRecord>(kv.value)) ?? {}
     const aheadMs = atMs - nowMs
     const createRevision = kv?.createRevision ?? 0
@@ -63,7 +66,8 @@ export class TokenLedger {
       this.#seen = { version, atMs: nowMs }
     }
     const isSameTime = createRevision === this.#createRevision && fillings === this.#record.fillings
-    this.#aheadMs = isSameTime ? Math.max(this.#aheadMs, aheadMs) : aheadMs
+    const lagMs = isSameTime ? Math.max(0, this.#aheadMs - aheadMs) : 0
+    this.#aheadMs = aheadMs + Math.min(lagMs, everyMs / 2)
     this.#record = { tokens, atMs, fillings }
     this.#createRevision = createRevision
     this.#modRevision = kv?.modRevision ?? 0
@@ -83,10 +87,10 @@ export class TokenLedger {
     const taken = Math.min(want, this.left(nowMs))
     if (taken < 1) return undefined
     const left = Math.max(0, tokens - taken)
-    const isFull = tokens >= this.#bounds.calls
+    const isHigh = tokens >= this.#bounds.calls / 2
     return {
       taken,
-      record: isFull ? { tokens: left, atMs: 0, fillings: fillings + 1 } : { tokens: left, atMs, fillings },
+      record: isHigh ? { tokens: left, atMs: 0, fillings: fillings + 1 } : { tokens: left, atMs, fillings },
     }
   }
 
