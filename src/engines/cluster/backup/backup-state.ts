@@ -28,13 +28,13 @@ export function withoutPrefix<V>(tree: BTree<string, V>, prefix: string): BTree<
   return kept
 }
 
-export function hasPrefix(tree: BTree<string, unknown>, prefix: string): boolean {
+export function hasPrefix<V>(tree: BTree<string, V>, prefix: string): boolean {
   let isFound = false
   tree.scan(prefix, prefixEnd(prefix) ?? null, () => !(isFound = true))
   return isFound
 }
 
-export function keysWithPrefix(tree: BTree<string, unknown>, prefix: string): string[] {
+export function keysWithPrefix<V>(tree: BTree<string, V>, prefix: string): string[] {
   const keys: string[] = []
   tree.scan(prefix, prefixEnd(prefix) ?? null, (_, key) => {
     keys.push(key)
