@@ -18,6 +18,7 @@ import type {
   Siblings,
   Store,
   TxnReply,
+  TxnRequest,
   WatchEvent,
 } from '../contracts/store.ts'
 import type { Clock } from '../contracts/world.ts'
@@ -378,16 +379,18 @@ export class Transaction<Value> {
     return this
   }
 
+  /** The transaction as `althing.raw.txn` takes it. */
+  get request(): TxnRequest {
+    return { compare: this.#compare, then: this.#then, else: this.#else }
+  }
+
   /** Returns which branch was taken and, for each `get` of it in order, the item (or `undefined`). */
   async commit(options: ReplicaOptions = {}): Promise<{
     readonly succeeded: boolean
     readonly revision: number
     readonly items: readonly (Item<Value> | undefined)[]
   }> {
-    const reply = await this.#store.txn(
-      { compare: this.#compare, then: this.#then, else: this.#else },
-      options,
-    )
+    const reply = await this.#store.txn(this.request, options)
     const items = reply.replies.flatMap((each) => {
       if (each.op !== 'range') return []
       const [kv] = each.kvs

@@ -2,6 +2,7 @@ import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import type { Duration } from '../../base/duration.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
 import {
   type CallOptions,
   type Compare,
@@ -9,6 +10,7 @@ import {
   type Operation,
   type Store,
   type TxnReply,
+  type TxnRequest,
 } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
@@ -39,9 +41,14 @@ export interface Delivery<Payload = unknown> {
   extend(this: void, by: Duration): void
   /** Writes at once, if the job is still with this delivery; otherwise rejects with `stale-token`. */
   txn(this: void, request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
-  /** Writes together with the end of the job, once the handler has returned: both are done, or neither. May be called several times. */
-  atEnd(this: void, operations: readonly Operation[], compare?: readonly Compare[]): void
+  /**
+   * Writes together with the end of the job, once the handler has returned: both are done, or neither. Takes a `store.transaction()` that you do not commit,
+   * or operations of `althing.raw`. If a condition does not hold, the attempt fails. May be called several times.
+   */
+  atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
 }
+
+type EndWrites = readonly Operation[] | { readonly request: TxnRequest }
 
 export interface GivenJob<Payload> {
   readonly id: string
@@ -124,8 +131,21 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
     return await fencedTxn(this.#store, this.fence, request, options)
   }
 
-  readonly atEnd = (operations: readonly Operation[], compare: readonly Compare[] = []): void => {
-    this.operations.push(...operations)
-    this.compare.push(...compare)
+  readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
+    const request = requestOf(writes)
+    this.operations.push(...(request.then ?? []))
+    this.compare.push(...(request.compare ?? []), ...compare)
   }
+}
+
+function requestOf(writes: EndWrites): TxnRequest {
+  if (typeof writes === 'object' && writes !== null) {
+    if (Symbol.iterator in writes) return { then: writes }
+    if ('request' in writes && (writes.request.else ?? []).length === 0) return writes.request
+  }
+  throw invalidArgument(
+    'writes',
+    writes,
+    'a list of operations, or a store.transaction() without an else branch',
+  )
 }

@@ -62,7 +62,9 @@ export class SharedWrites {
       if (id !== undefined && id <= lastId) return false
       lastId = id ?? lastId
       for (const operation of then) {
-        if (operation.op !== 'put' && operation.op !== 'delete') return false
+        // A handler may have added anything. What is malformed goes alone, and the store refuses it.
+        if (operation?.op !== 'put' && operation?.op !== 'delete') return false
+        if (operation.op === 'put' && !(operation.value instanceof Uint8Array)) return false
         if (operation.op === 'delete' && operation.end !== undefined) return false
         if (operation.op === 'put') bytes += operation.value.length
         keys.add(operation.key)

@@ -370,6 +370,11 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     try {
       const refused = await refusalOf(settling, delivery)
       if (refused === undefined) return delivery.end.resolve()
+      // The handler has returned, so it cannot catch this.
+      if (mistakes.has(refused.code)) {
+        const fields = { queue: keys.name, job: delivery.id, error: refused.message }
+        world.logger.log('warn', 'the store refused the writes of atEnd: the attempt has failed', fields)
+      }
       const writes = this.#failure(id, delivery, refused)
       await this.#write(delivery, [fenceCompare(delivery.fence), stillThere(keys, id)], writes)
       delivery.end.reject(refused)

@@ -202,7 +202,8 @@ function validateInteger(field: string, value: number, min: number): void {
 }
 
 function validateBytes(field: string, bytes: ByteString): void {
-  if (typeof bytes !== 'string') throw invalidArgument(field, bytes, 'a byte string')
+  if (typeof bytes !== 'string')
+    throw invalidArgument(field, bytes, 'a string, with one character for each byte')
   if (bytes.length > storeLimits.keyBytesMax) throw tooLarge(field, bytes.length, storeLimits.keyBytesMax)
   if (notByteString.test(bytes)) throw invalidArgument(field, bytes, 'a byte string (characters 0 to 255)')
 }
