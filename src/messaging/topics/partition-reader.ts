@@ -32,6 +32,8 @@ export interface ReaderParts<Data> {
 
 /** One read of each partition together. A reader holds two: the one at work, and the next. */
 const sharedBytes = 16 * 1024 * 1024
+/** A loop with an end is often left after one page. So its first read is this small, and each next one twice as large. */
+const firstFiniteBytes = 16 * 1024
 const waitMs = 5_000
 /** Behind an open transaction: after so long the reader looks whether its writer has died. */
 const stuckWaitMs = 500
@@ -112,13 +114,16 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   }
 
   async #run(): Promise<void> {
-    const { store, world, log, of, until = Infinity } = this.#parts
+    const { store, world, log, of, partitions, until = Infinity } = this.#parts
     const { signal } = this.#stop
+    const fullBytes = Math.min(logLimits.readBytesDefault, Math.floor(sharedBytes / partitions))
+    let bytesMax = until === Infinity ? fullBytes : firstFiniteBytes
     let highWatermark = Infinity
     while (this.#next < until && !this.#isStopped) {
       const offset = this.#next
       const beganMs = world.clock.monotonicMs()
-      const reply = await this.#read(offset, offset < highWatermark ? stuckWaitMs : waitMs)
+      const reply = await this.#read(offset, bytesMax, offset < highWatermark ? stuckWaitMs : waitMs)
+      bytesMax = Math.min(2 * bytesMax, fullBytes)
       highWatermark = reply.highWatermark
       await this.#buffer(reply, until)
       if (reply.next === offset) {
@@ -132,10 +137,9 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     }
   }
 
-  async #read(offset: number, waitMs: number): Promise<ReadReply> {
-    const { world, log, of, partitions, until } = this.#parts
+  async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {
+    const { world, log, of, until } = this.#parts
     const { signal } = this.#stop
-    const bytesMax = Math.min(logLimits.readBytesDefault, Math.floor(sharedBytes / partitions))
     const read = (): Promise<ReadReply> => log.read(of, { offset, bytesMax, waitMs }, { signal })
     try {
       return await throughOutages(world, signal, read, until === undefined ? Infinity : finiteOutageMs)

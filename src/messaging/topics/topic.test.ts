@@ -161,6 +161,28 @@ describe('publishing', () => {
 })
 
 describe('reading', () => {
+  test('one page reads little, and a whole topic needs few reads', () =>
+    withTopics(async (topics, app) => {
+      for (let from = 0; from < 10_000; from += 100) await fill(topics.topic('chat'), from, from + 100)
+      const counts: number[] = []
+      const counting = serviceWith(app, (log) => ({
+        read: async (...call) => {
+          const reply = await log.read(...call)
+          counts.push(reply.records.length)
+          return reply
+        },
+      }))
+      const chat = counting.topic<number>('chat')
+      expect(await take(chat.read({ from: { offsets: { 0: 70 } }, until: 'end' }), 50)).toEqual(
+        numbers(70, 120),
+      )
+      expect(counts[0]).toBeLessThan(5_000)
+      counts.length = 0
+      expect(await dataOf(chat)).toEqual(numbers(0, 10_000))
+      expect(counts.length).toBeLessThan(8)
+      expect(Math.max(...counts)).toBeGreaterThan(1.5 * (counts[0] as number))
+    }))
+
   test('begins at the start, the end, a time or offsets', () =>
     withTopics(async (topics, { world }) => {
       const orders = topics.topic<number>('orders', { partitions: 2 })
