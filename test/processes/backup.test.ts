@@ -150,6 +150,11 @@ describe('a backup', () => {
     }
   })
 
+  test('names the folder that is missing', async () => {
+    const { error } = await run(`althing://${old.addresses.join(',')}`, 'backup', 'unmounted', '--keep', '2')
+    expect(error).toContain('the folder unmounted does not exist')
+  })
+
   test('is not restored into a folder that holds data', async () => {
     const args = ['restore', 'store.backup', '--members', '1=127.0.0.1:1', '--data', 'new']
     const { code, error } = await run('', ...args, '--cluster-id', 'another')

@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
 import { formatBytes } from '../../contracts/byte-size.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import type { Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { writeBackupFile } from '../../engines/cluster/backup/backup-file.ts'
@@ -63,6 +64,9 @@ async function backup(options: Typed<typeof takes>): Promise<void> {
 }
 
 async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<void> {
+  // It is not made here: it may be a disk that is not mounted.
+  if (!existsSync(dirname(file)))
+    throw refusal('not-found', `the folder ${dirname(file)} does not exist. Make it first, or mount it`)
   const url = await targetUrl(world, options)
   const node = wholeNumber('--node', options.node)
   const sources = planBackup(await offersOf(world, url), {
