@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { utcText } from '../../base/time-text.ts'
+import { formatLacking, formatLostBlocks, formatMissing } from './format-backup.ts'
 import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */
@@ -14,16 +15,15 @@ export function keptFileIn(folder: string, wallMs: number): string {
 
 /**
  * Reads the new backup back, then deletes older ones beside it until `count` are left, and what killed runs have left behind. If the new one is
- * damaged, only that is deleted. Resolves with the deleted files.
+ * damaged, only that is deleted. If it lacks a part, the older ones stay. Resolves with the deleted files.
  */
 export async function keepNewest(file: string, count: number): Promise<readonly string[]> {
-  try {
-    await readBackupFile(file)
-  } catch (error) {
+  const { missing, shards, blocks } = await readBackupFile(file).catch(async (error: unknown) => {
     // Otherwise it would count as a backup in the next run.
     await rm(file, { force: true })
     throw error
-  }
+  })
+  if (formatMissing(missing) + formatLacking(shards) + formatLostBlocks(blocks?.saved) !== '') return []
   const folder = dirname(file)
   const surplus = surplusOf(await readdir(folder), basename(file), count).map((name) => join(folder, name))
   for (const each of surplus) await rm(each, { force: true })

@@ -1,4 +1,8 @@
-import { describe, expect, test } from 'vitest'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { keepNewest, keptFileIn } from '../../../cli/store/kept-backups.ts'
 import type { Log, Partition } from '../../../contracts/log.ts'
 import type { World } from '../../../contracts/world.ts'
 import { openNodeStorage } from '../../../replication/storage/node-storage.ts'
@@ -159,4 +163,20 @@ describe('topics in a backup', () => {
       expect((await verifyBackup(trip.bytes(), 'file')).missing).toMatchObject([at(0)])
       expect(await (await trip.restore()).append(at(0), { records: [record('a')] })).toEqual({ offset: 0 })
     }))
+
+  test('cost no older backup when a partition is left out', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'althing-kept-'))
+    onTestFinished(() => rmSync(folder, { recursive: true }))
+    const [old, lacking, whole] = [keptFileIn(folder, 1), keptFileIn(folder, 2), keptFileIn(folder, 3)]
+    await Trip.run(async (trip) => {
+      await trip.log.create({ name: 'orders', partitions: 1 })
+      await trip.log.append(at(0), { records: [record('a')] })
+      await trip.backUp()
+      for (const file of [old, whole]) writeFileSync(file, Buffer.concat(trip.file))
+      await trip.backUp({ nodeOf: async () => undefined, serializable: true })
+      writeFileSync(lacking, Buffer.concat(trip.file))
+    })
+    expect(await keepNewest(lacking, 1)).toEqual([])
+    expect(await keepNewest(whole, 1)).toEqual([old, lacking])
+  })
 })
