@@ -19,7 +19,11 @@ export function natsSecurityOf(
   const tls = tlsOf(options, known)
   return {
     ...(/^nats:\/\/[^/?#]*@/.test(url) ? {} : shown(options, known)),
-    ...(tls === undefined || isSecretTls(tls) ? {} : { tls: pemContentsOf(tls) }),
+    ...(tls === undefined || isSecretTls(tls)
+      ? {}
+      : {
+          tls: { ...pemContentsOf(tls), ...(tls.serverName !== undefined && { servername: tls.serverName }) },
+        }),
   }
 }
 

@@ -56,12 +56,14 @@ const kinds: readonly EngineKind[] = [
     const { openEtcdStore } = await import('../engines/etcd/etcd-store.ts')
     return await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs })
   }),
-  outside(['postgresql', 'postgres'], async (world, server) =>
-    (await import('../engines/postgres/open-postgres-store.ts')).openPostgresStore(world, server),
-  ),
-  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server) =>
-    (await import('../engines/redis/open-redis-store.ts')).openRedisStore(world, server),
-  ),
+  outside(['postgresql', 'postgres'], async (world, server, options) => {
+    warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
+    return await (await import('../engines/postgres/open-postgres-store.ts')).openPostgresStore(world, server)
+  }),
+  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options) => {
+    warnOfUnusedLogin(world, options, 'rediss://USER:PASSWORD@HOST:PORT')
+    return await (await import('../engines/redis/open-redis-store.ts')).openRedisStore(world, server)
+  }),
   outside(['nats'], async (world, server, options) => {
     const { openNatsStore } = await import('../engines/nats/open-nats-store.ts')
     return await openNatsStore(world, { ...server, connect: natsSecurityOf(server.url, options) })
@@ -128,6 +130,15 @@ function outside(
       return { world, store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options) }
     },
   }
+}
+
+/** A caller who gives `tls` believes that the connection is encrypted. */
+function warnOfUnusedLogin({ logger }: World, options: ClientSecurity, form: string): void {
+  const unused = (['tls', 'user', 'password'] as const).filter((name) => options[name] !== undefined)
+  if (unused.length > 0)
+    logger.log('warn', `this engine takes TLS and the login only in its URL: ${form}`, {
+      unused: unused.join(', '),
+    })
 }
 
 /** Where `memory:` or `file:` keeps its data. */
