@@ -42,6 +42,11 @@ export function isIpAddress(host: string): boolean {
   return host.includes(':') || /^\d+(\.\d+){3}$/.test(host)
 }
 
+/** Of a `HOST:PORT` that other machines cannot reach. */
+export function isLoopback(address: string): boolean {
+  return /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/.test(address)
+}
+
 const urlCharsMax = 1_024
 
 /** The address of something on the web that others may read: so it has no password in it. Throws `invalid-argument`. */

@@ -1,7 +1,7 @@
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
 import { isAlthingError, refusal } from '../contracts/errors.ts'
 import type { World } from '../contracts/world.ts'
-import { replaceFile } from '../coordination/replace-file.ts'
+import { replaceFile } from '../contracts/replace-file.ts'
 import type { IdWindow } from '../protocols/snowflake/sequence.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
 

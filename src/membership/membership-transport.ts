@@ -1,4 +1,4 @@
-import { parseHostPort } from '../contracts/address.ts'
+import { isLoopback, parseHostPort } from '../contracts/address.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import type { Datagrams, DatagramSocket, Random } from '../contracts/world.ts'
@@ -35,7 +35,6 @@ export interface DatagramTransportOptions {
 
 /** What a packet may be to travel in one piece on any usual network. */
 const packetBytesMax = 1_400
-const loopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\]):/
 
 /** Over UDP. Rejects with `invalid-argument`, or `unavailable` when the address is taken. */
 export async function openDatagramTransport(
@@ -51,7 +50,7 @@ export async function openDatagramTransport(
 /** How the members of a group protect what they tell each other. Throws `invalid-argument` when others could reach it and there is no secret. */
 export function createSeal(random: Random, options: DatagramTransportOptions): DatagramSeal {
   const { listen, group = 'default', secret, isInsecure = false } = options
-  if (secret === undefined && !isInsecure && !loopback.test(listen))
+  if (secret === undefined && !isInsecure && !isLoopback(listen))
     throw invalidArgument('secret', undefined, `a secret, where it listens on ${listen}; or isInsecure: true`)
   return secret === undefined ? new OpenDatagrams(group) : new SealedDatagrams(secret, group, random)
 }

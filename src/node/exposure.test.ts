@@ -2,7 +2,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { assertMayListen, type Exposure, isLoopback } from './exposure.ts'
+import { isLoopback } from '../contracts/address.ts'
+import { assertMayListen, type Exposure } from './exposure.ts'
 import { startNodeServer } from './node-server.ts'
 
 const local: Exposure = {

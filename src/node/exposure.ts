@@ -1,11 +1,5 @@
-import { parseAddress } from '../contracts/address.ts'
+import { isLoopback, parseAddress } from '../contracts/address.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-
-const loopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/
-
-export function isLoopback(address: string): boolean {
-  return loopback.test(address)
-}
 
 export interface Exposure {
   /** `host:port` of the cluster's protocol. */

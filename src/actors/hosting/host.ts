@@ -1,7 +1,7 @@
 import { anySignal } from '../../base/any-signal.ts'
 import { errorText } from '../../base/error-text.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
-import { formatAddress, parseAddress } from '../../contracts/address.ts'
+import { formatAddress, isLoopback, parseAddress } from '../../contracts/address.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
@@ -235,8 +235,4 @@ function settingsOf(options: ActorHostOptions): Settings {
     lingerMs,
     awakeMax: wholeNumber('awakeMax', awakeMax, 1, 10_000_000),
   }
-}
-
-function isLoopback(address: string): boolean {
-  return /^(localhost|::1|127\.\d+\.\d+\.\d+)$/.test(parseAddress(address).host)
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
+import { isLoopback } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { open } from '../../node/althing.ts'
-import { isLoopback } from '../../node/exposure.ts'
 import { namingOptions } from '../address-options.ts'
 import { certificateFiles, durationMs } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
+import { isLoopback } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { isLoopback } from '../../node/exposure.ts'
 import { Sidecar } from '../../node/sidecar/sidecar.ts'
 import { namingOptions } from '../address-options.ts'
 import { addCommand, type Typed } from '../command-form.ts'

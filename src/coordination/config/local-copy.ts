@@ -3,7 +3,7 @@ import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { Disk } from '../../contracts/world.ts'
-import { folderOf, replaceFile } from '../replace-file.ts'
+import { folderOf, replaceFile } from '../../contracts/replace-file.ts'
 import { type ConfigRecord, decodeRecord } from './config-record.ts'
 
 /** What a reader ran last, as the store had it: secrets are sealed in it. */

@@ -1,4 +1,5 @@
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { isLoopback } from '../../contracts/address.ts'
 import type { Connection, Listener, World } from '../../contracts/world.ts'
 
 /** A node of an election, and where it listens. */
@@ -33,6 +34,7 @@ export class ElectionTransport<Message extends Addressed> {
   readonly #accepted = new Set<Connection>()
   #listener: Listener | undefined
   #isClosed = false
+  #hasWarned = false
 
   constructor(
     world: World,
@@ -116,11 +118,20 @@ export class ElectionTransport<Message extends Addressed> {
       connection.close()
       return
     }
+    if (connection.identity === undefined) this.#warnIfExposed()
     this.#accepted.add(connection)
     connection.handle({
       frame: (frame) => this.#read(connection, frame),
       closed: () => void this.#accepted.delete(connection),
     })
+  }
+
+  #warnIfExposed(): void {
+    const address = this.#addresses.get(this.#self) ?? ''
+    if (this.#hasWarned || isLoopback(address)) return
+    this.#hasWarned = true
+    const message = 'connections are not secured: whoever reaches this address can disturb the election'
+    this.#world.logger.log('warn', message, { election: this.#election, address })
   }
 
   #read(connection: Connection, frame: Uint8Array): void {

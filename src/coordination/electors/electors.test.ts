@@ -200,6 +200,18 @@ test.each([
   expect(failure).toMatchObject({ code: 'invalid-argument', message: expect.stringContaining(field) })
 })
 
+test('a member that others reach without secured connections warns once', async () => {
+  const simulation = new Simulation({ seed: 1 })
+  const warnings: string[] = []
+  const log = (level: string, message: string) => void (level === 'warn' && warnings.push(message))
+  for (const { id } of members)
+    simulation.process(`n${id}`, async (world) => {
+      await (await open('bully', id === 1 ? { ...world, logger: { log } } : world, id)).campaign()
+    })
+  await simulation.runUntil(() => simulation.nowMs > 10_000)
+  expect(warnings).toEqual([expect.stringContaining('not secured')])
+})
+
 describe('the folder of an elector', () => {
   const alone = (world: World) =>
     openElector({

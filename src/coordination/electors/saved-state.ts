@@ -1,6 +1,6 @@
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
-import { replaceFile } from '../replace-file.ts'
+import { replaceFile } from '../../contracts/replace-file.ts'
 
 /** The one durable record of an election machine: a file that is replaced as a whole. One process at a time may have the folder. */
 export class SavedState {

@@ -2,7 +2,7 @@ import { bytesFromText } from '../../base/bytes.ts'
 import type { AlthingError } from '../../contracts/errors.ts'
 import type { Disk, World } from '../../contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
-import { replaceFile } from '../../replication/storage/replace-file.ts'
+import { replaceFile } from '../../contracts/replace-file.ts'
 import type { DiskStorageOptions } from '../../replication/storage/storage.ts'
 import { type NodeStorage, openNodeStorage } from '../../replication/storage/node-storage.ts'
 import { readIdentity, writeIdentity } from '../../replication/wal/identity.ts'
@@ -57,7 +57,7 @@ async function keptStorageId(
 
 /** Durable when resolved: the node will not start from this folder again. */
 export function markRemoved(disk: Disk, directory: string, { message: reason }: AlthingError): Promise<void> {
-  return replaceFile(disk, directory, removedFile, bytesFromText(`${JSON.stringify({ reason })}\n`))
+  return replaceFile(disk, `${directory}/${removedFile}`, bytesFromText(`${JSON.stringify({ reason })}\n`))
 }
 
 async function assertNotRemoved(disk: Disk, directory: string, nodeId: NodeId): Promise<void> {

@@ -1,3 +1,4 @@
+import { isLoopback } from '../../contracts/address.ts'
 import type { AcceptedWeakness } from '../../coordination/accepted-weaknesses.ts'
 import type { MemberAnswer } from './member-answer.ts'
 
@@ -79,9 +80,7 @@ export function shownMs(value: number): string {
   return value < 10 ? `${Math.round(value * 100) / 100} ms` : `${Math.round(value)} ms`
 }
 
-const loopback = /^(127(\.\d{1,3}){3}|localhost|\[::1\]):/
-
 /** Every member is reached on this machine only: a cluster to develop with. */
 export function isLocal(members: readonly MemberAnswer[]): boolean {
-  return members.every(({ address }) => loopback.test(address))
+  return members.every(({ address }) => isLoopback(address))
 }

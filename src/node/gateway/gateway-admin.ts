@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
+import { isLoopback } from '../../contracts/address.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
-import { isLoopback } from '../exposure.ts'
 
 const replyTimeoutMs = 800
 const replyBytesMax = 4 * 1024 * 1024

@@ -8,7 +8,7 @@ import type {
   ServiceDirectory,
   ServiceInstance,
 } from '../../coordination/discovery/discovery-types.ts'
-import { replaceFile } from '../../replication/storage/replace-file.ts'
+import { replaceFile } from '../../contracts/replace-file.ts'
 
 type Known = Readonly<Record<string, readonly ServiceInstance[]>>
 type Parts = Pick<World, 'disk' | 'logger'>
@@ -63,7 +63,7 @@ export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
     while (this.#isOld) {
       this.#isOld = false
       try {
-        await replaceFile(this.#world.disk, '.', fileName, jsonBytes(this.#known))
+        await replaceFile(this.#world.disk, fileName, jsonBytes(this.#known))
       } catch (error) {
         this.#world.logger.log('warn', 'the instances cannot be kept for a start without the store', {
           error: errorText(error),

@@ -1,4 +1,5 @@
 import { createDeferred } from '../../base/deferred.ts'
+import { isLoopback } from '../../contracts/address.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { HttpProxyServer, ProxyExchange, ProxyHandler, ProxyRequest } from '../../contracts/http.ts'
 import { settledWithin } from '../../contracts/waiting.ts'
@@ -7,7 +8,6 @@ import { limitsInHeaders } from '../../resilience/scope-headers.ts'
 import { traceContextIn } from '../../contracts/trace-context.ts'
 import { NodeHttpProxyHost } from '../../world/http-proxy/http-proxy.ts'
 import { type Althing, open } from '../althing.ts'
-import { isLoopback } from '../exposure.ts'
 import { refusedExchange, SidecarExchange } from './sidecar-exchange.ts'
 
 export interface SidecarOptions {

@@ -4,7 +4,7 @@ import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import type { Disk } from '../../contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import { replaceFile } from '../storage/replace-file.ts'
+import { replaceFile } from '../../contracts/replace-file.ts'
 import { corruptFile } from './failure-latch.ts'
 import { clusterIdBytesMax } from './segment-header.ts'
 
@@ -52,7 +52,7 @@ export async function readIdentity(disk: Disk, directory: string): Promise<Stora
 
 /** Durable when resolved. */
 export function writeIdentity(disk: Disk, directory: string, identity: StorageIdentity): Promise<void> {
-  return replaceFile(disk, directory, fileName, encode(identity))
+  return replaceFile(disk, `${directory}/${fileName}`, encode(identity))
 }
 
 /** Throws `conflict` unless the folder is that of `wanted`; which storage it is makes no difference. */

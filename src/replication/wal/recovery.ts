@@ -2,7 +2,7 @@ import { refusal } from '../../contracts/errors.ts'
 import type { Disk, DiskFile, Logger } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
 import { asBuffer } from '../entry-codec.ts'
-import { replaceFile } from '../storage/replace-file.ts'
+import { replaceFile } from '../../contracts/replace-file.ts'
 import { corruptFile, inFile } from './failure-latch.ts'
 import type { StorageIdentity } from './identity.ts'
 import type { GroupId } from '../group-id.ts'
@@ -267,7 +267,7 @@ async function cutTail(
 async function keepCopy(disk: Disk, directory: string, path: string, bytes: Buffer): Promise<void> {
   const name = path.slice(directory.length + 1)
   if ((await disk.list(directory)).includes(name)) return
-  await replaceFile(disk, directory, name, bytes)
+  await replaceFile(disk, `${directory}/${name}`, bytes)
 }
 
 /**

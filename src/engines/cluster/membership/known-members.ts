@@ -3,7 +3,7 @@ import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
 import { AlthingError, asAlthingError } from '../../../contracts/errors.ts'
 import type { World } from '../../../contracts/world.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
-import { replaceFile } from '../../../replication/storage/replace-file.ts'
+import { replaceFile } from '../../../contracts/replace-file.ts'
 
 const fileName = 'known-members.json'
 const formatVersion = 1
@@ -52,7 +52,7 @@ export class KnownMembers {
     try {
       while (this.#isChanged) {
         this.#isChanged = false
-        await replaceFile(this.#world.disk, this.#directory, fileName, encode(this.#storageIds))
+        await replaceFile(this.#world.disk, `${this.#directory}/${fileName}`, encode(this.#storageIds))
       }
     } catch (error) {
       // Written with the next change, or after the next start; a failing disk ends the node elsewhere.

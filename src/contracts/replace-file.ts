@@ -1,15 +1,15 @@
-import type { Disk } from '../contracts/world.ts'
+import type { Disk } from './world.ts'
 
 /** After a crash at any point the file holds its former content or `bytes`, whole. Durable when resolved. One writer at a time. */
 export async function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
-  const file = await disk.open(`${path}.new`, { create: true })
+  const file = await disk.open(`${path}.tmp`, { create: true })
   try {
     await file.truncate(0)
     await file.writeDurably(0, [bytes])
   } finally {
     await file.close()
   }
-  await disk.rename(`${path}.new`, path)
+  await disk.rename(`${path}.tmp`, path)
   await disk.syncDirectory(folderOf(path))
 }
 
