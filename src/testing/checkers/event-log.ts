@@ -1,6 +1,6 @@
 import { grouped } from '../../base/grouped.ts'
-import type { ByteString } from '../../base/bytes.ts'
-import { equalBytes } from '../../base/bytes.ts'
+import { type ByteString, equalBytes } from '../../base/bytes.ts'
+import { firstWhere } from '../../base/first-where.ts'
 import type { KeyRange, KeyValue, WatchEvent } from '../../contracts/store.ts'
 
 /** All events of one revision: what the store's own log says. */
@@ -26,11 +26,11 @@ export class EventLog {
   /** Events of `range` in the revisions `from..to`, both included. */
   between(range: KeyRange, from: number, to: number): RevisionEvents[] {
     const found: RevisionEvents[] = []
-    for (
-      let i = countBelow(this.revisions, ({ revision }) => revision < from);
-      i < this.revisions.length;
-      i++
-    ) {
+    const first = firstWhere(
+      this.revisions.length,
+      (i) => (this.revisions[i] as RevisionEvents).revision >= from,
+    )
+    for (let i = first; i < this.revisions.length; i++) {
       const { revision, events } = this.revisions[i] as RevisionEvents
       if (revision > to) break
       const inRange = events.filter((event) => isInRange(range, eventKey(event)))
@@ -42,7 +42,7 @@ export class EventLog {
   /** The newest event of `key` at or below `revision`. */
   newestAt(key: ByteString, revision: number): WatchEvent | undefined {
     const ofKey = this.#byKey.get(key) ?? []
-    return ofKey[countBelow(ofKey, (event) => eventRevision(event) <= revision) - 1]
+    return ofKey[firstWhere(ofKey.length, (i) => eventRevision(ofKey[i] as WatchEvent) > revision) - 1]
   }
 
   /** The keys of `range` as they were at `revision`. */
@@ -53,18 +53,6 @@ export class EventLog {
     }
     return state
   }
-}
-
-/** How many at the start of `list` are below, where those that are come first. */
-function countBelow<T>(list: readonly T[], isBelow: (item: T) => boolean): number {
-  let low = 0
-  let high = list.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (isBelow(list[middle] as T)) low = middle + 1
-    else high = middle
-  }
-  return low
 }
 
 export function applyEvent(state: Map<ByteString, KeyValue>, event: WatchEvent): void {

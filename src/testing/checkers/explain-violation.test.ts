@@ -4,7 +4,8 @@ import { explainViolation } from './explain-violation.ts'
 import { checkLinearizability } from './linearizability.ts'
 import { registerModel } from './models/register.ts'
 import { shrinkViolation } from './shrink.ts'
-import { fixedClock, numbered, op } from './test-histories.ts'
+import { fixedClock, numbered, op } from './test-histories.test-support.ts'
+import { drawTimelineHtml } from './timeline-html.ts'
 import { drawTimelineSvg } from './timeline-svg.ts'
 
 const model = registerModel()
@@ -73,4 +74,11 @@ test('markup and control characters of a history do not reach the picture', () =
   })
   expect(svg).not.toMatch(/<script|<b>|\u0001/)
   expect(svg).toContain('&lt;b&gt;')
+})
+
+test('the page shows 1,000 operations, and the one without a place among them', () => {
+  const operations = numbered(Array.from({ length: 1_001 }, (_, i) => op(i, i, 'write', i)))
+  const page = drawTimelineHtml(model, { operations, blocked: operations.at(-1) }, { title: '', message: '' })
+  expect(page.match(/class="bar"/g)).toHaveLength(1_000)
+  expect(page).toContain('id="blocked"')
 })

@@ -6,7 +6,7 @@ import { EventLog } from './event-log.ts'
 import { checkLeaseLives } from './lease-life.ts'
 import { checkLockHolders } from './lock-holders.ts'
 import { checkSetFull } from './set-full.ts'
-import { op } from './test-histories.ts'
+import { op } from './test-histories.test-support.ts'
 import { checkUniqueIds } from './unique-ids.ts'
 import { checkWatches, type WatchObservation } from './watch-guarantees.ts'
 

@@ -3,7 +3,7 @@ import type { Operation } from '../history/operation.ts'
 import { checkLinearizability } from './linearizability.ts'
 import { modelByName } from './models/by-name.ts'
 import type { AnySequentialModel } from './sequential-model.ts'
-import { fixedClock, numbered, op } from './test-histories.ts'
+import { fixedClock, numbered, op } from './test-histories.test-support.ts'
 
 type Case = readonly [
   title: string,
@@ -13,6 +13,12 @@ type Case = readonly [
 ]
 
 const cases: readonly Case[] = [
+  [
+    'an element is judged though another set has its name',
+    'set',
+    'violation',
+    [op(0, 1, 'contains', 1, true, { key: 'a' }), op(2, 3, 'read', undefined, [], { key: 'a 1' })],
+  ],
   ['a read sees the newest write', 'register', 'ok', [op(0, 1, 'write', 1), op(2, 3, 'read', undefined, 1)]],
   [
     'a read beside a write may see either value',

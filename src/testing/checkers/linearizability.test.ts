@@ -2,13 +2,13 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { JsonValue } from '../../base/json-value.ts'
 import type { Operation } from '../history/operation.ts'
-import { followsRevisionsByBruteForce, isLinearizableByBruteForce } from './brute-force-twin.ts'
+import { followsRevisionsByBruteForce, isLinearizableByBruteForce } from './brute-force-twin.test-support.ts'
 import { checkLinearizability } from './linearizability.ts'
 import { modelByName, modelNames } from './models/by-name.ts'
 import { registerModel } from './models/register.ts'
 import { versionedKvModel } from './models/versioned-kv.ts'
 import type { AnySequentialModel } from './sequential-model.ts'
-import { countingClock, fixedClock, op } from './test-histories.ts'
+import { countingClock, fixedClock, op } from './test-histories.test-support.ts'
 
 const check = (model: AnySequentialModel, operations: readonly Operation[]) =>
   checkLinearizability(model, operations, { clock: fixedClock })

@@ -66,10 +66,6 @@ export class LinearizationSearch<State, Op> {
     return this.#steps
   }
 
-  get isDone(): boolean {
-    return this.#verdict !== 'running'
-  }
-
   /** Memory of the memo, in 32-bit words. */
   get memoryWords(): number {
     return this.#memo.words

@@ -69,7 +69,10 @@ export class HistoryRecorder {
     this.#open.add(process)
     const event: CallEvent = { process, type: 'call', op, ...args, time: this.#clock.monotonicMs() }
     this.#write(event)
+    let hasEnded = false
     const end = (outcome: EventOutcome, more: { value?: JsonValue; error?: string }) => {
+      assert(!hasEnded, 'a call ends once', { process, op })
+      hasEnded = true
       this.#end(event, outcome, more)
     }
     return {
@@ -85,7 +88,6 @@ export class HistoryRecorder {
   }
 
   #end(call: CallEvent, outcome: EventOutcome, more: { value?: JsonValue; error?: string }): void {
-    assert(this.#open.has(call.process), 'a call ends once', { process: call.process, op: call.op })
     // The id of a process whose outcome is unknown stays in the set: it may never act again.
     if (outcome !== 'unknown') this.#open.delete(call.process)
     const { process, op, key } = call

@@ -94,6 +94,14 @@ describe('parsing', () => {
     expect(() => parseHistory(text, { ...historyLimits, lineCharactersMax: 20 })).toThrowError(refused)
   })
 
+  test('a line has up to 4,194,304 characters, and a value 64 levels', () => {
+    const padded = (length: number) => line(call).padEnd(length)
+    expect(parseHistory(padded(4_194_304))).toHaveLength(1)
+    expect(() => parseHistory(padded(4_194_305))).toThrowError(expect.objectContaining({ code: 'too-large' }))
+    const value = JSON.parse(`${'['.repeat(64)}${']'.repeat(64)}`) as unknown
+    expect(parseHistory(line({ ...call, value }))).toHaveLength(1)
+  })
+
   test('whatever the text, it ends in operations or in an error that names a line', () => {
     const member = fc.oneof(fc.jsonValue(), fc.constantFrom('call', 'return', 'ok', 'unknown', 'p', 1))
     const names = fc.constantFrom(
@@ -164,6 +172,17 @@ describe('recording', () => {
     expect(() => recorder.call('a', 'read')).toThrowError(/one call open/)
     open.unknown()
     expect(() => recorder.call('a', 'read')).toThrowError(/one call open/)
+  })
+
+  test('a call that has ended cannot end the next one of its process', () => {
+    const recorder = new HistoryRecorder(ticking())
+    const first = recorder.call('a', 'read')
+    first.ok(1)
+    const second = recorder.call('a', 'read')
+    expect(() => first.ok(1)).toThrowError(/ends once/)
+    second.unknown()
+    expect(() => second.ok(2)).toThrowError(/ends once/)
+    expect(recorder.operations().map(({ outcome }) => outcome)).toEqual(['ok', 'unknown'])
   })
 
   test('a client takes a new process id after an unknown outcome, and only then', async () => {

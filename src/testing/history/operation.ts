@@ -1,6 +1,7 @@
 import { AlthingError } from '../../contracts/errors.ts'
 import type { JsonValue } from '../../base/json-value.ts'
 import type { CallEvent, EventOutcome, HistoryEvent, ReturnEvent } from './event.ts'
+import { show } from './event-fields.ts'
 
 /** A call together with its return: what the checkers judge. */
 export interface Operation {
@@ -94,7 +95,7 @@ class Pairing {
     for (const field of ['op', 'key', 'id'] as const) {
       const [asked, answered] = [call.event[field], event[field]]
       if (answered === undefined || asked === answered || (field === 'id' && asked === undefined)) continue
-      const message = `${show(answered)} is not that of the call at ${this.#locate(call.position)}, ${show(asked)}`
+      const message = `${show(answered)} is not that of the call at ${this.#locate(call.position)}, ${asked === undefined ? 'absent' : show(asked)}`
       throw this.#error(position, field, message)
     }
     this.#open.delete(event.process)
@@ -122,9 +123,4 @@ function toOperation(index: number, call: CallEvent, result: ReturnEvent | undef
     calledAt: call.time,
     returnedAt: result === undefined || outcome === 'unknown' ? Number.POSITIVE_INFINITY : result.time,
   }
-}
-
-function show(value: unknown): string {
-  const text = JSON.stringify(value) ?? 'absent'
-  return text.length > 80 ? `${text.slice(0, 77)}...` : text
 }

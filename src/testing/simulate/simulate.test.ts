@@ -109,6 +109,18 @@ describe('a seed that fails', () => {
   })
 })
 
+test('a process that dies of a timeout starts again after a second', () =>
+  simulate(
+    async (sim) => {
+      const startsMs: number[] = []
+      await sim.run('a', () => {
+        if (startsMs.push(sim.elapsedMs) === 1) throw new DOMException('late', 'TimeoutError')
+      })
+      expect(startsMs).toEqual([0, 1_000])
+    },
+    { seeds: 1, faults: [] },
+  ))
+
 describe('HTTP between processes', () => {
   const once = { seeds: 1, faults: [] }
 
@@ -163,6 +175,8 @@ test.each<[object, RegExp]>([
   [{ limit: 'soon' }, /limit/],
   [{ servers: { redis: 'fast' } }, /servers.redis/],
   [{ threads: 2 }, /URL of a module/],
+  [{ threads: 257 }, /threads is 257.*256/],
+  [{ seeds: 10_000_001 }, /seeds is 10000001.*10000000/],
 ])('the options %j are refused before anything runs', async (options, message) => {
   await expect(simulate(() => assert.fail(), options)).rejects.toThrow(message)
 })

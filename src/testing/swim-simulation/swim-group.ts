@@ -46,7 +46,6 @@ class Place {
   blockedUntilMs = 0
   heldUntilMs = 0
   readonly waiting: SwimEvent[] = []
-  messagesSent = 0
 
   constructor(id: MemberId, rate: number) {
     this.id = id
@@ -97,10 +96,6 @@ export class SwimGroup extends VirtualTime {
     const { swim } = this.#place(id)
     assert(swim !== undefined, 'the member is down', { id })
     return swim
-  }
-
-  messagesSentBy(id: MemberId): number {
-    return this.#place(id).messagesSent
   }
 
   /** A new life of the member; it knows nobody. */
@@ -242,7 +237,6 @@ export class SwimGroup extends VirtualTime {
 
   #send(place: Place, to: MemberId, message: SwimMessage): void {
     this.messages++
-    place.messagesSent++
     this.#options.sent?.(place.id, to, message, this.nowMs)
     const target = this.#places.get(to)
     const { cut, delayMs, carrier } = this.#options

@@ -120,6 +120,26 @@ describe('the simulation', () => {
     )
   })
 
+  test('refuses a time that is no number, and can run afterwards', async () => {
+    const simulation = chatter(1)
+    const refused = { code: 'invalid-argument' }
+    await expect(simulation.runUntil(Number.NaN)).rejects.toMatchObject(refused)
+    await expect(simulation.runUntil(() => false, { limitMs: '10s' as never })).rejects.toMatchObject(refused)
+    await simulation.runUntil(10)
+    expect(simulation.nowMs).toBe(10)
+  })
+
+  test('keeps the last 200 events, and 1,000 log lines of a process', async () => {
+    const simulation = new Simulation({ seed: 1 })
+    const { log } = simulation.process('a', ({ logger }) => {
+      for (let i = 1; i <= 2_500; i++) logger.log('info', String(i))
+    })
+    await simulation.runUntil(1)
+    const events = simulation.log.recent()
+    expect([events.length, events[0]?.detail]).toEqual([200, '2301'])
+    expect([log.lines.length, log.lines[0]?.message]).toEqual([1_000, '1501'])
+  })
+
   test('fails when nothing is left to happen', async () => {
     const simulation = new Simulation({ seed: 42 })
     await expect(simulation.runUntil(() => false)).rejects.toThrow(/nothing is left/)

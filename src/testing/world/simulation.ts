@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import { drive } from './driver.ts'
 import { type ScheduledEvent, VirtualTime } from './virtual-time.ts'
@@ -135,9 +136,12 @@ export class Simulation {
    */
   async runUntil(target: number | (() => boolean), options: RunOptions = {}): Promise<void> {
     assert(!this.#isRunning, 'the simulation is running already')
+    const { limitMs = 3_600_000 } = options
+    if (typeof target !== 'function') checkMilliseconds('target', target)
+    checkMilliseconds('limitMs', limitMs)
     this.#isRunning = true
     const step =
-      typeof target === 'number' ? this.#stepToTime(target) : this.#stepToPredicate(target, options)
+      typeof target === 'number' ? this.#stepToTime(target) : this.#stepToPredicate(target, limitMs)
     try {
       await drive(step, (error) => this.#uncaught(error))
     } finally {
@@ -158,8 +162,7 @@ export class Simulation {
     }
   }
 
-  #stepToPredicate(predicate: () => boolean, options: RunOptions): () => boolean {
-    const limitMs = options.limitMs ?? 3_600_000
+  #stepToPredicate(predicate: () => boolean, limitMs: number): () => boolean {
     const endUs = this.#time.nowUs + Math.round(limitMs * 1000)
     return () => {
       this.#current = undefined
@@ -194,4 +197,9 @@ export class Simulation {
     if (this.#current === undefined) this.fail('an error outside of every process', error)
     else this.#current.uncaught(error)
   }
+}
+
+/** No event lies behind a time that is no number, such as '10s', so the run would not end. */
+function checkMilliseconds(field: string, value: number): void {
+  if (Number.isNaN(Number(value))) throw invalidArgument(field, value, 'a number of milliseconds')
 }

@@ -1,5 +1,6 @@
 import { AlthingError } from '../../../contracts/errors.ts'
 import type { JsonValue } from '../../../base/json-value.ts'
+import { shorten } from '../../history/event-fields.ts'
 import type { Operation } from '../../history/operation.ts'
 
 /** `invalid-argument` for an operation that the model does not know, or whose argument or result has not the right form. */
@@ -37,6 +38,5 @@ export function booleanResult(model: string, operation: Operation): boolean | un
 }
 
 export function shown(value: JsonValue | undefined): string {
-  const text = value === undefined ? 'absent' : JSON.stringify(value)
-  return text.length > 80 ? `${text.slice(0, 77)}...` : text
+  return value === undefined ? 'absent' : shorten(JSON.stringify(value))
 }

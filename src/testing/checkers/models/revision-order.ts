@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../base/first-where.ts'
 import { grouped } from '../../../base/grouped.ts'
 import { canonicalNull } from '../canonical-value.ts'
 import type { DecodedOperation, WholeHistoryFault } from '../sequential-model.ts'
@@ -131,14 +132,7 @@ function toSpans(
 
 /** Smallest of the ascending `numbers` that is greater than `bound`. */
 function firstAbove(numbers: readonly number[], bound: number): number | undefined {
-  let low = 0
-  let high = numbers.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((numbers[middle] as number) > bound) high = middle
-    else low = middle + 1
-  }
-  return numbers[low]
+  return numbers[firstWhere(numbers.length, (i) => (numbers[i] as number) > bound)]
 }
 
 function isChange({ decoded: { op } }: Span): boolean {

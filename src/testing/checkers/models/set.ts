@@ -90,11 +90,14 @@ function unobserved(part: readonly SetOp[]): (op: SetOp) => boolean {
 
 function partition(history: readonly Operation[]): Map<string, readonly Operation[]> {
   const parts = new Map<string, readonly Operation[]>()
+  // The element 1 of the set `a` and the set `a 1` would have one name, and one of them would go unjudged.
+  const add = (partName: string, part: readonly Operation[]): unknown =>
+    parts.has(partName) ? add(`${partName}'`, part) : parts.set(partName, part)
   for (const [key, members] of partitionByKey(history)) {
-    if (members.some(({ op }) => op === 'read')) parts.set(key, members)
+    if (members.some(({ op }) => op === 'read')) add(key, members)
     else
       for (const [element, part] of grouped(members, ({ input }) => canonicalValue(input)))
-        parts.set(`${key} ${element}`.trim(), part)
+        add(`${key} ${element}`.trim(), part)
   }
   return parts
 }
