@@ -11,7 +11,6 @@ export interface Hunt {
   readonly seconds: number
   /** Which the simulator has run, up to the first that broke an invariant. */
   readonly seeds: number
-  readonly virtualMs: number
   /** The first invariant to break. */
   readonly invariant?: string
   /** Of the test that is to find it. */
@@ -52,13 +51,12 @@ async function simulate(
   await child.ended
   const line = child.lines.find((each) => each.startsWith('{"seeds"'))
   if (line === undefined) throw new Error(`the simulator gave no answer:\n${child.errors}`)
-  const { seeds, virtualMs, failed } = JSON.parse(line) as {
+  const { seeds, failed } = JSON.parse(line) as {
     readonly seeds: number
-    readonly virtualMs: number
     readonly failed: readonly { readonly violation: { readonly invariant: string } }[]
   }
   const invariant = failed[0]?.violation.invariant
-  return { seeds, virtualMs, failedTests: 0, ...(invariant === undefined ? {} : { invariant }) }
+  return { seeds, failedTests: 0, ...(invariant === undefined ? {} : { invariant }) }
 }
 
 async function runTests(folder: string, test: string): Promise<Catch> {
@@ -75,5 +73,5 @@ async function runTests(folder: string, test: string): Promise<Catch> {
   // A file that does not even load has no tests: that is a mistake in the table, and none that was found.
   if (counts === undefined || counts.numTotalTests === 0)
     throw new Error(`the tests gave no answer:\n${child.errors}`)
-  return { seeds: 0, virtualMs: 0, failedTests: counts.numFailedTests }
+  return { seeds: 0, failedTests: counts.numFailedTests }
 }

@@ -1,14 +1,11 @@
 // `npm run mutations`: plants known mistakes one by one into a copy of the product, and sees whether each is found.
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { killAllChildren } from '../processes/support/child.ts'
-import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { type Hunt, hunt } from './hunt.ts'
 import type { Mutation } from './mutation.ts'
 import { mutations } from './mutations.ts'
-import { isFound, table, verdictOf } from './verdict.ts'
+import { isFound, verdictOf } from './verdict.ts'
 
 const usage = `npm run mutations [-- OPTIONS]
 
@@ -16,7 +13,6 @@ const usage = `npm run mutations [-- OPTIONS]
   --only NAMES     only those whose name contains one of these (with commas)
   --seeds N        of the simulator, for each (default 2000)
   --jobs N         so many at a time (default 2)
-  --write          puts the table into docs/blocks/simulation.md
 
 Exit code 1 when a mistake was not found within the seeds, or by none of the invariants or tests named.
 `
@@ -27,7 +23,6 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: '' },
     seeds: { type: 'string', default: '2000' },
     jobs: { type: 'string', default: '2' },
-    write: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -61,23 +56,11 @@ async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number)
   return hunts
 }
 
-/** Between the two marks stands the table of the last whole run. */
-function writeTable(hunts: readonly Hunt[]): void {
-  const file = join(packageFolder, 'docs', 'blocks', 'simulation.md')
-  const [begin, end] = ['<!-- mutations: begin -->', '<!-- mutations: end -->']
-  const text = readFileSync(file, 'utf8')
-  const from = text.indexOf(begin)
-  const to = text.indexOf(end)
-  if (from < 0 || to < from) throw new Error(`${file} has no place for the table: ${begin} … ${end}`)
-  writeFileSync(file, `${text.slice(0, from)}${begin}\n\n${table(hunts)}\n\n${text.slice(to)}`)
-}
-
 async function main(): Promise<number> {
   const seedsMax = countFrom('seeds', options.seeds)
   const hunts = await huntAll(chosen(), seedsMax, countFrom('jobs', options.jobs))
   const found = hunts.filter(isFound).length
   process.stdout.write(`${found} of ${hunts.length} mistakes found within ${seedsMax} seeds\n`)
-  if (options.write) writeTable(hunts)
   return found === hunts.length ? 0 : 1
 }
 

@@ -12,22 +12,3 @@ export function verdictOf(hunt: Hunt): string {
   if (invariant === undefined) return 'NOT FOUND'
   return isFound(hunt) ? invariant : `${invariant} (UNEXPECTED)`
 }
-
-/** For docs/blocks/simulation.md. */
-export function table(hunts: readonly Hunt[]): string {
-  return [
-    '| mistake | file | source | first invariant to break | seeds | virtual time |',
-    '| --- | --- | --- | --- | ---: | ---: |',
-    ...hunts.map((hunt) => `| ${cells(hunt).join(' | ')} |`),
-  ].join('\n')
-}
-
-function cells(hunt: Hunt): string[] {
-  const { mutation, seeds, virtualMs } = hunt
-  const { name, file, source, test } = mutation
-  const found =
-    test === undefined
-      ? [verdictOf(hunt), String(seeds), `${(virtualMs / 60_000).toFixed(1)} min`]
-      : [`${verdictOf(hunt)}: ${test}`, '', '']
-  return [name, file, source, ...found]
-}

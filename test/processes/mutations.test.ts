@@ -66,7 +66,7 @@ describe('a mistake that is not found', () => {
 
   test('is one that breaks another invariant than those expected', () => {
     const mutation = { ...harmless, expected: ['access-is-refused'] }
-    const other = { mutation, seconds: 1, seeds: 3, virtualMs: 9, failedTests: 0, invariant: 'no-crash' }
+    const other = { mutation, seconds: 1, seeds: 3, failedTests: 0, invariant: 'no-crash' }
     expect([verdictOf(other), isFound(other)]).toEqual(['no-crash (UNEXPECTED)', false])
   })
 
