@@ -97,12 +97,14 @@ describe('store admission', () => {
     expect(admission.space.state).toBe('nearly-full')
   })
 
-  test('while growth is refused for another reason, also system keys are, and the reason is told', () => {
+  test('while growth is refused for another reason, also system keys are, but not those of access control, and the reason is told', () => {
     const admission = new StoreAdmission(new StoreModel())
     admission.refuseGrowth('the disk is all but full')
     expect(codes(admission, [txn([put('a')]), grant, txn([put('\u0000settings/x')]), txn([remove])])).toEqual(
       ['no-space', 'no-space', 'no-space', undefined],
     )
+    const user = put('\u0000access/users/ann')
+    expect(codes(admission, [txn([user]), txn([user, put('a')])])).toEqual([undefined, 'no-space'])
     expect(admission.space).toMatchObject({ state: 'full', reason: 'the disk is all but full' })
     admission.refuseGrowth(undefined)
     expect(admission.refusal(grant, 100)).toBeUndefined()

@@ -2,7 +2,7 @@ import { withDefaults } from '../../base/with-defaults.ts'
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
 import type { Operation } from '../../contracts/store.ts'
 import type { StoreModel } from '../../models/store/store-model.ts'
-import { isSystemKey } from '../../models/store/system-keys.ts'
+import { accessPrefix, systemPrefix } from '../../models/store/system-keys.ts'
 import type { StoreCommand } from '../../models/store/types.ts'
 import { checkRequest, type RequestLimits, requestLimits } from './request-limits.ts'
 
@@ -44,6 +44,7 @@ export interface StoreSpace {
 /**
  * Decides on the leader, before a command enters the log, whether the store may grow by it. Refused are puts and new leases; what frees
  * room is always let in: deletes, ends of leases, compaction, transactions without a put. So are the puts of system keys, with which the cluster governs itself.
+ * On a disk that is almost full, only those of access control are: taking access away must stay possible, and may need a new token first.
  */
 export class StoreAdmission {
   readonly #model: StoreModel
@@ -104,9 +105,10 @@ export class StoreAdmission {
     const { bytes } = this.#model
     const { quotaBytes } = this
     if (this.#refusedFor !== undefined) {
-      return grows(command, false) ? noSpace(this.#refusedFor, { bytes, quotaBytes }) : undefined
+      return grows(command, accessPrefix) ? noSpace(this.#refusedFor, { bytes, quotaBytes }) : undefined
     }
-    if (bytes + this.#bytesUnderWay + dataBytes <= quotaBytes || !grows(command, true)) return undefined
+    if (bytes + this.#bytesUnderWay + dataBytes <= quotaBytes || !grows(command, systemPrefix))
+      return undefined
     return noSpace(
       `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete keys, compact, or raise the quota`,
       { bytes, quotaBytes },
@@ -135,10 +137,10 @@ export class StoreAdmission {
 
 type GrowingCommand = Extract<StoreCommand, { type: 'txn' | 'grantLease' }>
 
-function grows(command: GrowingCommand, mayWriteSystemKeys: boolean): boolean {
+function grows(command: GrowingCommand, exemptPrefix: string): boolean {
   if (command.type === 'grantLease') return true
   const isGrowth = (operation: Operation): boolean =>
-    operation.op === 'put' && !(mayWriteSystemKeys && isSystemKey(operation.key))
+    operation.op === 'put' && !operation.key.startsWith(exemptPrefix)
   return command.then.some(isGrowth) || command.else.some(isGrowth)
 }
 
