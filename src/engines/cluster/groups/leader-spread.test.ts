@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest'
+import type { World } from '../../../contracts/world.ts'
+import type { ReplicatedGroup } from '../../../replication/replicated-group.ts'
 import type { GroupDescriptor } from './group-descriptor.ts'
-import { actingLeaders } from './leader-spread.ts'
+import { actingLeaders, LeaderSpread } from './leader-spread.ts'
 
 const group = (id: number, ...members: number[]): GroupDescriptor => ({
   id,
@@ -43,4 +45,25 @@ describe('who should lead now', () => {
     const acting = actingLeaders([group(2, 3, 4), group(3, 3)], (id) => id !== 3)
     expect([...acting]).toEqual([[2, 4]])
   })
+})
+
+test('a group that was removed is forgotten, and the others are not', () => {
+  let nowMs = 0
+  const world = { clock: { monotonicMs: () => nowMs }, logger: { log: () => {} } } as unknown as World
+  const spread = new LeaderSpread({ world, self: 1, electionTimeoutMs: 1_000, isConnected: () => true })
+  const handedOver: number[] = []
+  const progress = new Map([[2, { state: 'replicate', matchIndex: 1 }]])
+  const status = () => ({ progress, lastIndex: 1, configuration: { voters: [1, 2] } })
+  const look = (...ids: number[]): void => {
+    spread.tick(new Map(ids.map((id) => [id, group(id, 2, 1)])))
+    for (const id of ids) {
+      const led = { status, transferLeadership: () => handedOver.push(id) }
+      spread.consider(id, led as unknown as ReplicatedGroup, 2)
+    }
+  }
+  look(2, 3)
+  look(3)
+  nowMs = 5_000
+  look(2, 3)
+  expect(handedOver).toEqual([3])
 })

@@ -44,9 +44,11 @@ export class LeaderSpread {
     this.#options = options
   }
 
-  /** A new look begins. */
-  tick(): void {
+  /** A new look begins, at the groups that exist now. */
+  tick(groups: ReadonlyMap<GroupId, unknown>): void {
     this.#handOvers = 0
+    // A group has a pace before it has anything else here.
+    for (const id of this.#paces.keys()) if (!groups.has(id)) this.#forget(id)
   }
 
   #forget(id: GroupId): void {

@@ -38,7 +38,8 @@ export class LedGroups {
   }
 
   tick(copies: ReadonlyMap<GroupId, GroupCopy>, groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
-    this.#spread.tick()
+    this.#spread.tick(groups)
+    for (const id of this.#catchUps.keys()) if (!groups.has(id)) this.#catchUps.delete(id)
     const { self, isConnected } = this.#options
     const acting = actingLeaders(groups.values(), (id) => id === self || isConnected(id))
     for (const descriptor of groups.values()) {
