@@ -120,6 +120,9 @@ export class AuditLog {
     this.#suppressed = 0
     this.note({
       ...entry,
+      // The caller chooses both.
+      who: shortened(entry.who),
+      what: shortened(entry.what),
       outcome: 'denied',
       ...(suppressed === 0 ? {} : { details: { unlistedBefore: suppressed } }),
     })
@@ -224,7 +227,7 @@ const textMax = 256
 
 /** An argument as the audit log may show it: without what could be a secret, and not long. */
 export function withoutSecrets(value: unknown, depth = 0): unknown {
-  if (typeof value === 'string') return value.length > textMax ? `${value.slice(0, textMax)}...` : value
+  if (typeof value === 'string') return shortened(value)
   if (value instanceof Uint8Array) return `${value.byteLength} bytes`
   if (typeof value !== 'object' || value === null) return value
   if (depth >= 4) return '...'
@@ -237,6 +240,10 @@ export function withoutSecrets(value: unknown, depth = 0): unknown {
         secretField.test(name) ? '(not shown)' : withoutSecrets(item, depth + 1),
       ]),
   )
+}
+
+function shortened(text: string): string {
+  return text.length > textMax ? `${text.slice(0, textMax)}...` : text
 }
 
 function lineIn(text: string): AuditLine[] {

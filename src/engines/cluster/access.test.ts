@@ -7,6 +7,7 @@ import type { Store, WatchBatch } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
 import { FileService } from '../../files/file-service.ts'
+import { peerVersion } from '../../replication/transport/message-codec.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { takeBackup } from './backup/take-backup.ts'
@@ -16,6 +17,7 @@ import { blobKeys, type BlockRecord, fileName, type Piece, whole } from './blobs
 import { EndpointPool } from './client/endpoint-pool.ts'
 import { type ClusterNode, openClusterNode } from './cluster-node.ts'
 import { type ClusterStore, openClusterStore } from './cluster-store.ts'
+import { decodeJoinToken } from './membership/join-token.ts'
 import { NodeClient } from './node-client.ts'
 import type { Plain } from './operating/operator-calls.ts'
 import { encodeHello } from './protocol.ts'
@@ -109,7 +111,7 @@ class GuardedCluster {
       await sleep(world, 1_000)
       text = Buffer.from(await world.disk.read('audit.log')).toString('utf8')
     }
-    this.simulation.process('auditor', read, { disk })
+    this.simulation.process(`auditor${id}`, read, { disk })
     await this.simulation.runUntil(() => text !== undefined, { limitMs: 60_000 })
     return text ?? ''
   }
@@ -480,6 +482,58 @@ describe('access control', () => {
     )
     expect(lines.find(({ what }) => what === 'access.role.grant')).toMatchObject({ who: 'root' })
     expect(text).not.toContain('alt_')
+  })
+
+  test('attempts to join count as refusals in the audit log, and a node that joins has its line', async () => {
+    const cluster = new GuardedCluster(13)
+    await cluster.run(async (world) => {
+      const { token: root = '' } = await cluster.operate(world, 'access.enable')
+      const { id, secret } = decodeJoinToken(
+        (await cluster.operate(world, 'member.add', null, root)).token ?? '',
+      )
+      const join = { id, secret, storageId: 'new', address: 'node4:7400', peerVersion }
+      const attempts: Plain[] = [{ ...join, secret: 'wrong' }, { ...join, id: 99 }, 'nonsense']
+      const ask = (name: string, argument: Plain) =>
+        codeOf(cluster.operate(world, name, argument, undefined, cluster.follower.id))
+      const refused = attempts.flatMap((attempt) =>
+        Array.from({ length: 10 }, () => ask('member.join', attempt)),
+      )
+      expect(new Set(await Promise.all(refused))).toEqual(
+        new Set(['permission-denied', 'not-found', 'invalid-argument']),
+      )
+      expect(await ask('member.join', join)).toBe('none')
+      await sleep(world, 1_000)
+      expect(await ask('x'.repeat(100_000), null)).toBe('unauthenticated')
+    })
+    for (const { id } of [cluster.follower, cluster.leader]) {
+      const lines = (await cluster.auditLog(id)).trim().split('\n')
+      expect(Math.max(...lines.map(({ length }) => length))).toBeLessThan(500)
+      expect(
+        lines.filter((line) => line.includes('member.join')).map((line) => JSON.parse(line)),
+      ).toMatchObject([
+        ...Array(10).fill({ outcome: 'denied' }),
+        { outcome: 'done', details: { id: 4, secret: '(not shown)' } },
+      ])
+    }
+  })
+
+  test('access can be taken away while all disks are almost full', async () => {
+    const cluster = new GuardedCluster(14)
+    await cluster.run(async (world) => {
+      const { token: root = '' } = await cluster.operate(world, 'access.enable')
+      const grant = { key: 'a', rights: ['read'] }
+      const { id, token } = await cluster.user(world, root, 'app', [grant])
+      for (const { disk } of cluster.processes.values())
+        disk.conditions.capacityBytes = disk.usedBytes + 2 ** 20
+      const store = cluster.store(world, root)
+      while ((await codeOf(store.txn({ then: [put('a')] }))) !== 'no-space') await sleep(world, 1_000)
+      await sleep(world, 10_000)
+      await cluster.operate(world, 'access.role.revoke', { name: 'app', grant }, root)
+      await cluster.operate(world, 'access.token.revoke', { id }, root)
+      await cluster.operate(world, 'access.user.remove', { name: 'app' }, root)
+      expect(await codeOf(cluster.operate(world, 'member.list', null, token))).toBe('unauthenticated')
+      expect(await codeOf(store.txn({ then: [put('a')] }))).toBe('no-space')
+    })
   })
 
   test('a caller that asks too much is told when to come again, and its client waits', async () => {

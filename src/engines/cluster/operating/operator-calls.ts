@@ -32,6 +32,11 @@ export function mayRepeat(name: string, { code, outcome }: AlthingError): boolea
   return code === 'unavailable' && (outcome === 'none' || repeatable.has(name))
 }
 
+/** Whether this is the call of a node that the cluster does not know yet. Anybody may make it: the secret of an invitation decides. */
+export function isByInvitation(name: string): boolean {
+  return name === 'member.join'
+}
+
 /** Who makes a call. */
 export interface Caller {
   /** The name shown in the audit log: a user's, or the address where access control is off. */

@@ -18,6 +18,7 @@ import type { TxnMutation } from '../../../models/store/txn.ts'
 import type { StoreCommand } from '../../../models/store/types.ts'
 import type { StoreModel } from '../../../models/store/store-model.ts'
 import { blobKeys } from '../blobs/block-record.ts'
+import { isByInvitation } from '../operating/operator-calls.ts'
 import { forwardedFlag, malformed, type Request, speaksForFlag } from '../protocol.ts'
 
 export interface SessionAccessOptions {
@@ -223,7 +224,7 @@ export class SessionAccess {
 
   /** What concerns the cluster. Answers with the name for the audit log. */
   authorizeOperator(ref: PrincipalRef, what: string): string {
-    if (invited.has(what)) return hostOf(this.remoteAddress)
+    if (isByInvitation(what)) return hostOf(this.remoteAddress)
     return this.#audited(ref, what, (principal) => {
       if (this.control.isEnabled && !principal.isNode) needAny(principal.rightsIn(undefined), 'admin')
       return principal.name === '' ? hostOf(this.remoteAddress) : principal.name
@@ -245,8 +246,5 @@ export class SessionAccess {
     }
   }
 }
-
-/** Calls of those whom the cluster does not know yet: they carry the secret of an invitation, and are checked by it. */
-const invited: ReadonlySet<string> = new Set(['member.join'])
 
 const none = { outcome: 'none' } as const
