@@ -35,6 +35,10 @@ test('a state that breaks a rule is void as a whole', () => {
   expect(parseTracestate(Array.from({ length: 33 }, (_, i) => `k${i}=1`).join(','))).toBeUndefined()
 })
 
+test('a state full of blanks does not hold the process up', () => {
+  expect(parseTracestate(`a=1${' '.repeat(4_000_000)}2`)).toBeUndefined()
+})
+
 test('what comes with a request goes out with those that it leads to', () => {
   const headers = { traceparent: parent, tracestate: 'a=1', baggage: 'user=ada%20l' }
   expect(traceHeaders(traceContextIn(headers))).toEqual(headers)

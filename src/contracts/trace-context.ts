@@ -42,7 +42,7 @@ const stateValue = /^[\x20-\x2b\x2d-\x3c\x3e-\x7e]{0,255}[\x21-\x2b\x2d-\x3c\x3e
 export function parseTracestate(text: string): string | undefined {
   const members = text
     .split(',')
-    .map((member) => member.replace(/^[ \t]+|[ \t]+$/g, ''))
+    .map((member) => member.trim())
     .filter((member) => member !== '')
   for (const member of members) {
     const at = member.indexOf('=')
