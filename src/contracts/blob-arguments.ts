@@ -10,6 +10,7 @@ import {
   type PartName,
 } from './blobs.ts'
 import { type AlthingError, invalidArgument, refusal } from './errors.ts'
+import { checkWhole } from './log-arguments.ts'
 
 /** The checks that all engines of `Blobs` make alike. Each throws `invalid-argument` or `too-large`. */
 export function checkBlobKey(key: unknown, field = 'key', mayBeEmpty = false): string {
@@ -153,15 +154,6 @@ export function noSuchUpload(id: unknown): AlthingError {
   return refusal(
     'not-found',
     `there is no upload ${String(id)} of this key: it may have been completed or aborted`,
-  )
-}
-
-function checkWhole(field: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return
-  throw invalidArgument(
-    field,
-    value,
-    `a whole number from ${min} ${max === Number.MAX_SAFE_INTEGER ? 'on' : `to ${max}`}`,
   )
 }
 

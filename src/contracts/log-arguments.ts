@@ -81,9 +81,8 @@ export function checkMarker({ producer, transaction, outcome }: TransactionMarke
   checkOneOf('outcome', outcome, ['commit', 'abort'])
 }
 
-/** For offsets and times. */
-export function checkWhole(field: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): void {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return
+export function checkWhole(field: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): number {
+  if (Number.isSafeInteger(value) && value >= min && value <= max) return value
   const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`
   throw invalidArgument(field, value, `a whole number from ${min}${upTo}`)
 }

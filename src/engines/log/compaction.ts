@@ -40,17 +40,13 @@ export class Compaction {
 
   /** One pass, if a third or more of the sealed bytes are new since the last. Rejects with `no-space`, and as {@link Segments.step} does. */
   run(wallMs: number): Promise<void> {
-    return this.#inTurn(() => this.#pass(wallMs))
+    return this.#turns.run(() => this.#pass(wallMs))
   }
 
   /** Rewrites one sealed segment. `false`: it has been merged or removed meanwhile. Rejects as {@link Compaction.run} does. */
   thin(segment: Segment, isKept: (record: LogRecord) => boolean): Promise<boolean> {
     const isThere = (): boolean => this.#options.segments.sealed.includes(segment)
-    return this.#inTurn(async () => isThere() && (await this.#rewrite([segment], isKept)))
-  }
-
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turns.run(work)
+    return this.#turns.run(async () => isThere() && (await this.#rewrite([segment], isKept)))
   }
 
   async #pass(wallMs: number): Promise<void> {

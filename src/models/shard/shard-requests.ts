@@ -16,7 +16,7 @@ export function stamped({ compare, then, else: otherwise }: TxnMutation, stamp: 
 }
 
 /** How new the copy that answers a read must be. `floor`: see `read` below. */
-export const freshnesses = ['linearizable', 'reach-floor', 'floor-or-newest', 'any'] as const
+const freshnesses = ['linearizable', 'reach-floor', 'floor-or-newest', 'any'] as const
 export type Freshness = (typeof freshnesses)[number]
 
 interface Kind<Value> {

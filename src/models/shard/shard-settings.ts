@@ -1,6 +1,7 @@
 import { byteStringFromText } from '../../base/bytes.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { checkRegion, writersRegion } from '../../contracts/location.ts'
+import { checkWhole } from '../../contracts/log-arguments.ts'
 import {
   conflictPolicies,
   divisions,
@@ -38,7 +39,7 @@ export function checkNewShards(given: NewShards): {
   onlyFields(given, ['name', ...newShardsFields])
   const by = oneOf('by', given.by ?? 'hash', divisions)
   const replication = oneOf('replication', given.replication ?? 'raft', replications)
-  const replicas = whole('replicas', given.replicas ?? 3, 1, 9)
+  const replicas = checkWhole('replicas', given.replicas ?? 3, 1, 9)
   const isFixed = isConvergent(replication)
   const defaults: ShardSettings = {
     name: checkShardsName(given.name),
@@ -52,7 +53,12 @@ export function checkNewShards(given: NewShards): {
   }
   const settings = tuned(defaults, Object.fromEntries(tunableSettings.map((name) => [name, given[name]])))
   const boundaries = boundariesOf(given)
-  const count = whole('count', given.count ?? (by === 'range' ? boundaries.length + 1 : 4), 1, firstShardsMax)
+  const count = checkWhole(
+    'count',
+    given.count ?? (by === 'range' ? boundaries.length + 1 : 4),
+    1,
+    firstShardsMax,
+  )
   if (by === 'range' && count !== boundaries.length + 1)
     throw invalidArgument('count', count, `${boundaries.length + 1}: one more than there are boundaries`)
   return { settings, count, boundaries }
@@ -65,7 +71,7 @@ export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettin
   const isFixed = isConvergent(settings.replication)
   const policies = partitionPolicies.filter((policy) => isFixed || policy !== 'continue')
   const bound = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
-    const value = whole(name, tuning[name] ?? before[name], 0, Number.MAX_SAFE_INTEGER)
+    const value = checkWhole(name, tuning[name] ?? before[name], 0)
     if (isFixed && value > 0)
       throw invalidArgument(name, value, `0: ${before.replication} shards are not split`)
     return value
@@ -104,7 +110,7 @@ export function oneOf<Value extends string>(field: string, value: unknown, allow
 function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {
   const majority = Math.floor(replicas / 2) + 1
   const copies = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
-    whole(name, given[name] ?? otherwise, 1, replicas)
+    checkWhole(name, given[name] ?? otherwise, 1, replicas)
   const settings = {
     ...(isConvergent(replication) && {
       conflicts: oneOf('conflicts', given.conflicts ?? 'last-writer-wins', conflictPolicies),
@@ -128,13 +134,6 @@ function boundariesOf({ by, boundaries }: NewShards): Position[] {
   if (new Set(positions).size < positions.length)
     throw invalidArgument('boundaries', boundaries, 'different keys')
   return positions.sort()
-}
-
-function whole(field: string, value: unknown, min: number, max: number): number {
-  if (Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max)
-    return value as number
-  const upTo = max === Number.MAX_SAFE_INTEGER ? 'on' : `to ${max}`
-  throw invalidArgument(field, value, `a whole number from ${min} ${upTo}`)
 }
 
 function onlyFields(given: object, names: readonly string[]): void {
