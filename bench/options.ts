@@ -121,7 +121,7 @@ Areas
   files-size          a million small files on one node: rate, memory, listing and restart
   erasure             Reed-Solomon 6+3: encoding and repair beside a package in WebAssembly and a native one
   election-stability  elections without a cause while writes and busy loops keep every core busy
-  watchers            10,000 watchers on one prefix of one node: time to the last of them, CPU, memory (ours only, as all that follow)
+  watchers            10,000 watchers on one prefix of one node: time to the last of them, CPU, memory (ours only)
   leases              100,000 leases: granted, renewed, listed, expired at once
   memory              bytes of memory for each key
   idle-groups         CPU and memory of three idle nodes with one group, and with a hundred more

@@ -1,5 +1,3 @@
-import type { Spread } from './statistics.ts'
-
 /** The object on the last line of a run with `--json`. */
 export interface AreaResult {
   readonly area: string
@@ -27,10 +25,6 @@ export function formatTable(head: readonly string[], rows: readonly (readonly st
       .join('  ')
       .trimEnd()
   return [head, ...rows].map(lineOf).join('\n')
-}
-
-export function formatSpread({ median, min, max }: Spread): string {
-  return `${formatNumber(median)} (${formatNumber(min)} .. ${formatNumber(max)})`
 }
 
 export function formatNumber(value: number): string {

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Cluster, Contender } from '../cluster.ts'
 import type { ReaderCalls, ReadingWay } from '../discovery/reader.ts'
 import type { RegistrarCalls } from '../discovery/registrar.ts'
@@ -221,8 +222,4 @@ function tableOf(watched: Followed, polled: Followed): string {
     watched[key] === 0 ? '-' : formatNumber(polled[key] / watched[key]),
   ])
   return formatTable([`${sizes.at(-1)} instances, ${clients} clients`, 'watched', 'polled', 'ratio'], rows)
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -1,4 +1,5 @@
 import { loadavg } from 'node:os'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Cluster, Contender, PutDriver } from '../cluster.ts'
 import { type Figure, reportOf, tableOfFigures } from '../figure.ts'
 import { goals } from '../goals.ts'
@@ -87,10 +88,6 @@ function firstSuccess(drivers: readonly PutDriver[]): Promise<number> {
     const timer = setInterval(() => void attempt(), attemptEveryMs)
     void attempt()
   })
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
 function figureOf(outages: ReadonlyMap<Side, readonly number[]>, { peer }: BenchOptions): Figure {

@@ -1,7 +1,6 @@
-import { type Figure, ratioOf, reportOf, tableOfFigures } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
 
 /** One of two things that are measured in turn in this process: how much it does in the time given, each second. */
 export type Rate = (ms: number) => number | Promise<number>
@@ -45,15 +44,10 @@ export function resultOfFigures(
   print: (text: string) => void,
 ): AreaResult {
   const headline = figures[0] as Figure
-  const median = (values: readonly number[]) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
   print(`\n${tableOfFigures(figures)}\n`)
   return {
     area: options.area,
-    ours: median(headline.ours),
-    peer: median(headline.peer),
-    ratio: ratioOf(headline),
-    unit: headline.unit,
+    ...headlineOf(headline),
     setup: { headline: headline.name, ...setup, rounds: options.rounds, figures: figures.map(reportOf) },
   }
 }

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { NodeClient } from 'althing/engines'
 import { createNodeWorld } from 'althing/world'
 import type { Cluster } from '../cluster.ts'
@@ -67,8 +68,4 @@ async function createGroups(cluster: Cluster): Promise<number> {
   } finally {
     client.close()
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Cluster, PutDriver } from '../cluster.ts'
 import { processorSeconds } from '../processor-time.ts'
 import { residentMebibytes } from '../scale/server-usage.ts'
@@ -125,8 +126,4 @@ function lastOf(arrivals: readonly Arrivals[], number: number): number {
 
 function percentile(sorted: readonly number[], percent: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor((sorted.length * percent) / 100))] as number
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

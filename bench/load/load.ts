@@ -146,7 +146,6 @@ export interface LocksReport {
   readonly overtakenShare: number
 }
 
-/** Jobs added and done, by one process. */
 export interface StreamsRequest {
   readonly kind: 'streams'
   /** Ours where the topic is partitioned by the key already, ours where it is not, or the peer. */
@@ -180,6 +179,7 @@ export interface TopicsReport {
   readonly p99Ms: number
 }
 
+/** Jobs added and done, by one process. */
 export interface QueuesRequest {
   readonly kind: 'queues'
   readonly target: QueueTarget
@@ -230,8 +230,8 @@ export function durationMs(request: LoadRequest): number {
   if (request.kind === 'closed-loop' || request.kind === 'znodes')
     return request.warmupMs + request.measuredMs
   if (request.kind === 'fan-out' || request.kind === 'cache-rush') return 60_000
-  // The last of those who wait for one lock has it a while after the end.
   if (request.kind === 'queues' || request.kind === 'topics' || request.kind === 'streams') return 600_000
+  // The last of those who wait for one lock has it a while after the end.
   if (request.kind === 'locks') return 2 * (request.warmupMs + request.measuredMs) + 60_000
   const contenders = request.kind === 'engine-rates' ? request.bare.length + 1 : 1
   // A slice waits for the calls that it has begun.
