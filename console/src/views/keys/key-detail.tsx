@@ -32,7 +32,8 @@ export function KeyDetail() {
 }
 
 function Item({ item, name }: { readonly item: KeyItem; readonly name: string }) {
-  const [dialog, setDialog] = useState<'put' | 'delete'>()
+  // A dialog keeps the version that it was opened on: `item` follows the store.
+  const [dialog, setDialog] = useState<{ readonly kind: 'put' | 'delete'; readonly item: KeyItem }>()
   const close = () => setDialog(undefined)
   const bytes = bytesOf(item)
   const place = useRef<HTMLElement>(null)
@@ -45,10 +46,14 @@ function Item({ item, name }: { readonly item: KeyItem; readonly name: string })
       <div class="panel-head">
         <span class="key-name">{name}</span>
         <span class="button-row end">
-          <button class="button small" type="button" onClick={() => setDialog('put')}>
+          <button class="button small" type="button" onClick={() => setDialog({ kind: 'put', item })}>
             {t('keys.edit')}
           </button>
-          <button class="button small danger" type="button" onClick={() => setDialog('delete')}>
+          <button
+            class="button small danger"
+            type="button"
+            onClick={() => setDialog({ kind: 'delete', item })}
+          >
             {t('keys.delete')}
           </button>
         </span>
@@ -69,8 +74,10 @@ function Item({ item, name }: { readonly item: KeyItem; readonly name: string })
         <ValueView bytes={bytes} />
         <KeyHistory name={name} newest={item} />
       </div>
-      {dialog === 'put' ? <PutDialog item={item} name={name} onClose={close} onDone={select} /> : null}
-      {dialog === 'delete' ? <DeleteDialog item={item} name={name} onClose={close} /> : null}
+      {dialog?.kind === 'put' ? (
+        <PutDialog item={dialog.item} name={name} onClose={close} onDone={select} />
+      ) : null}
+      {dialog?.kind === 'delete' ? <DeleteDialog item={dialog.item} name={name} onClose={close} /> : null}
     </section>
   )
 }
