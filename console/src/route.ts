@@ -10,7 +10,7 @@ export function viewOf(fragment: string): string {
   return name || 'overview'
 }
 
-export function subjectOf(fragment: string): string {
+function subjectOf(fragment: string): string {
   const [, ...rest] = fragment.replace(/^#\/?/, '').split('/')
   try {
     return decodeURIComponent(rest.join('/'))

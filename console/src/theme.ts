@@ -1,17 +1,15 @@
 import { signal } from '@preact/signals'
+import { remember, remembered } from './remembered.ts'
 
 export type Theme = 'light' | 'dark'
-
-const storageKey = 'althing.theme'
 
 export const theme = signal<Theme>('light')
 
 /** What was chosen before, else what the system prefers, also when that changes. */
 export function startTheme(): void {
   const system = matchMedia('(prefers-color-scheme: dark)')
-  const kept = () => localStorage.getItem(storageKey)
   const resolve = (): Theme => {
-    const chosen = kept()
+    const chosen = remembered('theme')
     if (chosen === 'light' || chosen === 'dark') return chosen
     return system.matches ? 'dark' : 'light'
   }
@@ -26,5 +24,5 @@ export function startTheme(): void {
 
 export function chooseTheme(chosen: Theme): void {
   theme.value = chosen
-  localStorage.setItem(storageKey, chosen)
+  remember('theme', chosen)
 }

@@ -69,10 +69,11 @@ test('a group is made, shows its leader and its copies, and goes only when its n
   await dialog.getByLabel('Name').fill('Not allowed')
   expect(await create.isDisabled()).toBe(true)
   await dialog.getByLabel('Name').fill('orders')
+  await dialog.getByLabel('Protocol').selectOption('zab')
   await create.click()
   const row = page.locator('[data-group=orders]')
   await row.locator('.badge.accent', { hasText: /Node [123]/ }).waitFor()
-  expect(await row.textContent()).toMatch(/[123], [123], [123]/)
+  expect(await row.textContent()).toMatch(/zab.*[123], [123], [123]/)
   const orders = await open(`${cluster.url}/orders`)
   await orders.store.put('one', 1)
   await orders.close()
@@ -176,6 +177,31 @@ test('keys are paged, found by prefix, changed and deleted', async () => {
   await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click()
   await page.getByText('101–129 of 129').waitFor()
   await page.getByLabel('only at the beginning').uncheck()
+})
+
+test('a key that changes while its dialog is open is neither overwritten nor deleted', async () => {
+  const { page } = browser
+  const [detail, dialog] = [page.locator('[data-test=key]'), page.getByRole('dialog')]
+  await cluster.put('contested', 'first')
+  await page.getByRole('link', { name: /^Keys/ }).click()
+  await page.getByRole('searchbox').fill('contested')
+  await page.locator('[data-test=keys] button', { hasText: 'contested' }).click()
+  for (const [button, confirm] of [
+    ['Change', 'Write'],
+    ['Delete', 'Delete'],
+  ] as const) {
+    await detail.getByRole('button', { name: button }).click()
+    await cluster.put('contested', `before ${confirm}`)
+    await detail.locator('pre', { hasText: `before ${confirm}` }).waitFor()
+    const answered = page.waitForResponse(/ifRevision/)
+    await dialog.getByRole('button', { name: confirm }).click()
+    expect((await answered).status()).toBe(409)
+    await page.getByText('It has changed in the meantime').waitFor()
+    await page.keyboard.press('Escape')
+  }
+  // The browser logs each refused request.
+  await expect.poll(() => browser.errors.length).toBe(2)
+  expect(browser.errors.splice(0)).toEqual(Array(2).fill(expect.stringContaining('409')))
 })
 
 test('a key is found by any part of it, and is text, whatever stands in it', async () => {
@@ -596,6 +622,20 @@ test('without a quorum the last known services stay, marked stale with their age
 test('nothing went wrong in the page until now, and it asked no other host', () => {
   expect(browser.errors).toEqual([])
   expect(browser.foreign).toEqual([])
+})
+
+test('when the node behind the page falls silent, a banner says how old the picture is', async () => {
+  const { page } = browser
+  const order = (action: string) =>
+    fetch(`${cluster.consoleOf(leader)}api/v1/local/processes/node-${served}/${action}`, { method: 'POST' })
+  expect((await order('pause')).ok).toBe(true)
+  const banner = page.getByRole('alert').filter({ hasText: 'no longer responds' })
+  await banner.getByText(/^What you see is \d+ secs old/).waitFor()
+  await page.locator('[data-test=state][data-state=stale]').waitFor()
+  // Without a scheme, so that a page on HTTPS stays on it.
+  expect(await banner.getByRole('link').first().getAttribute('href')).toMatch(/^\/\/127\.0\.0\.1:\d+\//)
+  expect((await order('resume')).ok).toBe(true)
+  await banner.waitFor({ state: 'detached' })
 })
 
 test('when the node behind the page dies, the page says so and where to go on', async () => {

@@ -120,8 +120,8 @@ export const api = {
   memberAction: (id: number, action: MemberAction) => call('POST', `/members/${id}/${action}`),
 
   groups: () => get<readonly GroupView[]>('/groups'),
-  createGroup: (name: string, replicas: number) =>
-    callJson('POST', '/groups', { name, replicas }) as Promise<CreatedGroup>,
+  createGroup: (request: { readonly name: string; readonly replicas: number; readonly protocol: string }) =>
+    callJson('POST', '/groups', request) as Promise<CreatedGroup>,
   removeGroup: (name: string) => call('DELETE', `/groups/${encodeURIComponent(name)}`),
 }
 

@@ -23,7 +23,7 @@ export interface ClusterHealth {
 }
 
 /** More entries than this behind the leader is worth a word. Under load a healthy follower is some hundred behind at any moment. */
-export const lagEntriesMax = 2_000
+const lagEntriesMax = 2_000
 
 export function clusterHealth(cluster: ClusterReply, isSupervised: boolean): ClusterHealth {
   const { members } = cluster

@@ -82,6 +82,12 @@ test('routes of several gateways stand newest first', () => {
   expect(summary.routes.map(({ atMs }) => atMs)).toEqual([5, 3, 1])
 })
 
+test('the newest 50 routes of all gateways together are shown', () => {
+  const recentRoutes = Array.from({ length: 26 }, (_, i) => route(26 - i, 'session'))
+  const { routes } = summarise([gateway('a', { recentRoutes }), gateway('b', { recentRoutes })])
+  expect([routes.length, routes.at(-1)?.atMs]).toEqual([50, 2])
+})
+
 test('an instance that two gateways know is one, in the worse of its states', () => {
   const summary = summarise([
     gateway('a', { instances: [upstream('w10', 1), upstream('w2', 1)] }),

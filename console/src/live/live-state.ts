@@ -37,7 +37,7 @@ export const history = signal<readonly Figures[]>([])
 /** Why the node shows this user nothing. */
 export const refusal = signal<string | undefined>(undefined)
 
-/** HTTP addresses, kept after their members are gone. */
+/** HTTP addresses, kept after their members are gone. A link to one keeps the scheme of this page, which may be HTTPS. */
 export const httpAddresses = signal<ReadonlyMap<number, string>>(new Map())
 
 export const health = computed(() =>

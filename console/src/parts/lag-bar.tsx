@@ -16,6 +16,6 @@ export function LagBar({ lag }: { readonly lag: number }) {
 }
 
 /** 0 at none, 1 at a hundred thousand and more. */
-export function lagShare(lag: number): number {
+function lagShare(lag: number): number {
   return Math.min(1, Math.log10(1 + lag) / 5)
 }

@@ -73,7 +73,7 @@ function Elsewhere() {
       {others.map(([id, address], i) => (
         <>
           {i === 0 ? '' : ' · '}
-          <a href={`http://${address}/#/${view.value}`}>{t('member.name', { node: id })}</a>
+          <a href={`//${address}/#/${view.value}`}>{t('member.name', { node: id })}</a>
         </>
       ))}
     </span>

@@ -198,7 +198,7 @@ export const en = {
   'groups.createMeaning':
     'Its copies go to the members that have the fewest. Leaders are spread over the nodes.',
   'groups.newName': 'Name: a–z, 0–9, dots, dashes',
-  'groups.replicas': 'Copies',
+  'groups.replicas': 'Copies, 1 to 9',
   'groups.created': 'Created group {name} on nodes {members}.',
   'groups.remove': 'Remove',
   'groups.removeNamed': 'Remove {name}',

@@ -1,11 +1,11 @@
 import { computed, signal } from '@preact/signals'
+import { remember, remembered } from '../remembered.ts'
 import { en } from './en.ts'
 import { type TextKey, type TextValues, fillIn } from './fill-in.ts'
 import { zh } from './zh.ts'
 
 export type Language = 'en' | 'zh'
 
-const storageKey = 'althing.language'
 const dictionaries: Readonly<Record<Language, Readonly<Record<TextKey, string>>>> = { en, zh }
 
 /** What was chosen before, else what the browser asks for, else English. */
@@ -34,7 +34,7 @@ export function textsOf<Key extends string>(
 }
 
 export function startLanguage(): void {
-  language.value = initialLanguage(localStorage.getItem(storageKey), navigator.languages)
+  language.value = initialLanguage(remembered('language'), navigator.languages)
   language.subscribe((chosen) => {
     document.documentElement.lang = chosen === 'zh' ? 'zh-CN' : 'en'
   })
@@ -42,5 +42,5 @@ export function startLanguage(): void {
 
 export function chooseLanguage(chosen: Language): void {
   language.value = chosen
-  localStorage.setItem(storageKey, chosen)
+  remember('language', chosen)
 }

@@ -159,14 +159,18 @@ interface DialogProps {
   readonly onDone: () => void
 }
 
+/** Not `pbft`: groups move, and its members are fixed. */
+const protocols = ['raft', 'paxos', 'zab', 'primary-backup', 'chain']
+
 function CreateDialog({ onClose, onDone }: DialogProps) {
   const [name, setName] = useState('')
   const [replicas, setReplicas] = useState('3')
+  const [protocol, setProtocol] = useState('raft')
   const count = Number(replicas)
   const create = async () => {
     onClose()
     await attempt(async () => {
-      const { members } = await api.createGroup(name.trim(), count)
+      const { members } = await api.createGroup({ name: name.trim(), replicas: count, protocol })
       return { key: 'groups.created', values: { name: name.trim(), members: members.join(', ') } }
     })
     onDone()
@@ -182,6 +186,14 @@ function CreateDialog({ onClose, onDone }: DialogProps) {
       <p>{t('groups.createMeaning')}</p>
       <Field label={t('groups.newName')} value={name} onInput={setName} isMonospace />
       <Field label={t('groups.replicas')} value={replicas} onInput={setReplicas} />
+      <label class="field">
+        <span>{t('groups.protocol')}</span>
+        <select value={protocol} onChange={({ currentTarget }) => setProtocol(currentTarget.value)}>
+          {protocols.map((each) => (
+            <option key={each}>{each}</option>
+          ))}
+        </select>
+      </label>
     </Dialog>
   )
 }

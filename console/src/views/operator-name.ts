@@ -1,10 +1,10 @@
-const key = 'althing.operator'
+import { remember, remembered } from '../remembered.ts'
 
 /** Who has last acted on this browser: offered again for the next record. */
 export function operatorName(): string {
-  return localStorage.getItem(key) ?? ''
+  return remembered('operator') ?? ''
 }
 
 export function rememberOperator(name: string): void {
-  localStorage.setItem(key, name)
+  remember('operator', name)
 }

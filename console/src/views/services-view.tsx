@@ -138,11 +138,11 @@ function InstanceRow({ instance }: { readonly instance: ServiceInstance }) {
       <td class="nowrap" title={formatMoment(registeredAtMs, locale.value)}>
         {formatDuration(clusterNowMs.value - registeredAtMs, locale.value)}
       </td>
-      <td class="break">
+      <td class={instance.check === undefined ? undefined : 'break'}>
         <Check instance={instance} />
       </td>
       <td>
-        <span class="button-row">
+        <span class="button-row metadata">
           {Object.entries(metadata).map(([key, value]) => (
             <Label key={key}>
               {key}: {value}

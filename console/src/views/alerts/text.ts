@@ -58,7 +58,7 @@ export const t = textsOf(
     meaning: '到时间为止，不再通知这些告警，但它们仍显示在本页。',
     for: '持续时间',
     only: '仅限带有这些标签的告警（可选）',
-    by: '您的姓名（他人可见）',
+    by: '你的名字（他人可见）',
     reason: '原因（他人可见）',
     done: '{rule} 已静默。',
     silences: '静默列表',

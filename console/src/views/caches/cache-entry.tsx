@@ -1,6 +1,6 @@
 import { useCallback } from 'preact/hooks'
 import { blocks } from '../../api/blocks.ts'
-import { ApiError } from '../../api/client.ts'
+import { ifError } from '../../api/client.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
@@ -19,11 +19,7 @@ export function CacheEntry({
   readonly onDelete: () => void
 }) {
   const ask = useCallback(
-    () =>
-      blocks.caches.get({ name: cache, key: entryKey }).catch((error: unknown) => {
-        if (error instanceof ApiError && error.code === 'not-found') return null
-        throw error
-      }),
+    () => blocks.caches.get({ name: cache, key: entryKey }).catch(ifError('not-found', null)),
     [cache, entryKey],
   )
   const { value: entry, problem } = usePolled(ask)

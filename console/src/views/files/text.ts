@@ -32,6 +32,8 @@ export const t = textsOf(
     'do.silent': 'Start it again. In {left} it counts as dead, and other nodes take its copies if they can.',
     'what.dead': 'Node {node} has not answered for {time}. Still to be copied elsewhere: {used}.',
     'do.dead': 'Start it again. If its machine or disk is lost, replace it:',
+    'do.deadFixed':
+      'Start it again. The members of this cluster are fixed: if its machine or disk is lost, restore a backup as a new cluster.',
     'do.keep': 'Start it again, and keep its disk: it may have the last copy of a block.',
     'what.full': 'Node {node} takes no more blocks: {free} is free.',
     'do.full':
@@ -124,6 +126,7 @@ export const t = textsOf(
     'do.silent': '请重新启动它。{left} 后它将被视为失效，其副本会尽可能在其他节点上重建。',
     'what.dead': '节点 {node} 已有 {time} 没有响应。尚待在别处重建：{used}。',
     'do.dead': '请重新启动它。如果机器或磁盘已丢失，请替换它：',
+    'do.deadFixed': '请重新启动它。此集群的成员是固定的：如果机器或磁盘已丢失，请将备份恢复为新集群。',
     'do.keep': '请重新启动它，并保留它的磁盘：上面可能有某些数据块的最后一个副本。',
     'what.full': '节点 {node} 不再接收数据块：仅剩 {free}。',
     'do.full': '请清理它的磁盘、删除文件或添加节点。有空间的节点太少时，写入会失败。',

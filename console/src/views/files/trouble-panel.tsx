@@ -2,8 +2,8 @@ import type { BlocksStatus } from '../../api/types.ts'
 import { Badge, type Tone } from '../../parts/badge.tsx'
 import { Command } from '../../parts/command.tsx'
 import { Panel } from '../../parts/panel.tsx'
-import { count, duration, size } from '../topics/figures.ts'
 import { t } from './text.ts'
+import { wordsOf } from './trouble-words.ts'
 import { type Trouble, troublesOf } from './troubles.ts'
 
 export const tones: Readonly<Record<Trouble['kind'] | 'up', Tone>> = {
@@ -51,26 +51,4 @@ export function TroublePanel({
       </ul>
     </Panel>
   )
-}
-
-function wordsOf(
-  trouble: Trouble,
-  { settings, unreadable }: BlocksStatus,
-): [what: string, advice: string, command?: string] {
-  if (trouble.kind === 'failing') return [t('what.failing', { problem: trouble.problem }), t('do.failing')]
-  if ('why' in trouble)
-    return [t(`what.${trouble.kind}`, { blocks: count(trouble.blocks) }), t(`do.${trouble.why}`)]
-  const { id: node, silentForMs = 0, usedBytes, freeBytes } = trouble.node
-  const values = {
-    node,
-    time: duration(silentForMs),
-    left: duration(settings.deadAfterMs - silentForMs),
-    used: size(usedBytes),
-    free: size(freeBytes),
-  }
-  // Its disk may have the last copy.
-  if (trouble.kind === 'dead' && unreadable > 0 && usedBytes > 0)
-    return [t('what.dead', values), t('do.keep')]
-  const command = trouble.kind === 'dead' ? `npx althing member replace ${node}` : undefined
-  return [t(`what.${trouble.kind}`, values), t(`do.${trouble.kind}`, values), command]
 }

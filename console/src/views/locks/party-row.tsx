@@ -32,7 +32,7 @@ export function PartyRow({ party, place, marks, onForce }: PartyRowProps) {
           {party.endsInMs === undefined || place > 0
             ? ''
             : ` · ${t('locks.endsIn', { time: formatDuration(party.endsInMs, locale.value) })}`}
-        </span>
+        </span>{' '}
         {party.note === undefined ? null : <div class="break">{party.note}</div>}
         {party.traceId === undefined ? null : <Label>{party.traceId}</Label>}
       </div>

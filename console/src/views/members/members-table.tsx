@@ -82,7 +82,7 @@ function MemberName({ id }: { readonly id: number }) {
     )
   if (address === undefined) return <span class="member-name">{name}</span>
   return (
-    <a class="member-name" href={`http://${address}/`} title={t('member.open')}>
+    <a class="member-name" href={`//${address}/`} title={t('member.open')}>
       {name}
     </a>
   )

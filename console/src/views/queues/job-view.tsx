@@ -1,6 +1,6 @@
 import { useCallback, useState } from 'preact/hooks'
 import { blocks } from '../../api/blocks.ts'
-import { ApiError } from '../../api/client.ts'
+import { ifError } from '../../api/client.ts'
 import type { JobDetails } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
@@ -16,11 +16,7 @@ import { t } from './text.ts'
 /** One job: what it is about, how far it is, why it failed. */
 export function JobView({ queue, id }: { readonly queue: string; readonly id: string }) {
   const ask = useCallback(
-    () =>
-      blocks.queues.job({ name: queue, id }).catch((error: unknown) => {
-        if (error instanceof ApiError && error.code === 'not-found') return null
-        throw error
-      }),
+    () => blocks.queues.job({ name: queue, id }).catch(ifError('not-found', null)),
     [queue, id],
   )
   const { value: job, problem, refresh } = usePolled<JobDetails | null>(ask)

@@ -16,7 +16,6 @@ export function ResilienceView() {
     <>
       <div class="view-head">
         <h1>{t('title')}</h1>
-        <p>{t('about')}</p>
         {value === undefined ? null : (
           <span class="actions button-row">
             <span data-test="level">{t('level', { level: value.level })}</span>
@@ -29,6 +28,7 @@ export function ResilienceView() {
             </button>
           </span>
         )}
+        <p>{t('about')}</p>
       </div>
       <PartProblem problem={problem} />
       {value?.policies.length === 0 ? (

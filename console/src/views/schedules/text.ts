@@ -68,7 +68,7 @@ export const t = textsOf(
     pauseNamed: '暂停 {name}',
     pauseTitle: '暂停 {name}？',
     pauseMeaning: '恢复之前不再启动新的运行；正在进行的运行会继续。暂停期间到期的既不会运行，也不算错过。',
-    pauseBy: '您的名字（供查看者了解）',
+    pauseBy: '你的名字（供查看者了解）',
     pauseReason: '原因（可不填）',
     pauseDone: '{name} 已暂停。',
     resume: '恢复',

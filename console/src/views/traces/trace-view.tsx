@@ -1,6 +1,6 @@
 import { useCallback } from 'preact/hooks'
 import { blocks } from '../../api/blocks.ts'
-import { ApiError } from '../../api/client.ts'
+import { ifError } from '../../api/client.ts'
 import type { Explanation, Span } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Panel } from '../../parts/panel.tsx'
@@ -21,14 +21,7 @@ const everyMs = 10_000
 
 /** One request: why it took so long, and its path. */
 export function TraceView({ id }: { readonly id: string }) {
-  const ask = useCallback(
-    () =>
-      blocks.traces.get({ trace: id }).catch((error: unknown) => {
-        if (error instanceof ApiError && error.code === 'not-found') return null
-        throw error
-      }),
-    [id],
-  )
+  const ask = useCallback(() => blocks.traces.get({ trace: id }).catch(ifError('not-found', null)), [id])
   const { value: trace, problem } = usePolled<Trace | null>(ask, everyMs)
   return (
     <>

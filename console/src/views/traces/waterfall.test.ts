@@ -22,6 +22,23 @@ test('a short trace is shown whole, each operation below the one that led to it,
   expect(shownIn(waterfallRows(spans, [], new Set()))).toEqual(['root', '.early', '..in', '.late'])
 })
 
+test.each([
+  [60, 60],
+  [61, 1],
+])('a trace is shown whole up to 60 operations: %i make %i rows', (length, rows) => {
+  const spans = Array.from({ length }, (_, i) => span(`call${i}`, undefined, i))
+  expect(waterfallRows(spans, [], new Set())).toHaveLength(rows)
+})
+
+test('of a long trace the 30 longest waits and 30 failures are shown', () => {
+  const spans = Array.from({ length: 80 }, (_, i) =>
+    span(`${i}`, undefined, i, i < 40 ? { error: 'no' } : {}),
+  )
+  const path = spans.slice(40).map(({ spanId, startMs }) => ({ spanId, startMs: 0, endMs: startMs }))
+  const rows = shownIn(waterfallRows(spans, path, new Set()))
+  expect([rows.length, ...rows.slice(29, 32)]).toEqual([61, '29', '20', '50'])
+})
+
 test('of a thousand operations those that were waited for or failed are shown, and the rest can be opened', () => {
   const calls = Array.from({ length: 1_000 }, (_, i) =>
     span(`call${i}`, 'root', i, i === 700 ? { error: 'no' } : {}),

@@ -99,7 +99,9 @@ function TrafficTiles({ summary }: { readonly summary: GatewaySummary }) {
           </div>
         ))}
       </dl>
-      <p class="dim tiles-note">{t('traffic.sample', { count: latency?.count ?? 0 })}</p>
+      {latency === undefined ? null : (
+        <p class="dim tiles-note">{t('traffic.sample', { count: latency.count })}</p>
+      )}
     </div>
   )
 }
