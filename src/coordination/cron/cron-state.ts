@@ -83,17 +83,13 @@ export class CronChange {
   finish(run: CronActive, end: CronEnd): boolean {
     if (!this.#remove(run)) return false
     this.records.push(recordOf(run, end))
+    if (end.outcome === 'interrupted') this.#repeat(run)
     return true
   }
 
   /** The run has ended without a word: its right is gone from the store. */
   interrupt(run: CronActive): void {
-    if (!this.#remove(run)) return
-    const { definition, waiting } = this.#state
-    this.records.push(recordOf(run, { outcome: 'interrupted' }))
-    if (definition.delivery !== 'at-least-once' || run.attempt >= definition.attemptsMax) return
-    const { id, kind, scheduledMs, missed } = run
-    this.#set({ waiting: [{ id, kind, scheduledMs, missed, attempt: run.attempt + 1 }, ...waiting] })
+    this.finish(run, { outcome: 'interrupted' })
   }
 
   /** Returns false when as many wait as may. */
@@ -151,6 +147,12 @@ export class CronChange {
     if (isFull[overlap]) return false
     this.#enqueue(pendingAt(atMs, 'scheduled', missed === 'run-once' ? lateBefore : 0))
     return true
+  }
+
+  #repeat({ id, kind, scheduledMs, missed, attempt }: CronActive): void {
+    const { definition, waiting } = this.#state
+    if (definition.delivery !== 'at-least-once' || attempt >= definition.attemptsMax) return
+    this.#set({ waiting: [{ id, kind, scheduledMs, missed, attempt: attempt + 1 }, ...waiting] })
   }
 
   #enqueue(pending: CronPending): void {

@@ -20,7 +20,7 @@ export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
 export type OverlapPolicy = 'skip' | 'queue' | 'allow'
 
 /**
- * What becomes of a run whose instance dies, or loses its lease, before it has said how the run ended:
+ * What becomes of a run whose instance dies, loses its lease or is closed before the run has ended:
  *
  * - `'at-most-once'`: it is recorded as interrupted, and not run again.
  * - `'at-least-once'`: it is run again, elsewhere or here, up to `attemptsMax` times in all; so it may run twice.
@@ -151,7 +151,7 @@ export interface CronActive extends CronPending {
 }
 
 /**
- * How an occurrence ended. `interrupted`: its instance did not live, or was not in reach of the store for long enough, to say how; `timed-out`: it was told to stop;
+ * How an occurrence ended. `interrupted`: its instance died, was closed or lost the store before the end; `timed-out`: it was told to stop;
  * `missed`, `skipped`: it was not run (`count` of them).
  */
 export type CronOutcome = 'succeeded' | 'failed' | 'timed-out' | 'interrupted' | 'missed' | 'skipped'

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { createDeferred } from '../../base/deferred.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
+import { untilAborted } from '../../contracts/waiting.ts'
 import { type App, type Bed, eventually, keysUnder, sleep, withBed } from '../test-bed.test-support.ts'
 import { CronService } from './cron.ts'
 import type { CronRun, ScheduleOptions } from './cron-types.ts'
@@ -140,6 +142,33 @@ describe('a holder that dies in its run', () => {
       )
       await cron.close()
     }))
+
+  test.each([
+    ['at-least-once', ['succeeded', 'interrupted']],
+    ['at-most-once', ['interrupted']],
+  ] as const)('a run that is stopped by closing counts as such a death: %s', (delivery, outcomes) =>
+    withBed(async (app, bed) => {
+      const calls: Call[] = []
+      const changes = { delivery, every: rarely }
+      const leaving = new CronService(app)
+      const began = createDeferred<void>()
+      const run = async ({ signal }: CronRun) => {
+        began.resolve()
+        await untilAborted(new Promise(() => {}), signal)
+      }
+      await leaving.schedule({ ...options, ...changes, run })
+      const id = await leaving.runNow('report')
+      await began.promise
+      instance(bed, 'heir', calls, changes)
+      await leaving.close()
+      const cron = new CronService(app)
+      await eventually(app.world, async () =>
+        expect(await cron.list()).toMatchObject([{ waiting: [], running: [] }]),
+      )
+      expect(await cron.history('report')).toMatchObject(outcomes.map((outcome) => ({ id, outcome })))
+      await cron.close()
+    }),
+  )
 
   test('a run that is cut off is told before another can have it, and the store refuses what it writes', () =>
     withBed(async (app, bed) => {
