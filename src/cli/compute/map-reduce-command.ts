@@ -62,7 +62,7 @@ export function registerMapReduceCommand(compute: Command): void {
           })
           progress.end()
           if (save !== undefined) {
-            const saved = await results.save(save, { parents: true, signal: stopping.signal })
+            const saved = await results.save(save, { signal: stopping.signal })
             return await print(target.json, saved, textLines([`${saved.path}: ${formatBytes(saved.size)}`]))
           }
           for await (const batch of results.batches()) {

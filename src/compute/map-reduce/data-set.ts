@@ -61,9 +61,9 @@ export class DataSet<K extends Key = string, Value = unknown> {
     return all.flat()
   }
 
-  /** Writes all pairs into one file of `althing.files`, each as a line of JSON. The file appears whole, or not at all. */
+  /** Writes all pairs into one file of `althing.files`, each as a line of JSON. The file appears whole, or not at all. Missing directories are made, unless `parents` is false. */
   async save(path: string, options?: WriteFileOptions): Promise<FileInfo> {
-    return await this.#files().write(path, this.#lines(), options)
+    return await this.#files().write(path, this.#lines(), { ...options, parents: options?.parents ?? true })
   }
 
   async *#lines(): AsyncGenerator<string> {

@@ -35,8 +35,11 @@ test('each line of a directory is read once and in order, wherever blocks and sp
       const result = await compute.mapReduce('lines', { input: { stored: '/in' }, splitSize })
       expect(await result.toArray()).toEqual(due)
       expect(result.stages[0]).not.toHaveProperty('local')
-      await result.save('/out')
-      expect(await files.readText('/out')).toBe(due.map((pair) => `${JSON.stringify(pair)}\n`).join(''))
+      await expect(result.save('/none/out', { parents: false })).rejects.toMatchObject({ code: 'not-found' })
+      await result.save('/reports/out')
+      expect(await files.readText('/reports/out')).toBe(
+        due.map((pair) => `${JSON.stringify(pair)}\n`).join(''),
+      )
     }
     await compute.close()
   }))
