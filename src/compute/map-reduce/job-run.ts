@@ -151,12 +151,13 @@ export class JobRun {
       )
     })
     await Promise.all(this.#reduces.map((part) => this.#awaitPart(part)))
+    // The job has ended for its caller: parts that are lost from now on are computed again in silence.
+    for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
   }
 
   async #awaitPart(part: Part): ReturnType<Part['get']> {
-    const output = await part.get()
-    this.#options.onProgress?.(this.stages)
-    return output
+    part.onMade = () => this.#options.onProgress?.(this.stages)
+    return await part.get()
   }
 
   async #mapsOf(given: JobInput | JobRun, input: number, signal: AbortSignal): Promise<Part[]> {

@@ -13,6 +13,8 @@ export class Part {
   readonly #sources: readonly Part[]
   readonly #compute: Compute
   #computing: Promise<StepOutput> | undefined
+  /** Called each time it has been computed, also after a loss. */
+  onMade: (() => void) | undefined
 
   constructor(sources: readonly Part[], compute: Compute) {
     this.#sources = sources
@@ -41,6 +43,7 @@ export class Part {
       const result = await this.#compute(inputs)
       if (!('lost' in result)) {
         this.output = result
+        this.onMade?.()
         return result
       }
       if (losses === lossesMax) throw unreachable(result.lost)

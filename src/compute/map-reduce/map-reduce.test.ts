@@ -126,11 +126,16 @@ describe('map-reduce', () => {
         combine: (a, b) => a + b,
       }
       const { compute } = await poolOf(app, bed, { job })
+      let reports = 0
       const set = await compute.mapReduce('job', {
         inputs: numbers(30).map((n) => [n]),
-        onProgress: ([map]) =>
-          (map?.done ?? 0) >= 15 && bed.process('a').isRunning && bed.process('a').crash(),
+        onProgress: ([map]) => {
+          reports++
+          if ((map?.done ?? 0) >= 15 && bed.process('a').isRunning) bed.process('a').crash()
+        },
       })
+      // Repeated tasks are progress too: they can take minutes.
+      expect(reports).toBe(set.stages.reduce((sum, { tasks, repeated }) => sum + tasks + repeated, 0))
       expect(await set.toArray()).toEqual([
         [0, 210],
         [1, 225],
