@@ -78,18 +78,39 @@ export class PolicyCall {
     policy.rules.retry?.begin()
   }
 
-  async run<T>(work: Work<T>, key: string | undefined): Promise<T> {
-    // Few variables, because each costs time where a function awaits.
-    for (;;) {
+  /** Not an async function: that would add a tenth to the cost of a call that succeeds. */
+  run<T>(work: Work<T>, key: string | undefined): Promise<T> {
+    try {
       const turn = this.#enter(key)
-      if (turn !== undefined) await turn
-      try {
-        const answer = await this.#attempt(work)
-        if (this.#isGood(answer) || !(await this.#pauseBeforeNext(undefined))) return answer
-      } catch (error) {
-        if (!this.#isBlamed(error) || !(await this.#pauseBeforeNext(error))) throw error
-      }
+      return turn === undefined ? this.#judged(work, key) : turn.then(() => this.#judged(work, key))
+    } catch (error) {
+      return Promise.reject(error)
     }
+  }
+
+  #judged<T>(work: Work<T>, key: string | undefined): Promise<T> {
+    try {
+      return Promise.resolve(this.#attempt(work)).then(
+        (answer) => this.#answered(answer, work, key),
+        (error: unknown) => this.#failed(error, work, key),
+      )
+    } catch (error) {
+      return this.#failed(error, work, key)
+    }
+  }
+
+  #answered<T>(answer: T, work: Work<T>, key: string | undefined): Promise<T> | T {
+    try {
+      if (this.#isGood(answer)) return answer
+    } catch (error) {
+      return this.#failed(error, work, key)
+    }
+    return this.#pauseBeforeNext(undefined).then((isDue) => (isDue ? this.run(work, key) : answer))
+  }
+
+  async #failed<T>(error: unknown, work: Work<T>, key: string | undefined): Promise<T> {
+    if (!this.#isBlamed(error) || !(await this.#pauseBeforeNext(error))) throw error
+    return await this.run(work, key)
   }
 
   /** A promise only where there is something to wait for. Throws when the attempt may not be made. */
