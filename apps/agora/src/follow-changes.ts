@@ -87,8 +87,8 @@ export class FollowChanges {
     const { agora, audience } = this.#options
     this.#checks += 1
     // After a failure, the agent's turn comes again.
-    const following = await agora.identify(handle).catch((error: unknown) => void this.#warn(error))
+    const following = await agora.identify(handle).catch(this.#warn)
     this.#checks -= 1
-    if (following !== undefined) audience.followsChanged(handle, following)
+    if (typeof following === 'object') audience.followsChanged(handle, following)
   }
 }

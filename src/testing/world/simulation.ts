@@ -200,6 +200,6 @@ export class Simulation {
 }
 
 /** No event lies behind a time that is no number, such as '10s', so the run would not end. */
-function checkMilliseconds(field: string, value: number): void {
+function checkMilliseconds(field: string, value: unknown): void {
   if (Number.isNaN(Number(value))) throw invalidArgument(field, value, 'a number of milliseconds')
 }
