@@ -1,6 +1,6 @@
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { Backoff } from '../base/backoff.ts'
-import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal, isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { abortedError, pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -256,7 +256,11 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const backoff = new Backoff(world.random, writerLooks)
     const endMs = world.clock.monotonicMs() + waitTimeoutMs
     while (world.clock.monotonicMs() < endMs) {
-      const claim = await shared.claimWrite(key, call)
+      const claim = await shared.claimWrite(key, call).catch((error: unknown) => {
+        // The claim's lease ended before the store saw the claim. The next try takes another.
+        if (!isAlthingError(error, 'lease-not-found')) throw error
+        return undefined
+      })
       if (claim !== undefined) return claim
       await pause(world, backoff.nextMs(), call.signal, true)
     }

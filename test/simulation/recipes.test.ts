@@ -42,6 +42,8 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
     { recipe: 'streams', engine: 'local', seed: 26 },
     // An instance refilled a shared limit for a time in which the bucket had been full.
     { recipe: 'resilience', engine: 'local', seed: 100_004 },
+    // The lease of a write's claim ended on the way, and the caller got that error.
+    { recipe: 'cache', engine: 'cluster', seed: 100_112 },
   ]
 
 async function run(
