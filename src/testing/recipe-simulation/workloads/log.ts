@@ -176,10 +176,12 @@ class LogWorkload extends Workload {
     const topic = { name: `of-${user.name}`, partitions: 1 }
     const partition = { topic: topic.name, partition: 0 }
     const records = [{ value: user.random.bytes(500) }]
-    if (!(await succeeded(user, () => log.create(topic)))) return
+    // An embedded store stops when it has no room for a partition's folder.
+    const create = (): Promise<boolean> => succeeded(user, () => log.create(topic), ['disk-failed'])
+    if (!(await create())) return
     if (!(await succeeded(user, () => log.append(partition, { records })))) return
     if (!(await succeeded(user, () => log.remove(topic.name), ['not-found']))) return
-    if (!(await succeeded(user, () => log.create(topic)))) return
+    if (!(await create())) return
     const state = await tried(user, () => log.state(partition))
     if (state === undefined) return
     this.counts.topicsMadeAgain++
