@@ -76,7 +76,7 @@ async function turn(one, goalMs) {
   one.realMs += Date.now() - startedMs
   one.next += count
   one.seeds += count
-  one.virtualMs += Number(/"virtualMs":([\d.]+)/.exec(output)?.[1] ?? 0)
+  one.virtualMs += JSON.parse(/^\{"seeds".*\}$/m.exec(output)?.[0] ?? '{}').virtualMs ?? 0
   if (code === 0) return line(rowOf(one))
   one.failed.push(seeds)
   line(`Failed: althing sim ${one.args.join(' ')} --seeds ${seeds}\n${output.slice(-4_000)}`)
