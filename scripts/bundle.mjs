@@ -18,13 +18,10 @@ const staysOutside =
 
 const local = 'src/engines/local/local-store.ts'
 const cluster = 'src/engines/cluster/cluster-store.ts'
-const keyCommands = ['get', 'put', 'del', 'watch', 'txn'].map((name) => `src/cli/store/${name}-command.ts`)
 
 /** A module goes to the first chunk whose root needs it: what nearly all need comes first. Those that none of these need are put together by who uses them. */
 const chunkRoots = [
   ['world', 'src/world/thread-main.ts'],
-  // What engines and the commands for keys share with the blocks. Without this chunk, `althing get` would load all blocks.
-  ['core', 'src/index.ts', [local, cluster, 'src/cli/main.ts', ...keyCommands]],
   ['althing', 'src/index.ts'],
   ['command', 'src/cli/main.ts'],
   // What the embedded engine shares with the others. Without this chunk, their clients would load raft and the log on disk.

@@ -3,12 +3,11 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import { AlthingError, invalidArgument } from '../contracts/errors.ts'
-import type { Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
-import type { Althing, OpenOptions } from '../node/althing.ts'
+import { type Althing, open, type OpenOptions } from '../node/althing.ts'
 import { tlsOf } from '../node/client-security.ts'
 import { runningPlaces, urlOf } from '../node/cluster-note.ts'
-import { engineKindOf, quietWorld } from '../node/open-engine.ts'
+import { quietWorld } from '../node/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
 
@@ -151,53 +150,29 @@ export function withCluster<T>(
 }
 
 /** Opens the store, does the work, and closes it, whatever comes of it. Says so when it takes longer than a second. */
-export function withStore<T>(
+export async function withStore<T>(
   options: TargetOptions,
   work: (althing: Althing, url: string) => Promise<T>,
   openOptions: StoreOptions = {},
 ): Promise<T> {
-  return withOpened(options, (url, world, found) => openStore(url, world, { ...openOptions, ...found }), work)
-}
-
-/** Like {@link withStore}, for a command that uses no block: it is spared a megabyte of code. */
-export function withRawStore<T>(
-  options: TargetOptions,
-  work: (raw: Store, url: string) => Promise<T>,
-): Promise<T> {
-  const openRaw: Open<Store> = async (url, world, found) =>
-    (await engineKindOf(url).open(url, inWorld(url, world, found))).store
-  return withOpened(options, openRaw, work)
-}
-
-type Open<Opened> = (url: string, world: World, options: StoreOptions) => Promise<Opened>
-
-async function withOpened<Opened extends { close(): Promise<void> }, T>(
-  options: TargetOptions,
-  open: Open<Opened>,
-  work: (opened: Opened, url: string) => Promise<T>,
-): Promise<T> {
   const world = commandWorld()
-  const opening = async (): Promise<{ opened: Opened; url: string }> => {
+  const opened = async (): Promise<{ althing: Althing; url: string }> => {
     const { url, ...found } = await findTarget(world, options)
-    return { opened: await open(url, world, { ...found, mustExist: options.onlyReads }), url }
+    const mustExist = options.onlyReads
+    return { althing: await openStore(url, world, { ...openOptions, ...found, mustExist }), url }
   }
   const isShown = options.json !== true
-  const { opened, url } = await withSlowProgress(world.timers, 'Looking for the store', isShown, opening)
+  const { althing, url } = await withSlowProgress(world.timers, 'Looking for the store', isShown, opened)
   try {
-    return await work(opened, url)
+    return await work(althing, url)
   } finally {
-    await opened.close()
+    await althing.close()
   }
-}
-
-export async function openStore(url: string, world: World, options: StoreOptions = {}): Promise<Althing> {
-  const { open } = await import('../node/althing.ts')
-  return await open(url, inWorld(url, world, options))
 }
 
 /** A folder is opened in a world of its own: that of the command is the current folder. */
-function inWorld(url: string, world: World, options: StoreOptions): OpenOptions {
-  return url.startsWith('file:') ? options : { ...options, world }
+export function openStore(url: string, world: World, options: StoreOptions = {}): Promise<Althing> {
+  return open(url, url.startsWith('file:') ? options : { ...options, world })
 }
 
 /** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */

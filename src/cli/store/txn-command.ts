@@ -5,7 +5,7 @@ import { addCommand } from '../command-form.ts'
 import { formatTxn } from './format-items.ts'
 import { print } from '../output.ts'
 import { readJsonInput } from '../read-input.ts'
-import { withRawStore } from '../target.ts'
+import { withStore } from '../target.ts'
 
 const example = `
 The document, as in POST /api/v1/txn:
@@ -25,7 +25,7 @@ export function registerTxnCommand(program: Command): void {
     run: async ({ document: given, ...options }) => {
       const document = await readJsonInput('document', given, 2 * storeLimits.txnBytesMax)
       const request = txnRequestFrom(txnDocumentFrom(document))
-      const view = txnView(await withRawStore(options, (raw) => raw.txn(request)))
+      const view = txnView(await withStore(options, ({ raw }) => raw.txn(request)))
       await print(options.json, view, formatTxn(view))
       if (!view.succeeded) process.exitCode = 3
     },

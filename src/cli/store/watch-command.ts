@@ -5,7 +5,7 @@ import { wholeNumber } from '../arguments.ts'
 import { addCommand } from '../command-form.ts'
 import { formatWatchBatch } from './format-items.ts'
 import { print } from '../output.ts'
-import { withRawStore } from '../target.ts'
+import { withStore } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
 
 /** `althing watch KEY`, until Ctrl-C. */
@@ -20,7 +20,7 @@ export function registerWatchCommand(program: Command): void {
     run: async ({ key, prefix, from, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)
       const fromRevision = wholeNumber('--from', from)
-      await withRawStore(options, async (raw) => {
+      await withStore(options, async ({ raw }) => {
         const batches = raw.watch({ ...range, fromRevision })
         const printing = (async () => {
           for await (const batch of batches) {
