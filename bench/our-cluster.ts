@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { NodeClient } from 'althing/engines'
 import { createNodeWorld } from 'althing/world'
 import type { Cluster, Contender, DoorCluster, LoadTarget, StoreDriver } from './cluster.ts'
-import { freePorts } from '../src/node/free-ports.ts'
+import { reservePorts } from '../test/engines/servers/reserve-ports.ts'
 import { ensureMemberSecret } from '../src/node/member-secret.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../src/protocols/consensus.ts'
 import { publicKeyOf } from '../src/protocols/member-keys.ts'
@@ -68,7 +68,7 @@ class OurCluster implements Cluster, DoorCluster {
 
   static async start(size: number, protocol: ConsensusProtocol, door?: Door): Promise<OurCluster> {
     const folder = temporaryFolder('althing')
-    const all = (await freePorts(size * (door === undefined ? 2 : 3))).map((port) => `127.0.0.1:${port}`)
+    const all = (await reservePorts(size * (door === undefined ? 2 : 3))).map((port) => `127.0.0.1:${port}`)
     const addresses = all.slice(0, size)
     const httpAddresses = all.slice(size, size * 2)
     const doorAddresses = all.slice(size * 2)

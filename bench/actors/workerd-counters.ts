@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import { callEach, type Counted, type CounterSide, keepCalling, note } from './counters.ts'
 
@@ -68,7 +68,7 @@ export function workerdUnavailable(): string | undefined {
 export async function startWorkerdCounters(): Promise<CounterSide> {
   const workerd = createRequire(import.meta.url)(installed) as WorkerdPackage
   const folder = temporaryFolder('workerd')
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const address = `127.0.0.1:${(await reservePorts(1))[0]}`
   const [config, data] = [join(folder.path, 'config.capnp'), join(folder.path, 'data')]
   mkdirSync(data)
   writeFileSync(join(folder.path, 'worker.js'), worker)

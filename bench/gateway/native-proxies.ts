@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import path from 'node:path'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
 import { isOnPath } from '../../test/engines/servers/is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import type { RunningProxy } from './proxies.ts'
@@ -91,7 +91,7 @@ export async function startNativeProxy(
   const { command, args, configuration } = nativeProxies[name]
   if (!isOnPath(command)) return undefined
   const folder = temporaryFolder(name)
-  const [port] = (await freePorts(1)) as [number]
+  const [port] = (await reservePorts(1)) as [number]
   const file = path.join(folder.path, 'configuration')
   writeFileSync(file, configuration(folder.path, port, upstreams))
   const server = new ServerProcess(command, args(folder.path, file))

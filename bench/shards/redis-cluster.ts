@@ -1,4 +1,4 @@
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../../test/engines/servers/reserve-ports.ts'
 import { RedisServer, syncsAlways } from '../../test/engines/servers/redis-server.ts'
 import { eventually } from '../../test/engines/servers/server-process.ts'
 
@@ -16,7 +16,7 @@ export async function startRedisCluster(shards: number, copies: number): Promise
   const servers: RedisServer[] = []
   const stop = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.stop())))
   try {
-    const busPorts = (await freePorts(shards * copies)).map(String)
+    const busPorts = (await reservePorts(shards * copies)).map(String)
     const settings = {
       ...syncsAlways,
       'cluster-enabled': 'yes',

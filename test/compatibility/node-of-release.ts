@@ -1,4 +1,4 @@
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import type { ErrorJson } from 'althing'
 import { Child } from '../processes/support/child.ts'
 import { eventually } from '../processes/support/eventually.ts'
@@ -44,7 +44,7 @@ export class NodeOfRelease {
 
   /** `althing node`, with a snapshot now and then. */
   static async start(script: string, folder: string, cluster = 'recorded'): Promise<NodeOfRelease> {
-    const [port, httpPort] = (await freePorts(2)) as [number, number]
+    const [port, httpPort] = (await reservePorts(2)) as [number, number]
     const address = `127.0.0.1:${port}`
     const place = ['--id', '1', '--members', `1=${address}`, '--cluster', cluster]
     const data = ['--data', folder, '--http', `127.0.0.1:${httpPort}`, '--snapshot-entries', '30']
@@ -55,7 +55,7 @@ export class NodeOfRelease {
 
   /** `althing dev` */
   static async startDev(script: string, folder: string): Promise<NodeOfRelease> {
-    const [port, httpPort] = (await freePorts(2)) as [number, number]
+    const [port, httpPort] = (await reservePorts(2)) as [number, number]
     const places = ['--port', String(port), '--http-port', String(httpPort), '--data', folder]
     const node = new NodeOfRelease(script, ['dev', ...places, '--json'], { port, httpPort })
     await node.#process.event({ url: node.url })

@@ -1,7 +1,7 @@
 // The programs on the pages of the engines and of errors, on real servers.
 import { expect, test } from 'vitest'
 import { openClusterNode } from '../../src/engines/cluster/cluster-node.ts'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'
 import { EtcdServers, etcdUnavailable, quickElections } from '../engines/servers/etcd-servers.ts'
@@ -19,7 +19,7 @@ async function runAll(examples: readonly string[], servers: Readonly<Record<stri
 test('errors', async ({ onTestFinished }) => {
   const folder = temporaryFolder('examples')
   onTestFinished(folder.remove)
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`
+  const address = `127.0.0.1:${(await reservePorts(1))[0]}`
   const world = createNodeWorld({ dataFolder: folder.path, logger: { log: () => undefined } })
   const node = await openClusterNode({ world, id: 1, members: [{ id: 1, address }], clusterId: 'examples' })
   onTestFinished(() => node.close())

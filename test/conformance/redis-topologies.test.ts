@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import type { Store } from '../../src/contracts/store.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
 import { openRedisStore } from '../../src/engines/redis/open-redis-store.ts'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
@@ -29,7 +29,7 @@ async function startSentinel(
   primary: RedisServer,
 ): Promise<{ readonly port: number; stop(): Promise<void> }> {
   const folder = mkdtempSync(path.join(tmpdir(), 'althing-sentinel-'))
-  const [port] = (await freePorts(1)) as [number]
+  const [port] = (await reservePorts(1)) as [number]
   const file = path.join(folder, 'sentinel.conf')
   const { host, port: primaryPort } = placeOf(primary.address)
   writeFileSync(

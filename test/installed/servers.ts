@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { inject, onTestFinished } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { folderWith } from './programs.ts'
 
 /** `althing dev` of the installed package. */
@@ -20,7 +20,7 @@ export class DevNode {
 
   static async start(): Promise<DevNode> {
     const command = join(inject('project'), 'node_modules/.bin/althing')
-    const [port, httpPort] = await freePorts(2)
+    const [port, httpPort] = await reservePorts(2)
     const child = spawn(command, ['dev', '--json', '--port', `${port}`, '--http-port', `${httpPort}`], {
       cwd: folderWith({}),
       stdio: ['ignore', 'pipe', 'inherit'],

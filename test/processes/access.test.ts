@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { type Althing, type OpenOptions, open } from 'althing'
 import { clientSecretOf, createNodeWorld, NodeLogger } from 'althing/world'
 import { afterAll, describe, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { slowness } from '../engines/slowness.ts'
 import { Child, killAllChildren } from './support/child.ts'
@@ -324,7 +324,7 @@ describe('a cluster with a secret', () => {
 async function expectNoAdmission(cluster: NodeCluster, folder: string): Promise<void> {
   const env = { ALTHING_SECRET: oldSecret }
   const { id, token = '' } = await done(cluster, env, 'member', 'add')
-  const [port] = await freePorts(1)
+  const [port] = await reservePorts(1)
   const wrong = join(folder, 'wrong')
   writeFileSync(wrong, `${newSecret}\n`)
   const data = mkdtempSync(join(folder, 'stranger-'))

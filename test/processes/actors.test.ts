@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { openAccounts } from './support/accounts.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, patienceMs } from './support/eventually.ts'
@@ -135,7 +135,7 @@ test('a restored backup and a migrated store have the state, and carry out the t
   await before.call('ada', 'send', 'bob', patiently)
   const { token } = await before.call('ada', 'read', undefined, patiently)
 
-  const ports = await freePorts(2)
+  const ports = await reservePorts(2)
   const run = async (...args: string[]): Promise<Record<string, unknown>> => {
     const child = Child.command([...args, '--json'], { cwd: folder, env: { ALTHING_URL: source.url } })
     expect((await child.ending()).code, child.errors).toBe(0)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import { openClusterStore } from 'althing/engines'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { NodeCluster, world } from './support/node-cluster.ts'
@@ -97,7 +97,7 @@ describe('a backup', () => {
     expect(verified.groups[0]).toMatchObject(taken.groups[0])
     expect((await run(old.url, 'doctor', '--json')).out).toMatch(/"check":"backup","severity":"ok"/)
 
-    const ports = await freePorts(6)
+    const ports = await reservePorts(6)
     const members = [1, 2, 3].map((id) => `${id}=127.0.0.1:${ports[id - 1]}`).join(',')
     await old.stop()
     const restored = await json<{ clusterId: string }>(

@@ -4,7 +4,7 @@ import { NodeClient, openClusterStore } from 'althing/engines'
 import { Etcd3 } from 'etcd3'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { prefixRange } from '../../src/base/bytes.ts'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { slowness } from '../engines/slowness.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually, Hopeless, pause, within } from './support/eventually.ts'
@@ -41,7 +41,7 @@ function runEtcdctl(...args: readonly string[]): Child {
 
 /** With passwords: a client that has signed in at one node must be known at the next. */
 async function startCluster(): Promise<void> {
-  const ports = await freePorts(9)
+  const ports = await reservePorts(9)
   cluster = await NodeCluster.create(3, { reach, ports })
   doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
   for (const member of cluster.members) {

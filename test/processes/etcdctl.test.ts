@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { open } from 'althing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { isOnPath } from '../engines/servers/is-on-path.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
@@ -51,7 +51,7 @@ function lineHas(name: string, count: number): Promise<unknown> {
 }
 
 async function startNodes(nodes: NodeCluster): Promise<string[]> {
-  const addresses = (await freePorts(nodes.members.length)).map((port) => `127.0.0.1:${port}`)
+  const addresses = (await reservePorts(nodes.members.length)).map((port) => `127.0.0.1:${port}`)
   for (const [index, member] of nodes.members.entries()) {
     member.args = ['--etcd', addresses[index] as string]
     member.servesHttp = false
@@ -74,9 +74,9 @@ describe.skipIf(!isOnPath('etcdctl'))('etcdctl', () => {
   })
 
   test('put, get, txn, del, watch and compaction', async () => {
-    const from = (await revision()) + 1
+    // The doors write too, when they list themselves, so only the put can tell its revision.
+    const from = JSON.parse(await etcdctl('put fruit/a apple -w json')).header.revision
     const watch = start(`watch --prefix fruit/ --rev ${from}`)
-    expect(await etcdctl('put fruit/a apple')).toBe('OK')
     const txn = start('txn')
     txn.say('value("fruit/a") = "apple"\n\nput fruit/b banana\n\nput fruit/b none\n')
     expect(await outputOf(txn)).toMatch(/^SUCCESS/)
@@ -166,13 +166,13 @@ describe.skipIf(!isOnPath('etcdctl'))('etcdctl', () => {
     await etcdctl(`${root} snapshot save saved.db`, urls.slice(0, 1))
     await cluster.stop()
 
-    const ports = await freePorts(2)
+    const ports = await reservePorts(2)
     const restore = ['restore', 'saved.db', '--data', 'new', '--members', `1=127.0.0.1:${ports[0]}`, '--json']
     const { clusterId } = JSON.parse(
       (await outputOf(Child.command(restore, { cwd: folder }))).split('\n').at(-1) ?? '',
     )
     cluster = await NodeCluster.create(1, { cluster: clusterId, folder: join(folder, 'new'), ports })
-    const [port] = await freePorts(1)
+    const [port] = await reservePorts(1)
     cluster.member(1).start({ args: ['--etcd', `127.0.0.1:${port}`] })
     urls = [`http://127.0.0.1:${port}`]
     const reading = await eventually('the restored node answers', async () => {

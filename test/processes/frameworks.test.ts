@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import ts from 'typescript-5'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually, Hopeless, pause } from './support/eventually.ts'
 import { NodeCluster } from './support/node-cluster.ts'
@@ -57,7 +57,7 @@ function writeExamples(): void {
 }
 
 async function start(name: string): Promise<Instance> {
-  const [port] = await freePorts(1)
+  const [port] = await reservePorts(1)
   const env = { ALTHING_URL: cluster.url, PORT: String(port) }
   const process = Child.script(join(folder, `${name}.mjs`), [], { env })
   await eventually(`${name} has registered`, async () => {
@@ -77,7 +77,7 @@ beforeAll(async () => {
   await cluster.ready()
   althing = await open(cluster.url)
   instances = await Promise.all([...names, ...names].map(start))
-  gateway = `127.0.0.1:${(await freePorts(1))[0]}`
+  gateway = `127.0.0.1:${(await reservePorts(1))[0]}`
   const routes = join(folder, 'routes.json')
   writeFileSync(routes, JSON.stringify(names.map((name) => ({ service: name, host: `${name}.test` }))))
   await Child.command(['gateway', '--url', cluster.url, '--routes', routes, '--listen', gateway]).event({

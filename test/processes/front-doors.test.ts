@@ -4,7 +4,7 @@ import { NodeClient } from 'althing/engines'
 import { createNodeWorld, NodeLogger } from 'althing/world'
 import { Etcd3 } from 'etcd3'
 import { afterAll, afterEach, expect, onTestFinished, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { errorNumbers } from '../../src/node/front-doors/zookeeper/records.ts'
 import { ZooKeeperClient } from '../../src/node/front-doors/zookeeper/zookeeper-client.ts'
 import {
@@ -133,7 +133,7 @@ test('up keeps the ports of its doors between runs, and the metrics count what t
     const { nodes } = (await child.event({ protocol: 'raft' })) as { nodes: [Doors & { http: string }] }
     return [child, nodes[0]]
   }
-  const [etcd, zookeeper] = (await freePorts(2)).map(String) as [string, string]
+  const [etcd, zookeeper] = (await reservePorts(2)).map(String) as [string, string]
   const [first] = await up('--etcd', etcd, '--zookeeper', zookeeper)
   first.signal('SIGTERM')
   await first.ending()

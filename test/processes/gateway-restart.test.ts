@@ -4,7 +4,7 @@ import http from 'node:http'
 import { SessionSocket } from 'althing/client'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster } from './support/node-cluster.ts'
@@ -17,7 +17,7 @@ let gateways: readonly string[]
 
 beforeAll(async () => {
   cluster = await NodeCluster.start(1)
-  gateways = (await freePorts(2)).map((port) => `127.0.0.1:${port}`)
+  gateways = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`)
 })
 
 afterAll(async () => {

@@ -1,6 +1,6 @@
 // Moving in: a real ZooKeeper that is written to all the time, and is killed once, by a command that is killed again and again.
 import { afterAll, expect, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { ZooKeeperServers, zooKeeperUnavailable } from '../engines/servers/zookeeper-servers.ts'
 import { createFlags, ZooKeeperSession } from '../engines/servers/zookeeper-session.ts'
 import { Child, killAllChildren } from './support/child.ts'
@@ -37,7 +37,7 @@ test.skipIf(zooKeeperUnavailable() !== undefined)(
     const servers = await ZooKeeperServers.start({ members: 1 })
     onTestFinished(() => servers.stop())
     const address = servers.addresses[0] as string
-    const [own, http, door] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`) as [
+    const [own, http, door] = (await reservePorts(3)).map((port) => `127.0.0.1:${port}`) as [
       string,
       string,
       string,

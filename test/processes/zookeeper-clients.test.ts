@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { freePorts } from '../../src/node/free-ports.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { zooKeeperClassPath, zooKeeperUnavailable } from '../engines/servers/zookeeper-servers.ts'
 import { killAllChildren } from './support/child.ts'
 import { eventually, Hopeless } from './support/eventually.ts'
@@ -34,7 +34,7 @@ describe.skipIf(unavailable !== undefined)("ZooKeeper's own clients", () => {
   let servers: string
 
   beforeAll(async () => {
-    const ports = await freePorts(9)
+    const ports = await reservePorts(9)
     const doors = ports.slice(6).map((port) => `127.0.0.1:${port}`)
     cluster = await NodeCluster.create(3, { ports })
     servers = doors.join(',')

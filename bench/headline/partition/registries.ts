@@ -1,6 +1,6 @@
 import path from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../../../test/engines/servers/server-process.ts'
 import { Link } from './link.ts'
 
@@ -28,7 +28,7 @@ async function linksBetween(ports: readonly number[]): Promise<Links> {
   const pairs = ports.flatMap((_, from) =>
     ports.flatMap((port, to) => (from === to ? [] : [{ from, to, port }])),
   )
-  const own = await freePorts(pairs.length)
+  const own = await reservePorts(pairs.length)
   const between = new Map<string, Link>()
   for (const [item, { from, to, port }] of pairs.entries())
     between.set(`${from}-${to}`, await Link.open(port, own[item] as number))
@@ -59,7 +59,7 @@ async function started(processes: readonly ServerProcess[], addresses: readonly 
 export async function openOurs(): Promise<Registry> {
   const size = 3
   const folder = temporaryFolder('partition')
-  const ports = await freePorts(2 * size)
+  const ports = await reservePorts(2 * size)
   const links = await linksBetween(ports.slice(0, size))
   const addresses = ports.slice(size).map((port) => `127.0.0.1:${port}`)
   const command = fileURLToPath(new URL('../../../src/cli/main.js', import.meta.url))
@@ -104,7 +104,7 @@ async function leaderOf(addresses: readonly string[]): Promise<number> {
 
 /** Two copies, each of which goes on alone. */
 export async function openPlain(): Promise<Registry> {
-  const ports = await freePorts(2)
+  const ports = await reservePorts(2)
   const links = await linksBetween(ports)
   const addresses = ports.map((port) => `127.0.0.1:${port}`)
   const program = fileURLToPath(new URL('./plain-registry.js', import.meta.url))

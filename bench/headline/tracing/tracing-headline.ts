@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util'
 import { SeededRandom } from '../../../apps/agora/src/seeded-random.ts'
 import { wholeNumber } from '../../../src/cli/arguments.ts'
 import { pause } from '../../../src/contracts/waiting.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import type { RouteReport } from '../../../src/observe/analysis/routes.ts'
 import type { Span } from '../../../src/observe/tracing/span.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
@@ -165,7 +165,7 @@ class Field {
     const worker = new BenchProcess<WorkerCalls>(new URL('./troubled-worker.js', import.meta.url))
     this.#closing.push(() => worker.kill())
     const port = await worker.ask('open', { url, id, advertisements: this.#advertisements })
-    const [free = 0] = await freePorts(1)
+    const [free = 0] = await reservePorts(1)
     const link = await Link.open(port, free)
     this.#closing.push(() => link.close())
     await worker.ask('register', `127.0.0.1:${link.port}`)

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isEligible, type ServiceInstance } from '../../../src/coordination/discovery/discovery-types.ts'
 import type { Althing } from '../../../src/node/althing.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../../../test/engines/servers/server-process.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
 import type { GatewayCalls } from './our-gateway.ts'
@@ -35,7 +35,7 @@ export const plainGateway: GatewayKind = {
   name: 'nginx, round robin',
   open: async (althing) => {
     const folder = temporaryFolder('nginx')
-    const [port] = await freePorts(1)
+    const [port] = await reservePorts(1)
     const address = `127.0.0.1:${port}`
     const file = join(folder.path, 'nginx.conf')
     const live = althing.discovery.watch('shop')

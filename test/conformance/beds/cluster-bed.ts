@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { NewShards } from '../../../src/contracts/shards.ts'
 import type { World } from '../../../src/contracts/world.ts'
 import { openClusterStore } from '../../../src/engines/cluster/cluster-store.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { openShardedStore } from '../../../src/shards/open-sharded-store.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
@@ -18,7 +18,7 @@ const size = 3
 export async function openClusterBed(shards?: NewShards): Promise<TestBed> {
   const folder = await mkdtemp(join(tmpdir(), 'althing-conformance-'))
   const world = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('error') })
-  const ports = await freePorts(size)
+  const ports = await reservePorts(size)
   const members = ports.map((port, i) => ({ id: i + 1, address: `127.0.0.1:${port}` }))
   const cluster = new RunningCluster(world, members)
   await cluster.startAll()

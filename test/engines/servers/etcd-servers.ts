@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { TcpProxy } from './tcp-proxy.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
@@ -74,7 +74,7 @@ export class EtcdServers {
   static async start(options: EtcdServersOptions): Promise<EtcdServers> {
     const { members: size, flags = {}, tls, canIsolate = false } = options
     const folder = temporaryFolder('etcd')
-    const ports = (await freePorts(size * 3)).map((port) => `127.0.0.1:${port}`)
+    const ports = (await reservePorts(size * 3)).map((port) => `127.0.0.1:${port}`)
     const plain = ports.slice(0, size)
     const peers = ports.slice(size, size * 2)
     const peerProxies = canIsolate ? await Promise.all(peers.map((address) => TcpProxy.start(address))) : []
@@ -172,7 +172,7 @@ export class EtcdServers {
 export async function startEtcdProxy(
   target: string,
 ): Promise<{ readonly address: string; stop(): Promise<void> }> {
-  const [port] = (await freePorts(1)) as [number]
+  const [port] = (await reservePorts(1)) as [number]
   const address = `127.0.0.1:${port}`
   const proxy = new ServerProcess('etcd', [
     'grpc-proxy',

@@ -2,13 +2,13 @@ import { mkdirSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { createPool, type Pool } from 'mysql2/promise'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
 /** A real MariaDB on a free port of 127.0.0.1, without users, with an empty database. */
 export async function startMariadb(): Promise<{ readonly pool: Pool; stop(): Promise<void> }> {
   const folder = temporaryFolder('mariadb')
-  const [port] = await freePorts(1)
+  const [port] = await reservePorts(1)
   mkdirSync(join(folder.path, 'shop'))
   const settings = {
     datadir: folder.path,

@@ -2,7 +2,7 @@ import { jetstreamManager } from '@nats-io/jetstream'
 import { connect, type NatsConnection } from '@nats-io/transport-node'
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -63,7 +63,7 @@ export class NatsServers {
   static async start(options: NatsServersOptions): Promise<NatsServers> {
     const size = options.members
     const folder = dataFolder(options.onDisk ?? false)
-    const ports = (await freePorts(size * 2)).map((port) => `127.0.0.1:${port}`)
+    const ports = (await reservePorts(size * 2)).map((port) => `127.0.0.1:${port}`)
     const addresses = ports.slice(0, size)
     const routes = ports.slice(size)
     const folders = addresses.map((_, index) => path.join(folder.path, `m${index}`))

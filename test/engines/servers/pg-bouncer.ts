@@ -1,6 +1,6 @@
 import { chmodSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { type PostgresServer, query, urlAt } from './postgres-server.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
@@ -28,7 +28,7 @@ export class PgBouncer {
   static async start(server: PostgresServer, settings: string): Promise<PgBouncer> {
     const folder = temporaryFolder('pgbouncer')
     chmodSync(folder.path, 0o755)
-    const [port] = (await freePorts(1)) as [number]
+    const [port] = (await reservePorts(1)) as [number]
     const [host, serverPort] = server.address.split(':')
     const users = path.join(folder.path, 'users')
     const file = path.join(folder.path, 'pgbouncer.ini')

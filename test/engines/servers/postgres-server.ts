@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, chownSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import pg from 'pg'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, type RunAs, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -70,7 +70,7 @@ export class PostgresServer {
     env: NodeJS.ProcessEnv = {},
   ): Promise<PostgresServer> {
     const folder = temporaryFolder('postgres')
-    const [port] = (await freePorts(1)) as [number]
+    const [port] = (await reservePorts(1)) as [number]
     const as = { ...runAs(folder.path), env: { ...process.env, ...env } }
     const binaries = binaryFolder() as string
     const data = path.join(folder.path, 'data')

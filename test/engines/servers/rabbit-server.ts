@@ -1,7 +1,7 @@
 import { type ChannelModel, connect } from 'amqplib'
 import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
 const readyWithinMs = 300_000
@@ -32,7 +32,7 @@ export class RabbitServer {
 
   static async start(): Promise<RabbitServer> {
     const folder = temporaryFolder('rabbit')
-    const [port, peerPort, namesPort] = (await freePorts(3)) as [number, number, number]
+    const [port, peerPort, namesPort] = (await reservePorts(3)) as [number, number, number]
     const file = (name: string): string => path.join(folder.path, name)
     writeFileSync(file('.erlang.cookie'), 'althing')
     chmodSync(file('.erlang.cookie'), 0o400)

@@ -1,5 +1,5 @@
 import { Redis } from 'ioredis'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -32,7 +32,7 @@ export class RedisServer {
   /** `settings` are those of `redis.conf`; it writes no snapshots. Resolves when it serves, as a replica once it has its primary's data. */
   static async start(settings: Readonly<Record<string, string>> = syncsAlways): Promise<RedisServer> {
     const folder = temporaryFolder('redis')
-    const [port] = (await freePorts(1)) as [number]
+    const [port] = (await reservePorts(1)) as [number]
     const all = { bind: '127.0.0.1', dir: folder.path, save: '', daemonize: 'no', ...settings }
     const flags = Object.entries(all).flatMap(([name, value]) => [`--${name}`, ...value.split(' ')])
     const command = commands.find(isOnPath) as string

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { S3 } from '@aws-sdk/client-s3'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -58,7 +58,7 @@ export class S3Server {
     })
     const identities = [identity(s3Login, ['Admin']), identity(s3Reader, ['Read', 'List'])]
     writeFileSync(config, JSON.stringify({ identities }))
-    const ports = await freePorts(8)
+    const ports = await reservePorts(8)
     const parts = ['s3', 'master', 'volume', 'filer']
     const listeners = parts.flatMap((part) => [`${part}.port`, `${part}.port.grpc`])
     const args = [

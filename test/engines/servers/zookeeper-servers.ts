@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import path from 'node:path'
 import { text } from 'node:stream/consumers'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -55,7 +55,7 @@ export class ZooKeeperServers {
   /** Resolves when every member serves clients. */
   static async start(options: ZooKeeperServersOptions): Promise<ZooKeeperServers> {
     const folder = temporaryFolder('zookeeper')
-    const free = await freePorts(options.members * 4)
+    const free = await reservePorts(options.members * 4)
     const ports = Array.from({ length: options.members }, (_, index): Ports => {
       const [client, quorum, election, secured] = free.slice(index * 4) as [number, number, number, number]
       return { client, quorum, election, secured: options.tls === undefined ? undefined : secured }

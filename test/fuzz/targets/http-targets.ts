@@ -5,7 +5,7 @@ import { parseDurationMs } from '../../../src/base/duration.ts'
 import { errorCodes } from '../../../src/contracts/errors.ts'
 import { parseMembers } from '../../../src/cli/cluster/node-command.ts'
 import { open } from '../../../src/node/althing.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { ConsoleFiles } from '../../../src/node/http/console-files.ts'
 import { type App, createHttpApp } from '../../../src/node/http/http-app.ts'
 import { closeContext, httpContext } from '../../../src/node/http/http-server.ts'
@@ -57,7 +57,7 @@ const answerMsMax = 6_000
 async function api(): Promise<FuzzTarget> {
   const folder = await mkdtemp(path.join(tmpdir(), 'althing-fuzz-'))
   const world = createNodeWorld({ dataFolder: folder, logger: { log: () => {} } })
-  const [port] = (await freePorts(1)) as [number]
+  const [port] = (await reservePorts(1)) as [number]
   const members = [{ id: 1, address: `127.0.0.1:${port}` }]
   const server = await startNodeServer({ id: 1, members, clusterId: 'fuzz', dataFolder: folder, world })
   const context = httpContext({

@@ -3,7 +3,7 @@ import { request as httpRequest } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import { delimiter, dirname, join } from 'node:path'
 import { execFileSync } from 'node:child_process'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { Child, command } from '../support/child.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { scratchFolder } from '../support/scratch-folder.ts'
@@ -24,7 +24,7 @@ export class Stage {
 
   static async create(nodes: readonly Program[]): Promise<Stage> {
     const addresses = nodes.flatMap(({ host }) => ports.map((port) => `${host}:${port}`))
-    const free = await freePorts(addresses.length)
+    const free = await reservePorts(addresses.length)
     return new Stage(new Map(addresses.map((address, i) => [address, free[i]])))
   }
 

@@ -1,7 +1,7 @@
 // Transfers over a cluster, a PostgreSQL and an HTTP service, while processes are killed before and after each kind of call.
 import { type Althing, isAlthingError, open } from 'althing'
 import { prefixRange } from '../../../src/base/bytes.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import {
   type Account,
   accountsIn,
@@ -116,7 +116,7 @@ export async function transactionStorm(count: number, stride = 1): Promise<Trans
   ])
   for (const table of ['books', 'copies'])
     await server.query(`create table ${table} (account text, balance int, pending int)`)
-  const [port, bankUrl] = [String(await freePorts(1)), `file:${scratchFolder('bank')}`]
+  const [port, bankUrl] = [String(await reservePorts(1)), `file:${scratchFolder('bank')}`]
   const bank = new Revived(['bank', bankUrl, '-', port])
   const coordinators = [1, 2].map(() => new Revived(['coordinator', cluster.url, server.url, port]))
   const all = [bank, ...coordinators]

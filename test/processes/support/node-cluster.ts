@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { NodeClient, type NodeStatus } from 'althing/engines'
 import { createNodeWorld, NodeLogger } from 'althing/world'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { slowness } from '../../engines/slowness.ts'
 import { Child, type ChildOptions, command } from './child.ts'
 import { eventually, Hopeless } from './eventually.ts'
@@ -169,7 +169,7 @@ export class NodeCluster {
       dataFolders = {},
       reach = { world },
     } = place
-    const ports = place.ports ?? (await freePorts(size * 2))
+    const ports = place.ports ?? (await reservePorts(size * 2))
     const ids = Array.from({ length: size }, (_, i) => i + 1)
     const address = (id: number): string => `127.0.0.1:${ports[id - 1]}`
     const members = ids.map((id) => `${id}=${address(id)}`).join(',')
@@ -221,7 +221,7 @@ export class NodeCluster {
     folder?: string,
     args: readonly string[] = [],
   ): Promise<ClusterMember> {
-    const [port, httpPort] = (await freePorts(2)) as [number, number]
+    const [port, httpPort] = (await reservePorts(2)) as [number, number]
     const address = `127.0.0.1:${port}`
     const member = new ClusterMember({
       id,

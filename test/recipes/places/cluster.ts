@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { World } from '../../../src/contracts/world.ts'
 import { openClusterStore } from '../../../src/engines/cluster/cluster-store.ts'
 import { NodeClient } from '../../../src/engines/cluster/node-client.ts'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { CuttableNetwork, RunningCluster } from '../../engines/servers/cluster-nodes.ts'
@@ -14,7 +14,7 @@ import type { Engine, Link } from '../place.ts'
 export async function startCluster(clientWorld: World): Promise<Engine> {
   const folder = await mkdtemp(join(tmpdir(), 'althing-recipes-'))
   const world = createNodeWorld({ dataFolder: folder, logger: new NodeLogger('error') })
-  const members = (await freePorts(3)).map((port, i) => ({ id: i + 1, address: `127.0.0.1:${port}` }))
+  const members = (await reservePorts(3)).map((port, i) => ({ id: i + 1, address: `127.0.0.1:${port}` }))
   const cluster = new RunningCluster(world, members)
   await cluster.startAll()
   const endpoints = members.map(({ address }) => address)

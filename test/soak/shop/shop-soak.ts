@@ -2,7 +2,7 @@
 // The first node, the first instance and the gateway are never killed, so that a leak has the whole run to show.
 import { pathToFileURL } from 'node:url'
 import { open } from 'althing'
-import { freePorts } from '../../../src/node/free-ports.ts'
+import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { built, Child } from '../../processes/support/child.ts'
 import { eventually, pause } from '../../processes/support/eventually.ts'
 import { NodeCluster, world } from '../../processes/support/node-cluster.ts'
@@ -61,7 +61,7 @@ class ShopSoak {
     const { url } = this.#cluster
     const instance = await this.#startInstance(probed)
     this.#mortal.push(await this.#startInstance(), await this.#startInstance())
-    const address = `127.0.0.1:${(await freePorts(1))[0]}`
+    const address = `127.0.0.1:${(await reservePorts(1))[0]}`
     const gateway = Child.command(['gateway', '--url', url, '--service', 'shop', '--listen', address], probed)
     await gateway.event({ event: 'listening' })
 
