@@ -35,6 +35,8 @@ export async function eventually<T>(
 export async function within<T>(what: string, work: T | Promise<T>, timeoutMs = patienceMs): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const late = new Promise<never>((_, reject) => {
+    // Node.js would take an endless wait for one of 1 ms.
+    if (timeoutMs === Infinity) return
     timer = setTimeout(() => reject(new Hopeless(`${what}: no end within ${timeoutMs} ms`)), timeoutMs)
   })
   try {
