@@ -8,3 +8,14 @@ test.each([1, 2])('gateways before hundreds of instances keep the rules, seed %i
   expect(report.ejections).toBeGreaterThan(0)
   expect(report.moves).toBeGreaterThan(0)
 })
+
+test('an instance that has recovered during its ejection is not ejected again', async () => {
+  const report = simulateGateways({ seed: 100_011, hash: await createKeyHash(), seconds: 23 })
+  expect(report.violation).toBeUndefined()
+})
+
+test('without `loadFactor`, instances that never fail gather the sessions of the others', async () => {
+  const report = simulateGateways({ seed: 100_001, hash: await createKeyHash(), seconds: 46 })
+  expect(report.violation).toBeUndefined()
+  expect(report.loadMax).toBeGreaterThan(2.6)
+})

@@ -73,13 +73,13 @@ const ttlMs = 5_000
 const unwellMax = 0.25
 /** Gateways may disagree about a session for so long after it has moved. */
 const agreeMs = 700
-/** Of the mean, plus a few. */
+/** Of an instance's fair share, plus a few. */
 const loadBound = { factor: 2, more: 8 } as const
 const ejectMs = 5_000
 
 /**
- * Several gateways before hundreds of instances, with their real decisions, on virtual time. Rules: only instances that were unwell are ejected, and ever more rarely; the sessions stay
- * evenly spread; and once a session has been at an instance for a moment, every gateway sends it there while that can be used.
+ * Several gateways before hundreds of instances, with their real decisions, on virtual time. Rules: only instances that were unwell are ejected, and ever more rarely; no instance has
+ * far more than its share of sessions; and once a session has been at an instance for a moment, every gateway sends it there while that can be used.
  */
 export function simulateGateways(options: GatewaySimulationOptions): GatewayReport {
   return new GatewaySimulation(options).run()
@@ -103,6 +103,8 @@ class GatewaySimulation {
   #ejections = 0
   #moves = 0
   #loadMax = 0
+  /** What an instance that never failed has been due: an equal part of each session that began or moved. Sessions do not return to one that recovers. */
+  #sessionsDue = 0
   #violation: string | undefined
 
   constructor(options: GatewaySimulationOptions) {
@@ -274,7 +276,7 @@ class GatewaySimulation {
     policy.sent(id, sentMs)
     policy.count(id, 'requests', 1)
     this.#after(replyMs[condition], () => {
-      const hasReply = condition === 'well' || condition === 'slow'
+      const hasReply = replies(condition)
       policy.count(id, 'requests', -1)
       policy.settled(
         id,
@@ -326,6 +328,7 @@ class GatewaySimulation {
       return
     }
     this.#places.set(user, { instance, sinceMs: this.#nowMs, isSettled: false })
+    this.#sessionsDue += 1 / this.#countReplying()
     if (before === undefined) return
     this.#moves += 1
     if (!before.isSettled || question.failedIds.has(before.instance)) return
@@ -336,6 +339,12 @@ class GatewaySimulation {
       )
   }
 
+  #countReplying(): number {
+    let count = 0
+    for (const { condition } of this.#instances.values()) if (replies(condition)) count += 1
+    return count
+  }
+
   #checkLoads(): void {
     const counts = new Map<string, number>()
     for (const { instance } of this.#places.values())
@@ -343,7 +352,14 @@ class GatewaySimulation {
     const mean = this.#places.size / this.#instances.size
     const most = Math.max(0, ...counts.values())
     if (mean > 1) this.#loadMax = Math.max(this.#loadMax, most / mean)
-    if (most > loadBound.factor * mean + loadBound.more)
-      this.#broken(`${most} sessions are on one instance, and ${mean.toFixed(1)} on the average`)
+    // Only `loadFactor` makes a gateway look at the sessions that an instance has already.
+    const isBounded = this.#gateways.some(({ policy }) => policy.config.loadFactor !== undefined)
+    const share = isBounded ? mean : Math.max(mean, this.#sessionsDue)
+    if (most > loadBound.factor * share + loadBound.more)
+      this.#broken(`${most} sessions are on one instance, whose share is ${share.toFixed(1)}`)
   }
+}
+
+function replies(condition: Condition): boolean {
+  return condition === 'well' || condition === 'slow'
 }

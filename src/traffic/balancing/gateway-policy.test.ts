@@ -369,6 +369,19 @@ describe('an instance that hangs', () => {
     expect(policy.view(9_000)[0]?.state).toBe('up')
   })
 
+  test('is not ejected again for a silence from before its return', () => {
+    const failed = hung()
+    failed.record('a', 'refused', 'x', 500)
+    expect(failed.ejectSilent(9_000)).toEqual([])
+    const askedMeanwhile = hung()
+    askedMeanwhile.ejectSilent(2_600)
+    for (let i = 0; i < 5; i++) askedMeanwhile.sent('a', 2_700)
+    expect([5_000, 9_000].flatMap((nowMs) => askedMeanwhile.ejectSilent(nowMs))).toEqual([])
+    const restarted = hung()
+    restarted.setInstances(withA({ registrationRevision: 99 }), 1_000)
+    expect(restarted.ejectSilent(2_600)).toEqual([])
+  })
+
   test('is not taken for one that replies to some, or whose clients leave early', () => {
     const replying = hung()
     replying.settled('a', { sentMs: 0, outcome: 'replied', tellsLatency: true }, 1_000)

@@ -268,7 +268,10 @@ export class GatewayPolicy {
 
   /** What came of an attempt on the instance. True when it has been ejected for it. */
   record(instanceId: string, outcome: OutcomeOfAttempt, cause: string, nowMs: number): boolean {
-    return this.#ejection.record(instanceId, outcome, cause, nowMs)
+    const isEjected = this.#ejection.record(instanceId, outcome, cause, nowMs)
+    // It gets no requests now, so no reply could clear its silence before it comes back.
+    if (isEjected) this.#loads.forgive(instanceId)
+    return isEjected
   }
 
   /** An attempt begins. {@link settled} ends it. */
@@ -299,9 +302,12 @@ export class GatewayPolicy {
     const cause = `no reply for ${hangAfterMs} ms`
     return this.#loads.silent(hangAfterMs, nowMs).flatMap((id) => {
       const instance = this.#instances.get(id)
-      if (instance === undefined || !this.#ejection.record(id, 'refused', cause, nowMs)) return []
+      if (instance === undefined) return []
+      // One that may not be ejected yet stays suspect: it gets requests, and a reply clears it.
+      if (!this.#ejection.isEjected(id, nowMs))
+        return this.record(id, 'refused', cause, nowMs) ? [{ instance, cause }] : []
       this.#loads.forgive(id)
-      return [{ instance, cause }]
+      return []
     })
   }
 
@@ -341,6 +347,7 @@ export class GatewayPolicy {
     if (isOther || isWell) {
       this.#ejection.forget(id)
       this.#latencies.forget(id)
+      this.#loads.forgive(id)
     }
     // Where none could be used, none is to be spared.
     if (this.#hasEligible && (isOther || (!isEligible(before) && isEligible(instance))))
