@@ -143,6 +143,8 @@ test('an expression that cannot be read is refused, with what is allowed', () =>
     ['', /cron expression/],
     ['* * * *', /five fields/],
     ['61 * * * *', /minute/],
+    ['305/15 * * * *', /Invalid value for minute: 305/],
+    ['0 30/2 * * *', /Invalid value for hour: 30/],
     ['*/0 * * * *', /step/i],
     ['@reboot', /five fields/],
     ['2030-01-01T00:00:00Z', /five fields/],

@@ -2,7 +2,15 @@ import { describe, expect, test } from 'vitest'
 import { createDeferred } from '../../base/deferred.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
-import { type App, type Bed, eventually, keysUnder, sleep, withBed } from '../test-bed.test-support.ts'
+import {
+  type App,
+  type Bed,
+  eventually,
+  keysUnder,
+  simulate,
+  sleep,
+  withBed,
+} from '../test-bed.test-support.ts'
 import { CronService } from './cron.ts'
 import type { CronRun, ScheduleOptions } from './cron-types.ts'
 
@@ -313,6 +321,16 @@ describe('a run', () => {
       })
       expect(new Set(ids(calls)).size).toBe(calls.length)
       await cron.close()
+    }))
+
+  test('that throws is logged, with its schedule and its error', () =>
+    simulate(async (app, bed) => {
+      const calls: Call[] = []
+      instance(bed, 'worker', calls, {}, () => Promise.reject(new Error('no paper')))
+      await untilCalls(app, calls, 2)
+      expect(bed.process('worker').log.lines.find(({ level }) => level === 'warn')).toMatchObject({
+        fields: { name: 'report', run: calls[0]?.id, outcome: 'failed', error: 'no paper' },
+      })
     }))
 
   test('that is out of time is told to stop, and told of as timed out', () =>
