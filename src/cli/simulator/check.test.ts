@@ -175,6 +175,21 @@ test.each([
   expect(error).toMatch(message)
 })
 
+test.each(['set-full', 'unique-ids', 'bank'])('%s refuses a history of another model', async (model) => {
+  expect(await check(write.slice(0, 2), '--model', model)).toMatchObject({
+    code: 2,
+    error: expect.stringMatching(`no operation of the model ${model} .*"write"`),
+  })
+})
+
+test('says that --svg draws nothing for a model without pictures', async () => {
+  const flags = ['--model', 'unique-ids', '--svg', join(folder, 'out.svg')]
+  expect(await check(inTurn(['generate', '1']), ...flags)).toMatchObject({
+    code: 0,
+    error: expect.stringContaining('--svg is ignored'),
+  })
+})
+
 test('a drawing never replaces the history', async () => {
   const flags = ['--model', 'register', '--html', join(folder, 'history.jsonl')]
   expect((await check([...write, read(2)], ...flags)).error).toContain('another file than the history')

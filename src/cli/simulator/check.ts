@@ -76,6 +76,13 @@ const findingsCheckers: Readonly<Record<string, (operations: readonly Operation[
   session: (operations) => checkSessionGuarantees(operations),
 }
 
+/** These checkers skip operations that they do not know, so they would call any other history right. */
+const ownOperations: Readonly<Record<string, readonly string[]>> = {
+  'set-full': ['add', 'read'],
+  'unique-ids': ['generate'],
+  bank: ['transfer', 'read'],
+}
+
 /** Adds `check FILE --model NAME [--json] [--timeout 60s] [--html OUT] …`. */
 export function registerCheckCommand(program: Command, terminal: CheckTerminal = processTerminal()): void {
   const names = [...modelNames, ...Object.keys(findingsCheckers)]
@@ -150,8 +157,15 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
       throw invalidArgument(`--${kind}`, path, 'another file than the history')
   }
   if (findingsOf !== undefined) {
-    if (options.html === undefined) return ({ operations }) => describeFindings(name, findingsOf(operations))
-    throw invalidArgument('--model', name, `one of ${modelNames.join(', ')} for --html`)
+    if (options.html !== undefined)
+      throw invalidArgument('--model', name, `one of ${modelNames.join(', ')} for --html`)
+    // Not refused: scripts may pass it with every model.
+    if (options.svg !== undefined)
+      terminal.error(`althing check: --svg is ignored: only ${modelNames.join(', ')} are drawn\n`)
+    return ({ operations }) => {
+      assertOfModel(name, operations)
+      return describeFindings(name, findingsOf(operations))
+    }
   }
   return (history) => {
     const model = modelByName(name, { initial: history.initial, ...cellOptions }) as AnySequentialModel
@@ -159,6 +173,13 @@ function judgeOf(file: string, options: CheckOptions, terminal: CheckTerminal): 
     const result = checkLinearizability(model, history.operations, { clock, timeLimitMs, onProgress })
     return describeResult(result, model, history, { ...options, file })
   }
+}
+
+function assertOfModel(name: string, operations: readonly Operation[]): void {
+  const [own, first] = [ownOperations[name], operations[0]]
+  if (own === undefined || first === undefined || operations.some(({ op }) => own.includes(op))) return
+  const message = `it has no operation of the model ${name} (${own.join(', ')}), but such as "${first.op}". Choose another --model`
+  throw new AlthingError('invalid-argument', message)
 }
 
 function describeResult(

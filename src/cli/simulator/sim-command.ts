@@ -55,6 +55,7 @@ const ofLiars = {
   '--liars <number>': 'members that lie (default: none, or as many as are tolerated)',
 } as const
 const ofShards = {
+  '--seconds <number>': 'virtual seconds under faults (default: drawn of 5 to 12)',
   '--replication <style>': `${replications.join(', ')} (default: drawn)`,
   '--by <division>': `${divisions.join(', ')} (default: drawn)`,
 } as const
