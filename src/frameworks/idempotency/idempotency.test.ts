@@ -1,5 +1,6 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createDeferred } from '../../base/deferred.ts'
+import { refusal } from '../../contracts/errors.ts'
 import { open } from '../../node/althing.ts'
 import { frameworks } from '../web-servers.test-support.ts'
 
@@ -65,6 +66,18 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
     expect((await post('k')).status).toBe(500)
     expect(await (await post('k')).text()).toHaveLength(300_004)
     expect([(await post('k')).status, state.runs]).toEqual([410, 2])
+  })
+
+  test('reports a right that the server lacks as such, and invites no retry', async () => {
+    const { althing, post, state } = await served()
+    vi.spyOn(althing.transactions, 'once').mockRejectedValue(
+      refusal('permission-denied', 'no write on keys/'),
+    )
+    const reply = await post('k')
+    expect([reply.status, reply.headers.get('retry-after'), state.runs]).toEqual([500, null, 0])
+    const text = await reply.text()
+    expect(text).toContain('permission-denied')
+    expect(text).not.toContain('keys/')
   })
 
   test('runs no handler without a key, a caller, a body that it can compare, or the store', async () => {

@@ -134,9 +134,11 @@ export class IdempotentRequests<Native> {
       if (!hasRun && status !== undefined) return refuse(status, error)
       if (thrown !== unsuccessful)
         world.logger.log('warn', 'an idempotency key could not be stored', { error: errorText(thrown) })
-      return hasRun
-        ? undefined
-        : refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
+      if (hasRun) return undefined
+      // The server lacks the right, not its client, and no retry helps. Only the log names the keys.
+      if (error.code === 'permission-denied' || error.code === 'unauthenticated')
+        return refuse(500, refusal(error.code, 'this server may not store an Idempotency-Key: see its log'))
+      return refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
     }
   }
 }
