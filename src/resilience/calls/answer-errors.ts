@@ -1,6 +1,9 @@
+import { readStart } from '../../base/read-start.ts'
 import { AlthingError, type ErrorCode, type ErrorJson, errorFromJson } from '../../contracts/errors.ts'
 import type { HttpHeaders } from '../../contracts/http.ts'
 import type { HttpAnswer } from '../../contracts/http-client.ts'
+
+const failedBodyBytesMax = 1024 * 1024
 
 const codes: Readonly<Record<number, ErrorCode>> = {
   401: 'unauthenticated',
@@ -56,11 +59,13 @@ export class FailedAnswer extends AlthingError {
   }
 }
 
-/** Reads the body: nobody else would when there is another attempt, and its connection waits for that. */
+/** Reads the body: nobody else would when there is another attempt, and its connection waits for that. A longer one is cut off. */
 export async function failedAnswer(service: string, answer: HttpAnswer): Promise<FailedAnswer> {
-  const { status, headers } = answer
-  const body = await new Response(answer.body).blob()
+  const { status } = answer
+  const body = new Blob([await readStart(answer.body, failedBodyBytesMax)])
   const text = await body.text()
+  const isCut = Number(answer.headers['content-length']) > body.size && body.size === failedBodyBytesMax
+  const headers = isCut ? { ...answer.headers, 'content-length': String(body.size) } : answer.headers
   const kept = { status, headers, body: body.stream(), text: () => Promise.resolve(text) }
   return new FailedAnswer(service, kept, text)
 }

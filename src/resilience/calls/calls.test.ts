@@ -164,6 +164,12 @@ describe('a client of a service', () => {
     expect(Buffer.from(await new Response(answer.body).arrayBuffer())).toEqual(bytes)
   })
 
+  test('keeps the first MiB of a failing answer, though its body never ends', async () => {
+    await instance('a', (_, response) => response.writeHead(503).write(Buffer.alloc(2 ** 20 + 1, 'x')))
+    const answer = await althing.calls.to('orders', quick).send({ path: '/' })
+    expect([answer.status, (await answer.text()).length]).toEqual([503, 2 ** 20])
+  })
+
   test('is the same one wherever it is asked for, with one set of options', () => {
     const orders = althing.calls.to('orders', quick)
     expect(althing.calls.to('orders')).toBe(orders)

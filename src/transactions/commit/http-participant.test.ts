@@ -17,13 +17,14 @@ test('a participant keeps its contract over HTTP, and no other page passes for i
   })
   app.post('/moved', (_, response) => response.redirect('/login'))
   app.all('/login', (_, response) => response.send('<h1>Sign in</h1>'))
+  app.post('/endless', (_, response) => void response.write(`{"more":"${'x'.repeat(2 ** 20)}`))
   const server = await listening(createServer(app))
   onTestFinished(async () => void (await server.close()))
   await expectContract(
     httpParticipant(`${server.url}/bank`),
     async (name) => (await althing.store.get(accountsPrefix + name))?.value,
   )
-  for (const path of ['/moved', '/login', '/missing'])
+  for (const path of ['/moved', '/login', '/missing', '/endless'])
     await expect(httpParticipant(server.url + path).commit({ id: 'a', attempt: 1 })).rejects.toMatchObject({
       code: 'unavailable',
     })

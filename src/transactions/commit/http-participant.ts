@@ -1,6 +1,7 @@
 // A participant over HTTP: one POST of `{ call, branch, payload }` for each call. 2xx is yes, 409 is a final no, and all else may be retried.
 import { z } from 'zod'
 import { errorText } from '../../base/error-text.ts'
+import { readStart } from '../../base/read-start.ts'
 import { httpUrlArgument } from '../../contracts/address.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import { checkedDocument } from '../../coordination/checked-document.ts'
@@ -27,6 +28,7 @@ const request = z.object({
   payload: z.unknown().optional(),
 })
 const reply = z.object({ state: z.enum(branchStates).optional(), error: z.string().optional() })
+const replyBytesMax = 1024 * 1024
 
 export function participantAt<Payload>(
   fetch: Fetch,
@@ -58,11 +60,11 @@ export function participantAt<Payload>(
         { outcome: 'unknown' },
       )
     })
-    const { data } = reply.safeParse(await response.json().catch(() => undefined))
+    const { data } = reply.safeParse(await jsonOf(response).catch(() => undefined))
     if (response.ok && data !== undefined) return data
     const message =
       data?.error ??
-      `${new URL(url).host} answered ${response.status}${response.ok ? ' without a JSON object' : ''}`
+      `${new URL(url).host} answered ${response.status}${response.ok ? ' without a JSON object of at most 1 MiB' : ''}`
     throw response.status === 409
       ? reject(message)
       : new AlthingError('unavailable', message, { outcome: 'unknown' })
@@ -76,6 +78,10 @@ export function participantAt<Payload>(
     state: async (branch) =>
       checkedDocument('state', z.enum(branchStates), (await post('state', branch)).state),
   }
+}
+
+async function jsonOf({ body }: Response): Promise<unknown> {
+  return JSON.parse(new TextDecoder().decode(await readStart(body, replyBytesMax)))
 }
 
 /** The other end: give it the parsed body of the request, after you have checked who calls. */

@@ -1,0 +1,11 @@
+/** The first `bytesMax` bytes of a body. The rest is cancelled, which frees its connection. */
+export async function readStart(body: ReadableStream<Uint8Array> | null, bytesMax: number): Promise<Buffer> {
+  const chunks: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of body ?? []) {
+    chunks.push(chunk)
+    length += chunk.byteLength
+    if (length > bytesMax) break
+  }
+  return Buffer.concat(chunks, Math.min(length, bytesMax))
+}
