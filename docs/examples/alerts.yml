@@ -15,7 +15,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Copies of a group differ'
-          description: 'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID.'
+          description: 'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.'
       - alert: AlthingTokenRefused
         expr: min by (cluster) (time() - althing_fencing_refused_timestamp_seconds) < 600
         labels: { severity: ticket }
@@ -35,7 +35,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.instance }} does not answer'
-          description: 'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID.'
+          description: 'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID. On pbft, restore a backup instead.'
       - alert: AlthingNotReady
         expr: min by (cluster, node) (althing_ready) < 1
         for: 120s
@@ -116,7 +116,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Node {{ $labels.node }} found damaged or missing blocks on its disk'
-          description: 'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID.'
+          description: 'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.'
       - alert: AlthingBlocksFillDisk
         expr: max by (cluster, member) (althing_member_blob_fill_ratio) > 0.85
         for: 300s
@@ -202,7 +202,7 @@ groups:
         expr: max by (cluster, name) (althing_transactions{state="parked"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $value }} transactions of {{ $labels.name }} wait for an operator'
+          summary: 'Transactions of {{ $labels.name }} wait for an operator: {{ $value }} now'
           description: 'althing tx list shows them. Remove the cause, then retry them.'
       - alert: AlthingTransactionsFailing
         expr: max by (cluster, name) (althing_transactions{state="failing"}) > 0
@@ -255,4 +255,4 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'One more failure stops all writes of {{ $labels.cluster }}'
-          description: 'Bring the missing nodes back, or replace them: althing member replace ID.'
+          description: 'Bring the missing nodes back, or replace them: althing member replace ID. On pbft, restore a backup instead.'

@@ -302,6 +302,14 @@ test.each<[string, readonly string[], RegExp]>([
   expect(code).not.toBe(0)
 })
 
+test('`service register` warns of an interval without a check, and registers', async () => {
+  const flags = ['--address', '127.0.0.1:1', '--ttl', '9s', '--interval', '1s']
+  expect(await runCommand(['service', 'register', 's', 'i', ...flags])).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('--interval is ignored without --check-http'),
+  })
+})
+
 describe('a path that begins with ~', () => {
   test('leads to the home folder, in an option, an argument, a file to read and a URL', async () => {
     const home = join(folder, 'home')

@@ -8,7 +8,7 @@ import { isSound, type ReplicaComparison } from '../../engines/cluster/replicas/
 import { storeOfGroup } from '../../engines/cluster/shards/shard-calls.ts'
 import { topicOfGroup } from '../../engines/cluster/topics/topic-calls.ts'
 import { durationMs } from '../arguments.ts'
-import type { MemberAnswer } from '../../node/diagnosis/member-answer.ts'
+import { type MemberAnswer, protocolAmong } from '../../node/diagnosis/member-answer.ts'
 import { askMembers } from './ask-members.ts'
 import { formatComparison } from './format-comparison.ts'
 import { openNodes } from './open-nodes.ts'
@@ -35,10 +35,15 @@ export function registerCheckReplicasCommand(check: Command): void {
 
 async function checkReplicas(options: CheckReplicasOptions): Promise<void> {
   const timeoutMs = durationMs('--timeout', options.timeout)
-  const comparisons = await withCluster(options, 'Comparing', async (world, url) =>
-    compareAll(world, await askMembers(world, url), options.group, timeoutMs),
-  )
-  await print(options.json, { groups: comparisons }, comparisons.map(formatComparison).join(''))
+  const { comparisons, protocol } = await withCluster(options, 'Comparing', async (world, url) => {
+    const members = await askMembers(world, url)
+    return {
+      comparisons: await compareAll(world, members, options.group, timeoutMs),
+      protocol: protocolAmong(members),
+    }
+  })
+  const text = comparisons.map((comparison) => formatComparison(comparison, protocol)).join('')
+  await print(options.json, { groups: comparisons }, text)
   if (!comparisons.every(isSound)) process.exitCode = 1
 }
 

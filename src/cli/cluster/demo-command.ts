@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
+import { counted } from '../../base/counted.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import { LocalCluster } from '../../node/local-cluster.ts'
@@ -90,7 +91,7 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
 
 /** Until the load ends, or the time is over. */
 async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<void> {
-  await withProgress(`Starting ${asked.nodes} nodes`, true, () => cluster.ready(readyTimeoutMs))
+  await withProgress(`Starting ${counted(asked.nodes, 'node')}`, true, () => cluster.ready(readyTimeoutMs))
   const wallUrl = await startWall(cluster, asked.agents)
   const agora = new AgoraProcesses(cluster)
   await withProgress(`Adding ${asked.agents} agents`, true, () => agora.populate(asked.agents))

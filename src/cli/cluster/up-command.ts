@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { counted } from '../../base/counted.ts'
 import { describeProtocol } from '../../node/diagnosis/member-answer.ts'
 import { LocalCluster } from '../../node/local-cluster.ts'
 import { quietWorld } from '../../node/open-engine.ts'
@@ -59,7 +60,7 @@ async function up(options: UpOptions): Promise<void> {
 }
 
 async function startUp(cluster: LocalCluster, options: UpOptions): Promise<void> {
-  await withProgress(`Starting ${cluster.places.length} nodes`, options.json !== true, () =>
+  await withProgress(`Starting ${counted(cluster.places.length, 'node')}`, options.json !== true, () =>
     cluster.ready(readyTimeoutMs),
   )
   const { url, consoleUrl, places, protocol } = cluster

@@ -109,5 +109,12 @@ function checkFrom(options: RegisterOptions): ActiveCheck | undefined {
   if (checkHttp !== undefined) return { http: checkHttp, ...schedule }
   if (checkTcp !== undefined) return { tcp: checkTcp, ...schedule }
   const [program, ...args] = checkScript ?? []
-  return program === undefined ? undefined : { script: [program, ...args], ...schedule }
+  if (program !== undefined) return { script: [program, ...args], ...schedule }
+  const idle = { '--interval': interval, '--timeout': timeout, '--remove-after': removeAfter }
+  for (const [flag, value] of Object.entries(idle))
+    if (value !== undefined)
+      process.stderr.write(
+        `althing: ${flag} is ignored without --check-http, --check-tcp or --check-script\n`,
+      )
+  return undefined
 }

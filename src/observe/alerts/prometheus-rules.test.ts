@@ -26,3 +26,8 @@ test.each([
 ])('%j', (condition, expression) => {
   expect(prometheusExpression({ name: 'Heat', summary: 'x', metric: 'heat', ...condition })).toBe(expression)
 })
+
+test('a rule that advises a new member says what to do on pbft, whose members are fixed', () => {
+  const lines = readFileSync(file, 'utf8').split('\n')
+  expect(lines.filter((line) => line.includes('member replace') && !line.includes('pbft'))).toEqual([])
+})

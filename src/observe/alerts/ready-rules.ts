@@ -28,7 +28,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'Copies of a group differ',
     advice:
-      'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID.',
+      'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.',
   },
   {
     name: 'AlthingTokenRefused',
@@ -61,7 +61,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '1m',
     summary: 'Node {instance} does not answer',
     advice:
-      'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID.',
+      'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID. On pbft, restore a backup instead.',
   },
   {
     name: 'AlthingNotReady',
@@ -175,7 +175,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'Node {node} found damaged or missing blocks on its disk',
     advice:
-      'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID.',
+      'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.',
   },
   {
     name: 'AlthingBlocksFillDisk',
@@ -294,7 +294,7 @@ export const readyRules: readonly AlertRule[] = [
     where: { state: 'parked' },
     by: ['name'],
     above: 0,
-    summary: '{value} transactions of {name} wait for an operator',
+    summary: 'Transactions of {name} wait for an operator: {value} now',
     advice: 'althing tx list shows them. Remove the cause, then retry them.',
   },
   {
