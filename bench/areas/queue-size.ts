@@ -2,6 +2,7 @@ import { open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import { formatTable } from '../../src/base/format-table.ts'
 import type { AreaResult } from '../report.ts'
+import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { rounded } from '../statistics.ts'
 
 const sizes = [1_000, 100_000, 1_000_000] as const
@@ -99,6 +100,5 @@ async function processorUs(run: () => Promise<unknown>): Promise<number> {
 }
 
 function memoryBytes(): number {
-  globalThis.gc?.()
-  return process.memoryUsage().heapUsed + process.memoryUsage().external
+  return heapMebibytesInUse() * 1024 * 1024 + process.memoryUsage().external
 }
