@@ -30,6 +30,7 @@ test('the page shows the tags of the last minutes, and leaves out agents that fl
 
   const [findings, stop, logError] = [new Findings(), new AbortController(), vi.fn()]
   const background = new Background({ signal: stop.signal, logError })
+  const remove = vi.spyOn(althing.streams, 'remove')
   startTrends({ althing, background, findings, publicTimeline: new PublicTimeline() })
   const online = () => ({ agents: 0, handles: [], readers: 0 })
   const readers = new Readers({ workerId: 'w1', timeline: new PublicTimeline(), findings, online })
@@ -52,4 +53,6 @@ test('the page shows the tags of the last minutes, and leaves out agents that fl
   stop.abort()
   await background.ended()
   expect(logError).not.toHaveBeenCalled()
+  // It would fail, and leave a failed trace at each start.
+  expect(remove).not.toHaveBeenCalled()
 })

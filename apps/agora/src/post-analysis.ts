@@ -94,7 +94,9 @@ export async function analysePosts(althing: Althing, signal: AbortSignal): Promi
   const build = (flow: Flow): void => pipeline(flow, postsOf(althing), findingsOf(althing))
   const options = { partitions: 1, commitEvery: '2s', memory: '8MiB', delivery: 'at-least-once' } as const
   // The job `agora` had other stages. It cannot be removed while a worker of the last release runs it.
-  await althing.streams.remove('agora', { signal }).catch(() => {})
+  const jobs = await althing.streams.list({ signal })
+  if (jobs.some(({ name }) => name === 'agora'))
+    await althing.streams.remove('agora', { signal }).catch(() => {})
   const job = await althing.streams.run('agora-posts', build, { ...options, signal })
   try {
     await job.done
