@@ -27,15 +27,13 @@ describe('error codes', () => {
     expect([...sections().keys()].toSorted()).toEqual([...codes].toSorted())
   })
 
-  test('each section says whether the same call may be tried again, as the table of codes does', () => {
-    for (const [code, text] of sections()) {
-      const stated = /^Retryable: (yes|no)\.$/m.exec(text)?.[1]
-      expect(stated, code).toBe(errorCodes[code as ErrorCode].retryable ? 'yes' : 'no')
-    }
+  test('the page names the codes that may be tried again, as the table of codes does', () => {
+    const stated = /^\| `retryable` \|.*: (.*) \|$/m.exec(page)?.[1]?.replaceAll('`', '').split(', ')
+    expect(stated?.toSorted()).toEqual(codes.filter((code) => errorCodes[code].retryable).toSorted())
   })
 
-  test('each section tells the reader what to do', () => {
-    for (const [code, text] of sections()) expect(text, code).toMatch(/^What to do: .{20,}/m)
+  test('each section says what happened, and then what to do', () => {
+    for (const [code, text] of sections()) expect(text, code).toMatch(/^.{20,}\n\n.{20,}$/)
   })
 
   test('an error keeps code, outcome, details and retryable when it crosses a process', () => {

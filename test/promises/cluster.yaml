@@ -125,7 +125,6 @@ docs/blocks/disk-format.md:
 docs/blocks/access.md:
   limits:
     '8 to 1,024 bytes': 'src/access/passwords.test.ts: too short or too long is refused'
-    'up to four secrets': 'src/contracts/secret-text.ts: secretsMax = 4'
     '100,000 each': 'src/access/access-calls.ts: recordsMax = 100_000'
     '5 are free; then a wait of 0.5 s': 'src/access/login-guard.test.ts: has five tries, then waits'
     'at a node | 1,000': 'src/node/http/access/login-sessions.test.ts: is one of a thousand of all'
@@ -133,6 +132,9 @@ docs/blocks/access.md:
     'for 12 hours': 'src/node/http/access/login-sessions.test.ts: ends by itself after twelve hours'
     '16 MiB a file, and 8 older files': 'src/access/audit-log.test.ts: puts full files aside'
     '10 refusals a second': 'src/access/audit-log.test.ts: counts refusals past ten a second'
+docs/blocks/secured-connections.md:
+  limits:
+    'up to four secrets': 'src/contracts/secret-text.ts: secretsMax = 4'
 docs/blocks/failure-behaviour.md:
   limits:
     'less than `maxStall` (30 s)': 'test/processes/blocked-application.test.ts: hangs for longer than the maximum stall'

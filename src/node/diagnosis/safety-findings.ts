@@ -47,7 +47,7 @@ function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Findi
     if (leftMs >= certificateMsWarning)
       return ok('certificates', `${name} holds for ${formatDurationMs(leftMs)}`, about)
     const advice =
-      'replace the file with a renewed one. New connections use it without a restart (docs/blocks/access.md)'
+      'replace the file with a renewed one. New connections use it without a restart (docs/blocks/secured-connections.md)'
     if (leftMs <= 0) {
       const message = `${name} ended ${formatDurationMs(-leftMs)} ago: new connections fail`
       return problem('certificates', message, advice, about)
@@ -62,7 +62,7 @@ function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
   return (status?.vitals?.unreadableCertificates ?? []).map(({ file, problem: why }) => {
     const message = `the certificate ${file} of node ${id} cannot be used: ${why}. The earlier one stays in use until it ends`
     const advice =
-      'replace it with a complete file that the node may read. Otherwise the node cannot restart (docs/blocks/access.md)'
+      'replace it with a complete file that the node may read. Otherwise the node cannot restart (docs/blocks/secured-connections.md)'
     return problem('certificates', message, advice, { node: id, subject: file })
   })
 }
