@@ -55,7 +55,6 @@ const ofLiars = {
   '--liars <number>': 'members that lie (default: none, or as many as are tolerated)',
 } as const
 const ofShards = {
-  '--seconds <number>': 'virtual seconds under faults (default: drawn of 5 to 12)',
   '--replication <style>': `${replications.join(', ')} (default: drawn)`,
   '--by <division>': `${divisions.join(', ')} (default: drawn)`,
 } as const
@@ -93,7 +92,10 @@ export function registerSimCommand(program: Command, terminal: SimTerminal = pro
     })
   }
   add('store', 'simulate clusters, one run for each seed', ofStore)
-  add('shards', 'simulate a sharded store with its users and an operator, one run for each seed', ofShards)
+  add('shards', 'simulate a sharded store with its users and an operator, one run for each seed', {
+    ...ofShards,
+    '--seconds <number>': 'virtual seconds under faults (default: drawn of 5 to 12)',
+  })
   for (const protocol of consensusProtocols)
     add(protocol, `simulate the machines of ${protocol} alone, one run for each seed`, {
       ...ofConsensus,
