@@ -7,17 +7,19 @@ import { dnsTargets } from './targets/dns-targets.ts'
 import { etcdTargets } from './targets/etcd-targets.ts'
 import { fileTargets } from './targets/file-targets.ts'
 import { httpTargets } from './targets/http-targets.ts'
+import { kafkaTarget } from './targets/kafka-target.ts'
 import { messageTargets } from './targets/message-targets.ts'
 import { partitionTargets } from './targets/partition-targets.ts'
 import { s3Targets } from './targets/s3-targets.ts'
 import { shardTargets } from './targets/shard-targets.ts'
+import { storedTargets } from './targets/stored-targets.ts'
 import { streamTargets } from './targets/stream-targets.ts'
 import { textTargets } from './targets/text-targets.ts'
 import { wireTargets } from './targets/wire-targets.ts'
 import { zooKeeperTargets } from './targets/zookeeper-targets.ts'
 
 const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>> = {
-  wire: () => [
+  wire: async () => [
     ...wireTargets(),
     ...dnsTargets(),
     ...partitionTargets(),
@@ -31,6 +33,8 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...etcdTargets(),
     ...zooKeeperTargets(),
     ...messageTargets(),
+    ...storedTargets(),
+    await kafkaTarget(),
   ],
   log: logTargets,
   snapshot: snapshotTargets,

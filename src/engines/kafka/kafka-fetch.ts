@@ -7,6 +7,9 @@ import type { KafkaLink } from './kafka-link.ts'
 /** Offset and length of a batch; its length counts from there. */
 const batchHeadBytes = 12
 const magicAt = 16
+/** The checksum covers all that follows it. */
+const checksumAt = 17
+const emptyBatchBytes = 61
 const readCommitted = 1
 
 interface Fetched {
@@ -33,7 +36,7 @@ export async function fetchRecords(
   if (fetched === undefined) throw refusal('overloaded', 'Kafka throttles this client')
   if (fetched.errorCode !== 0) throw brokerError(fetched.errorCode, library)
   const batches: DecodedBatch[] = []
-  for (const bytes of wholeBatches(fetched.batches))
+  for (const bytes of wholeBatches(fetched.batches, library))
     batches.push(await library.decodeBatch(new library.Decoder(bytes)))
   const last = batches.at(-1)
   return {
@@ -53,21 +56,29 @@ function decodeFetch(decoder: Decoder): Fetched | undefined {
   const errorCode = decoder.readInt16()
   const highWatermark = Number(decoder.readInt64().toString())
   decoder.readInt64()
-  const aborted = decoder.readArray((each) => ({
-    producerId: each.readInt64().toString(),
-    firstOffset: Number(each.readInt64().toString()),
-  }))
+  // The library's `readArray` would allocate whatever length the bytes claim.
+  const aborted = []
+  for (let left = decoder.readInt32(); left > 0; left--)
+    aborted.push({
+      producerId: decoder.readInt64().toString(),
+      firstOffset: Number(decoder.readInt64().toString()),
+    })
   decoder.readInt32()
   return { errorCode, highWatermark, aborted, batches: decoder.readAll() }
 }
 
-/** A broker cuts the last batch off where the bytes are used up. */
-function* wholeBatches(bytes: Buffer): Generator<Buffer> {
+/** A broker cuts the last batch off where the bytes are used up. The library checks no checksum, and a damaged count can keep it busy until memory runs out. */
+function* wholeBatches(bytes: Buffer, { crc32c }: KafkaLibrary): Generator<Buffer> {
   for (let at = 0; at + magicAt < bytes.length; ) {
     const end = at + batchHeadBytes + bytes.readInt32BE(at + 8)
     if (end > bytes.length) return
     if (bytes[at + magicAt] !== 2)
       throw refusal('incompatible-peer', 'the topic has records in a format from before Kafka 0.11')
+    const isWhole =
+      end - at >= emptyBatchBytes &&
+      bytes.readUInt32BE(at + checksumAt) === crc32c(bytes.subarray(at + checksumAt + 4, end))
+    if (!isWhole)
+      throw refusal('corrupt', `Kafka's batch at offset ${bytes.readBigInt64BE(at)} fails its checksum`)
     yield bytes.subarray(at, end)
     at = end
   }

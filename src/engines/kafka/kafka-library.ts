@@ -28,7 +28,6 @@ export interface Decoder {
   readInt32(): number
   readInt64(): { toString(): string }
   readString(): string | null
-  readArray<T>(read: (decoder: Decoder) => T): T[]
   readAll(): Buffer
 }
 
@@ -59,6 +58,7 @@ export interface KafkaLibrary {
   readonly errors: { readonly errorCodes: readonly { readonly code: number; readonly message: string }[] }
   readonly fetchRequest: (fields: object) => unknown
   readonly decodeBatch: (decoder: Decoder) => Promise<DecodedBatch>
+  readonly crc32c: (bytes: Buffer) => number
 }
 
 /** Each by its full name, so that bundlers find it. They have no types. */
@@ -73,6 +73,7 @@ const modules: Readonly<Record<keyof KafkaLibrary, () => Promise<{ readonly defa
   errors: () => import('kafkajs/src/protocol/error.js' as string),
   fetchRequest: () => import('kafkajs/src/protocol/requests/fetch/v4/request.js' as string),
   decodeBatch: () => import('kafkajs/src/protocol/recordBatch/v0/decoder.js' as string),
+  crc32c: () => import('kafkajs/src/protocol/recordBatch/crc32C/crc32C.js' as string),
 }
 
 /** Rejects with `not-found` and how to install the package. */
