@@ -60,7 +60,8 @@ export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
     await leadership.resign()
   },
   async latches({ latches }, name, signal) {
-    await latches.create(name, 1, { keepFor: '5m' })
+    // Each new leader starts a lease anew. One that is longer than the calm between faults would never end.
+    await latches.create(name, 1, { keepFor: '20s' })
     await Promise.all([latches.wait(name, { signal }), latches.countDown(name)])
   },
   async shards({ shards }, _name, signal) {

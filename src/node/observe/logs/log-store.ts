@@ -53,7 +53,8 @@ export class LogStore {
 
   add(lines: readonly LogLine[]): void {
     const cameMs = this.#options.clock.monotonicMs()
-    for (const line of lines) {
+    // A string that was cut from a longer text keeps all of that in memory, uncounted. A copy does not.
+    for (const line of structuredClone(lines)) {
       const bytes = bytesOf(line)
       this.#lines.push({ line, cameMs, bytes })
       this.#bytes += bytes

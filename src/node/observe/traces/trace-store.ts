@@ -74,7 +74,8 @@ export class TraceStore {
 
   /** A span that comes again is kept once. */
   add(spans: readonly Span[]): void {
-    for (const span of spans) this.#add(span)
+    // A string that was cut from a message or a longer text keeps all of that in memory, uncounted. A copy does not.
+    for (const span of structuredClone(spans)) this.#add(span)
     this.#makeRoom()
   }
 
