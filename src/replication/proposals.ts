@@ -3,6 +3,7 @@ import { IndexWindow } from '../base/index-window.ts'
 import { AlthingError, withOutcome, refusal } from '../contracts/errors.ts'
 import type { MachineEffect } from '../protocols/machine.ts'
 import type { Entry, NodeId } from '../protocols/raft/types.ts'
+import { fitToKeep } from './fit-to-keep.ts'
 
 export type ProposalResult =
   | { readonly ok: true; readonly reply: unknown; readonly index: number }
@@ -58,7 +59,7 @@ export class Proposals {
     this.#waiting = []
     this.#waitingBytes = 0
     this.#batches.set(id, proposals)
-    return proposals.map(({ data }) => data)
+    return fitToKeep(proposals.map(({ data }) => data))
   }
 
   appended(id: number, firstIndex: number, term: number, count: number): void {

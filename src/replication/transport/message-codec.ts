@@ -3,6 +3,7 @@ import { AlthingError } from '../../contracts/errors.ts'
 import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
 import type { Entry, Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
 import { decodeEntry, encodeEntry, encodedEntryBytes } from '../entry-codec.ts'
+import { fitToKeep } from '../fit-to-keep.ts'
 import { type GroupId, isGroupId } from '../group-id.ts'
 
 /**
@@ -174,7 +175,7 @@ class FieldReader {
   bytes(): Uint8Array {
     const value = this.#items[this.#next++]
     if (!(value instanceof Uint8Array)) throw new Error('not bytes')
-    return value
+    return fitToKeep([value])[0] as Uint8Array
   }
 
   array(): readonly unknown[] {
@@ -184,10 +185,11 @@ class FieldReader {
   }
 
   entries(): Entry[] {
-    const entries = this.array().map((item) => {
+    const items = this.array().map((item) => {
       if (!(item instanceof Uint8Array)) throw new Error('an entry is not bytes')
-      return decodeEntry(item)
+      return item
     })
+    const entries = fitToKeep(items).map(decodeEntry)
     for (let i = 1; i < entries.length; i++) {
       if (entries[i]?.index !== (entries[i - 1] as Entry).index + 1)
         throw new Error('entries are not consecutive')
