@@ -14,6 +14,7 @@ import { failure, stillThere } from './job-end.ts'
 import {
   type ActiveRecord,
   activeRecord,
+  type DoneHeader,
   headerOf,
   type JobFailure,
   type JobHeader,
@@ -221,7 +222,10 @@ export class DispatcherTerm {
       if (!this.#plan.hasWorker(worker)) lost.add(id)
     })
     await each('repeats', (id, kv) => this.#repeats.set(id, kv))
-    await each('done', (id, { value }) => this.#done.add(id, headerOf(value)))
+    // The store lists them by id, but they must leave in the order in which they ended.
+    const done: { id: string; header: DoneHeader; endedAt: number }[] = []
+    await each('done', (id, kv) => done.push({ id, header: headerOf(kv.value), endedAt: kv.modRevision }))
+    for (const { id, header } of done.sort((a, b) => a.endedAt - b.endedAt)) this.#done.add(id, header)
     for (const id of lost) void this.#takeBack(id)
     this.#linkDependencies()
     return revision

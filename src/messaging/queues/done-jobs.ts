@@ -2,13 +2,17 @@ import type { ByteString } from '../../base/bytes.ts'
 import type { DoneHeader } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 
+interface Kept {
+  readonly untilMs: number
+  readonly uniqueUntilMs: number
+}
+
 /** The ended jobs that the store remembers, in the order in which they ended: which of them can go. */
 export class DoneJobs {
   readonly #keys: QueueKeys
-  /** Until when each is kept, by its id. */
-  readonly #results = new Map<string, number>()
-  /** Kept for their ids, whatever their number. */
-  readonly #unique = new Map<string, number>()
+  readonly #results = new Map<string, Kept>()
+  /** Kept whatever their number while their ids are refused. In a line of their own, so that they hold up no others. */
+  readonly #unique = new Map<string, Kept>()
 
   constructor(keys: QueueKeys) {
     this.#keys = keys
@@ -19,18 +23,18 @@ export class DoneJobs {
     this.#unique.delete(id)
     this.#results.delete(id)
     const line = uniqueUntilMs > atMs ? this.#unique : this.#results
-    line.set(id, untilMs)
+    line.set(id, { untilMs, uniqueUntilMs })
   }
 
   takeOld(nowMs: number, most: number): readonly ByteString[] {
-    const old = [...takeOld(this.#results, nowMs, most), ...takeOld(this.#unique, nowMs, Infinity)]
+    const old = [...takeOld(this.#results, nowMs, most), ...takeOld(this.#unique, nowMs, most)]
     return old.map((id) => this.#keys.of('done', id))
   }
 }
 
-function* takeOld(line: Map<string, number>, nowMs: number, most: number): Generator<string> {
-  for (const [id, untilMs] of line) {
-    if (line.size <= most && untilMs > nowMs) return
+function* takeOld(line: Map<string, Kept>, nowMs: number, most: number): Generator<string> {
+  for (const [id, { untilMs, uniqueUntilMs }] of line) {
+    if (uniqueUntilMs > nowMs || (line.size <= most && untilMs > nowMs)) return
     line.delete(id)
     yield id
   }
