@@ -4,6 +4,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
+import { withCheapSpreads } from './cheap-spreads.mjs'
 import { filesBelow, inTree } from './tree.mjs'
 
 const { exports: ownExports, peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
@@ -70,6 +71,15 @@ const optionalImports = {
     ),
 }
 
+/** As the last step: the bundler would remove what it adds. */
+const cheapSpreads = {
+  name: 'cheap-spreads',
+  generateBundle: (_, files) => {
+    for (const file of Object.values(files))
+      if (file.type === 'chunk') file.code = withCheapSpreads(file.code)
+  },
+}
+
 /** The modules that `root` imports, and those that these import, but not what they load later. */
 function neededBy(root, graph) {
   const needed = new Set()
@@ -126,7 +136,7 @@ const graph = await rolldown({
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
-  plugins: [lateRequires, ownUrls, optionalImports],
+  plugins: [lateRequires, ownUrls, optionalImports, cheapSpreads],
 })
 const { output } = await graph.write({
   dir: inTree('dist'),

@@ -25,6 +25,8 @@ const unitNames: Readonly<Record<string, RegExp>> = {
 }
 
 const part = /(\d+(?:\.\d+)?|\.\d+) ?([a-z]+) ?/gi
+/** Nearly all texts are like `'30s'`, and many come with every call. */
+const shortForm = /^(\d{1,6})(ms|[smhdw])$/
 
 /**
  * Milliseconds of `duration`; `undefined` when it is neither a finite number >= 0 nor a text of the stated form. Of several units the longer comes first,
@@ -33,6 +35,8 @@ const part = /(\d+(?:\.\d+)?|\.\d+) ?([a-z]+) ?/gi
 export function parseDurationMs(duration: Duration): number | undefined {
   if (typeof duration === 'number') return Number.isFinite(duration) && duration >= 0 ? duration : undefined
   if (typeof duration !== 'string') return undefined
+  const short = shortForm.exec(duration)
+  if (short !== null) return Number(short[1]) * (unitMs[short[2] as string] as number)
   const text = duration.trim()
   const parts = [...text.matchAll(part)]
   if (text === '' || parts.map(([all]) => all).join('') !== text) return undefined
