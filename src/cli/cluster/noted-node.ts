@@ -1,6 +1,7 @@
 import { asAlthingError } from '../../contracts/errors.ts'
 import { alreadyRuns, writeNote } from '../../node/cluster-note.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../node/node-server.ts'
+import { leaveRoomForBuffers } from '../../world/heap-room.ts'
 
 /** Starts a node that leaves word in its folder of where it listens. Rejects with `conflict`, saying where, when one runs there already. */
 export async function startNotedNode(options: NodeServerOptions): Promise<NodeServer> {
@@ -8,6 +9,7 @@ export async function startNotedNode(options: NodeServerOptions): Promise<NodeSe
   const server = await startNodeServer(options).catch((error: unknown) => {
     throw alreadyRuns(dataFolder, error)
   })
+  leaveRoomForBuffers()
   const { id, address } = server.node
   const http = { http: server.httpAddress }
   try {

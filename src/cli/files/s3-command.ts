@@ -7,6 +7,7 @@ import { certificateFiles, durationMs } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
+import { leaveRoomForBuffers } from '../../world/heap-room.ts'
 
 const takes = {
   '--url <url>':
@@ -55,6 +56,7 @@ async function runS3(options: Typed<typeof takes>): Promise<void> {
     const endpoint = await namingOptions({ '--listen': listen }, () =>
       S3Endpoint.start(althing, { url, blobs, listen, keysFile, tls, abortUploadsAfterMs }),
     )
+    leaveRoomForBuffers()
     const stopped = untilStopped()
     process.stdout.write(`${JSON.stringify({ event: 'listening', address: endpoint.address })}\n`)
     await stopped

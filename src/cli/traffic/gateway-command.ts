@@ -14,6 +14,7 @@ import { registerOperation } from '../operation-commands.ts'
 import { readTextFile } from '../read-input.ts'
 import { commandWorld, targetUrl } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
+import { leaveRoomForBuffers } from '../../world/heap-room.ts'
 
 const takes = {
   '--url <url>':
@@ -66,6 +67,7 @@ async function runGateway(options: Options): Promise<void> {
   } = await namingOptions({ '--listen': listen, '--admin': admin }, async () =>
     startGatewayServer({ ...server, url: await targetUrl(commandWorld(), options) }),
   )
+  leaveRoomForBuffers()
   const started = { event: 'listening', address: gateway.address, service, config, admin: adminAddress }
   process.stdout.write(`${JSON.stringify(started)}\n`)
   await untilStopped()

@@ -6,6 +6,7 @@ import {
   refusal,
 } from '../../contracts/errors.ts'
 import type { ByteString } from '../../base/bytes.ts'
+import { flattened } from '../../base/flattened.ts'
 import type { Store } from '../../contracts/store.ts'
 import { WaitLimit, abortedError, pause, untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
@@ -138,7 +139,10 @@ export class LockQueue {
     const reads = request.lines.map(entryReads)
     const reply = await store.txn({
       compare: keys.map((key) => ({ target: 'createRevision', key, op: '=', value: 0 })),
-      then: [...reads.flat(), ...keys.map((key) => ({ op: 'put', key, value, lease: lease.id }) as const)],
+      then: [
+        ...flattened(reads, (each) => each),
+        ...keys.map((key) => ({ op: 'put', key, value, lease: lease.id }) as const),
+      ],
     })
     if (!reply.succeeded) {
       throw refusal('internal', 'a random key of a lock exists already')

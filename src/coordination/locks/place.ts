@@ -1,4 +1,5 @@
 import type { KeySpan } from '../../base/bytes.ts'
+import { flattened } from '../../base/flattened.ts'
 import type { KeyValue, Operation, OperationReply, Store, TxnReply } from '../../contracts/store.ts'
 import type { Fence } from '../fencing.ts'
 import { byCreation, readWholeRange } from '../range-pages.ts'
@@ -25,7 +26,7 @@ export function entryView(line: Line, replies: readonly OperationReply[]): LineV
   const found = replies as readonly Found[]
   const parties = found.slice(0, line.ahead.length)
   return {
-    before: byCreation(parties.flatMap(({ kvs }) => kvs)),
+    before: byCreation(flattened(parties, ({ kvs }) => kvs)),
     hasAllBefore: parties.every(({ more }) => !more),
     counts: parties.map(({ count }) => count),
     later: [],

@@ -1,3 +1,4 @@
+import { flattened } from '../../base/flattened.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { Compare, Operation, Store } from '../../contracts/store.ts'
@@ -84,8 +85,8 @@ export class SharedWrites {
     this.#inFlight += 1
     try {
       const { succeeded, revision } = await this.#store.txn({
-        compare: group.flatMap(({ compare }) => compare),
-        then: group.flatMap(({ then }) => then),
+        compare: flattened(group, ({ compare }) => compare),
+        then: flattened(group, ({ then }) => then),
       })
       const writtenAt = succeeded ? revision : undefined
       if (succeeded || group.length === 1) for (const { isWritten } of group) isWritten.resolve(writtenAt)
