@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { withCheapSpreads } from './cheap-spreads.mjs'
 
@@ -10,6 +11,6 @@ test('only objects that begin with a spread and go on are changed', () => {
 })
 
 test('a member named __proto__ stays a member', () => {
-  const copy = new Function('a', `return ${withCheapSpreads('({ ...a, b: 1 })')}`)
+  const copy = runInNewContext(withCheapSpreads('(a) => ({ ...a, b: 1 })'))
   expect(JSON.stringify(copy(JSON.parse('{"__proto__":{"c":2}}')))).toBe('{"__proto__":{"c":2},"b":1}')
 })

@@ -1,5 +1,8 @@
 /** The first `bytesMax` bytes of a body. The rest is cancelled, which frees its connection. */
-export async function readStart(body: ReadableStream<Uint8Array> | null, bytesMax: number): Promise<Buffer> {
+export async function readStart(
+  body: ReadableStream<Uint8Array> | null,
+  bytesMax: number,
+): Promise<Buffer<ArrayBuffer>> {
   const chunks: Uint8Array[] = []
   let length = 0
   for await (const chunk of body ?? []) {

@@ -14,8 +14,8 @@ export function growthPercent(heapBytes: number): number {
 export function leaveRoomForBuffers(): void {
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return
   new PerformanceObserver((list) => {
-    const kinds = list.getEntries().map(({ detail }) => (detail as NodeGCPerformanceDetail).kind)
-    if (!kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) return
+    const collections = list.getEntries() as { detail?: NodeGCPerformanceDetail }[]
+    if (!collections.some(({ detail }) => detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) return
     setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size)}`)
   }).observe({ entryTypes: ['gc'] })
 }
