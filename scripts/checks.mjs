@@ -26,13 +26,13 @@ async function checkTypes() {
   const projects = ['.', 'console', 'apps/agora/page', 'site', 'site/client'].filter((folder) =>
     existsSync(inTree(folder, 'tsconfig.json')),
   )
-  let output = ''
+  const all = { code: 0, output: '' }
   for (const project of projects) {
-    const result = await capture(process.execPath, [tsc, '--noEmit', '-p', project])
-    output += result.output
-    if (result.code !== 0) return { code: result.code, output }
+    const { code, output } = await capture(process.execPath, [tsc, '--noEmit', '-p', project])
+    all.output += output
+    all.code ||= code
   }
-  return { code: 0, output }
+  return all
 }
 
 /** Packs as for publication, and judges the archive as its users' resolvers will see it. Needs a build. */
