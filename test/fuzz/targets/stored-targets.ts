@@ -1,5 +1,10 @@
 // Records that a store or a disk gives back: another version, an operator or damage may have changed them.
 import type { KeyValue } from '../../../src/contracts/store.ts'
+import {
+  decodeHistoryEntry,
+  decodeRecord,
+  emptyVersion,
+} from '../../../src/coordination/config/config-record.ts'
 import { decodeState } from '../../../src/coordination/cron/cron-keys.ts'
 import { decodeInstanceEntry } from '../../../src/coordination/discovery/instance-entry.ts'
 import { decodeLockEntry } from '../../../src/coordination/locks/lock-entry.ts'
@@ -37,9 +42,22 @@ function jsonTargets(): FuzzTarget[] {
   }
   const instance = { address: 'a:1', weight: 100, state: 'up', health: { state: 'healthy' }, check }
   const schedule = { definition: { everyMs: 2_000 }, decidedUntilMs: 1e12, waiting: [], running: [] }
+  const values = {
+    limit: { value: [20] },
+    password: { secret: { key: 'k1', dataKey: 'AA==', data: 'AA==' } },
+  }
+  const version = { ...emptyVersion, version: 1, values, instances: { web: values } }
+  const config = {
+    lineage: 'l',
+    latest: 2,
+    stable: version,
+    staged: { version, rule: { share: 10 }, steps: [] },
+  }
   const records: readonly (readonly [string, object, (input: Buffer) => unknown])[] = [
     ['instance-entry', instance, decodeInstanceEntry],
     ['cron-state', schedule, (input) => decodeState(stored(input))],
+    ['config-record', config, (input) => decodeRecord('k', input)],
+    ['config-history', { ...version, steps: [] }, (input) => decodeHistoryEntry('k', input)],
     ['lock-entry', { ttlMs: 10_000, queuedAtMs: 1e12 }, decodeLockEntry],
     ['directory-counter', { bytes: 300, names: 2 }, decodeCounter],
     ['worker-mark', { until: 1e12, token: 7, nonce: 'n' }, (input) => decodeMark(stored(input))],
