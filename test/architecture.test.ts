@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { importCycles } from './architecture/cycles.ts'
 import { forbiddenUses } from './architecture/forbidden.ts'
-import { countByFile, linesMax, longFunctions } from './architecture/function-length.ts'
+import { linesMax, longFunctions } from './architecture/function-length.ts'
 import { appViolations, barrelViolations, consoleViolations, layerViolations } from './architecture/layers.ts'
-import allowedLongFunctions from './architecture/long-functions.json' with { type: 'json' }
 import { nameViolations } from './architecture/names.ts'
 import { publicFolders } from './architecture/public-folders.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
@@ -52,23 +51,13 @@ describe('the architecture', () => {
     expect(repeatedExpectations(all)).toEqual([])
   })
 
-  test('long functions become fewer, never more', () => {
+  test('no function is too long', () => {
     const found = longFunctions([...library, ...apps, ...webConsole])
-    const allowed: Readonly<Record<string, number>> = allowedLongFunctions
-    const counts = countByFile(found)
-    const tooMany = found.filter(({ file }) => (counts[file] ?? 0) > (allowed[file] ?? 0))
     expect(
-      tooMany.map(
+      found.map(
         ({ file, name, line, lines }) =>
           `${file}:${line} ${name} has ${lines} lines, over ${linesMax}. Keep the branching in it and move each step into a ` +
           'function of its own, named for what it decides or does',
-      ),
-    ).toEqual([])
-    const slack = Object.entries(allowed).filter(([file, count]) => (counts[file] ?? 0) < count)
-    expect(
-      slack.map(
-        ([file, count]) =>
-          `${file} has ${counts[file] ?? 0} long functions now: lower its ${count} in test/architecture/long-functions.json`,
       ),
     ).toEqual([])
   })

@@ -25,13 +25,6 @@ export function longFunctions(files: readonly SourceFile[]): LongFunction[] {
   return found
 }
 
-/** How many functions over the bound each file has. */
-export function countByFile(functions: readonly LongFunction[]): Record<string, number> {
-  const counts: Record<string, number> = {}
-  for (const { file } of functions) counts[file] = (counts[file] ?? 0) + 1
-  return counts
-}
-
 function nameOf(node: ts.SignatureDeclaration): string {
   if (node.name !== undefined) return node.name.getText()
   if (ts.isConstructorDeclaration(node)) return 'constructor'
