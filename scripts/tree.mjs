@@ -19,6 +19,7 @@ const buildInputs = [
   'tsconfig.build.json',
   'scripts/build.mjs',
   'scripts/bundle.mjs',
+  'scripts/cheap-spreads.mjs',
 ]
 
 /** All files below `folder` (or `folder` itself when it is a file), as paths relative to the root. */
