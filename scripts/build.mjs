@@ -48,7 +48,6 @@ async function buildModules() {
 }
 
 async function buildPage(folder) {
-  if (!existsSync(inTree(folder, 'vite.config.ts'))) return
   const options = ['--config', `${folder}/vite.config.ts`, '--logLevel', 'warn']
   await run(`Building ${folder}`, 'node_modules/vite/bin/vite.js', ['build', ...options])
 }
@@ -61,6 +60,5 @@ await Promise.all([
   buildPage('console/lab'),
   buildPage('apps/agora/wall'),
 ])
-const main = inTree('dist', 'src', 'cli', 'main.js')
-if (existsSync(main)) chmodSync(main, 0o755)
+chmodSync(inTree('dist', 'src', 'cli', 'main.js'), 0o755)
 writeFileSync(buildStamp, `${startedMs.toISOString()}\n`)

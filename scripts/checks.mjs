@@ -1,5 +1,5 @@
 // The checks that only read, the quickest first. `npm run verify` runs all of them; `npm test` runs them among its parts.
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { writeDeclarations } from './declarations.mjs'
@@ -23,9 +23,7 @@ export const checks = [
 
 /** What runs in the browser has projects of its own. */
 async function checkTypes() {
-  const projects = ['.', 'console', 'apps/agora/page', 'site', 'site/client'].filter((folder) =>
-    existsSync(inTree(folder, 'tsconfig.json')),
-  )
+  const projects = ['.', 'console', 'apps/agora/page', 'site', 'site/client']
   const all = { code: 0, output: '' }
   for (const project of projects) {
     const { code, output } = await capture(process.execPath, [tsc, '--noEmit', '-p', project])

@@ -52,7 +52,7 @@ export const proxies = [
   { command: 'haproxy', debianPackage: 'haproxy', for: 'HAProxy, beside the gateway in benchmarks' },
 ]
 
-export function isOnPath(command) {
+function isOnPath(command) {
   return (process.env.PATH ?? '').split(path.delimiter).some((folder) => {
     try {
       accessSync(path.join(folder, command), constants.X_OK)

@@ -5,9 +5,9 @@ import { programs, provide } from './servers.mjs'
 import { suites } from './suites.mjs'
 
 const [name, ...rest] = process.argv.slice(2)
-const suite = suites().find((each) => each.name === name)
+const suite = suites.find((each) => each.name === name)
 if (suite === undefined) {
-  const names = suites().map((each) => each.name)
+  const names = suites.map((each) => each.name)
   process.stderr.write(`There is no suite ${name}. There are: ${names.join(', ')}\n`)
   process.exit(1)
 }

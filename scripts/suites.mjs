@@ -1,5 +1,4 @@
 // The vitest suites, in the order of their cost. `npm run test:NAME` runs one of them.
-import { filesBelow } from './tree.mjs'
 
 const oneAtATime = ['--no-file-parallelism']
 /** On two cores vitest would run one file at a time; these wait for much of their time, or are many. */
@@ -18,11 +17,10 @@ const only = (suite, files, leavesOut, more = twoAtATime) => ({
  * `quick` is what `npm test` runs of a suite unless `CI=true`: other arguments, and what they leave out. A suite without it is
  * left out.
  */
-const all = [
+export const suites = [
   {
     name: 'unit',
     args: ['--project', 'unit', ...twoAtATime],
-    holds: () => true,
     quick: {
       args: ['--project', 'unit-light', ...twoAtATime],
       leavesOut: 'seeds and random inputs by the thousand, and the slowest files',
@@ -31,7 +29,6 @@ const all = [
   {
     name: 'conformance',
     args: ['--project', 'conformance', ...twoAtATime],
-    holds: below('test/conformance', '.test.ts'),
     quick: only(
       'conformance',
       ['local', 'cluster', 'etcd', 'nats', 'postgres', 'redis'],
@@ -42,12 +39,10 @@ const all = [
   {
     name: 'recipes',
     args: ['--project', 'recipes', ...twoAtATime],
-    holds: below('test/recipes', '.test.ts'),
   },
   {
     name: 'simulation',
     args: ['--project', 'simulation', ...twoAtATime],
-    holds: below('test/simulation', '.test.ts'),
     quick: only('simulation', ['recipes'], 'all but one pass over each block on the embedded engine', [
       '-t',
       'keeps what it promises.* engine .?local',
@@ -56,18 +51,15 @@ const all = [
   {
     name: 'processes',
     args: ['--project', 'processes', ...twoAtATime],
-    holds: (file) => below('test/processes', '.test.ts')(file) || below('bench', '.processes.test.ts')(file),
     quick: only('processes', ['command-line', 'discovery'], 'all but the command and discovery'),
   },
   {
     name: 'installed',
     args: ['--project', 'installed'],
-    holds: below('test/installed', '.test.ts'),
   },
   {
     name: 'browser',
     args: ['--project', 'browser', ...oneAtATime],
-    holds: below('test/browser', '.test.ts'),
     quick: only('browser', ['sign-in'], 'all but signing in'),
   },
 ]
@@ -75,25 +67,19 @@ const all = [
 /** The programs of servers.mjs that the quick run uses. It installs no others. */
 export const quickPrograms = ['etcd', 'nats-server', 'postgres', 'redis-server', 'chromium']
 
-/** Those that have a test. */
-export function suites() {
-  const files = [...filesBelow('test'), ...filesBelow('bench')]
-  return all.filter((suite) => suite.name === 'unit' || files.some(suite.holds))
-}
-
 /**
  * The order of a whole run. The suites of one group in `front` run at the same time: they have one worker each, or mostly wait for servers
  * and for leases to end. Those `behind` run in virtual time, so they can make do with the processor time that the others leave.
  */
 export function wholeRun() {
-  const named = (...names) => suites().filter(({ name }) => names.includes(name))
+  const named = (...names) => suites.filter(({ name }) => names.includes(name))
   const ofUnit = (name, project) => ({ name, args: ['--project', project, ...twoAtATime] })
   const together = [
     ['installed', 'browser'],
     ['conformance', 'recipes'],
   ]
   const placed = ['unit', 'simulation', ...together.flat()]
-  const alone = suites().filter(({ name }) => !placed.includes(name))
+  const alone = suites.filter(({ name }) => !placed.includes(name))
   return {
     front: [
       [ofUnit('unit', 'unit-rest')],
@@ -102,8 +88,4 @@ export function wholeRun() {
     ],
     behind: [ofUnit('unit, seeds', 'unit-seeds'), ...named('simulation')],
   }
-}
-
-function below(folder, ending) {
-  return (file) => file.startsWith(`${folder}/`) && file.endsWith(ending)
 }

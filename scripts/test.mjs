@@ -104,7 +104,7 @@ function counted(file, code, output) {
 
 /** What it leaves out is said at the end. */
 async function quickSuites() {
-  for (const { name, quick } of suites()) {
+  for (const { name, quick } of suites) {
     notTested.push(`${name}: ${quick?.leavesOut ?? 'all'} (left out of the quick run)`)
     if (quick !== undefined) await together([{ name, args: quick.args }])
   }
