@@ -1,4 +1,5 @@
 // A crowd of waiters in one process, on one lock of a cluster of real processes.
+import { setImmediate } from 'node:timers/promises'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { killAllChildren } from './support/child.ts'
@@ -29,6 +30,7 @@ test('a thousand waiters of one process get a lock one after the other, in the o
     holders++
     expect(holders).toBe(1)
     turns.push(lock.token)
+    await setImmediate()
     holders--
     await lock.release()
   })
