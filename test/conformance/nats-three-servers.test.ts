@@ -1,6 +1,6 @@
 import { describeNats } from './describe-nats.ts'
 
-describeNats('NATS, three servers,', 3, [
+describeNats('NATS on three servers', 3, [
   'bulk-renewal',
   'broadcast',
   'clients',
