@@ -27,7 +27,7 @@ const library = [
 ]
 
 /** Which folders of `src` each folder may import from, besides itself. The picture is in `docs/architecture.md`. */
-export const mayImport: Readonly<Record<string, readonly string[]>> = {
+const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
   contracts: ['base'],
   protocols: foundation,

@@ -3,7 +3,7 @@ import { anything } from './breaks.ts'
 import type { NodeOfRelease } from './node-of-release.ts'
 
 /** Each list in its order; the lists at the same time, since they touch different things. */
-export const commandLines: readonly (readonly string[])[] = [
+const commandLines: readonly (readonly string[])[] = [
   [
     'put greeting hello',
     'put greeting again --if-revision 0',
@@ -48,7 +48,7 @@ export const commandLines: readonly (readonly string[])[] = [
 ]
 
 /** Method, path below `/api/v1` and body. */
-export const httpCalls: readonly string[] = [
+const httpCalls: readonly string[] = [
   'PUT /kv/fruit%2Fapples 3',
   'PUT /kv/fruit%2Fapples?ifRevision=1 4',
   'GET /kv/fruit%2Fapples',
@@ -152,7 +152,7 @@ export async function metricsOf({ http }: NodeOfRelease): Promise<Readonly<Recor
 const varying =
   /^(message|reason)$|revision$|index$|^(token|lease|term)$|(At|since|wall|remaining|uptime)Ms$/i
 
-export function masked(value: unknown): unknown {
+function masked(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(masked)
   if (typeof value === 'string') return value.replaceAll(/127\.0\.0\.1:\d+/g, '127.0.0.1:PORT')
   if (typeof value !== 'object' || value === null) return value

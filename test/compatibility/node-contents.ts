@@ -32,7 +32,7 @@ export const setUp: readonly string[] = [
 ]
 
 /** What an operator types to look at the node. Each answer is recorded. */
-export const looks: readonly string[] = [
+const looks: readonly string[] = [
   'get --prefix plain/',
   'get order/1 --url $URL/orders',
   'locks',

@@ -78,11 +78,9 @@ export class TypeComparison {
         : []
     return [
       ...wider,
-      ...(old ?? [])
+      ...old
         .filter((type) => use === 'argument' || !isNothing(type))
-        .flatMap(
-          (type) => this.#closest(present ?? [], (other) => this.#types(type, other, use, place)) ?? [],
-        ),
+        .flatMap((type) => this.#closest(present, (other) => this.#types(type, other, use, place)) ?? []),
     ]
   }
 

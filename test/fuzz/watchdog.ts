@@ -11,7 +11,6 @@ export class Watchdog {
   readonly #bytes: Uint8Array
   readonly #worker: Worker
 
-  /** `describe` says of which target the inputs are, in the line that is written (JSON). */
   constructor() {
     const shared = new SharedArrayBuffer(headWords * 4 + inputBytesMax)
     this.#head = new Int32Array(shared, 0, headWords)

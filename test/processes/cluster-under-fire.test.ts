@@ -19,13 +19,9 @@ import { removeScratchFolders } from './support/scratch-folder.ts'
 const clients = 10
 const judgeWithinMs = 180_000
 
-const reports: Record<string, OutageReport> = {}
-
 afterAll(async () => {
   await killAllChildren()
   removeScratchFolders()
-  const file = join(tmpdir(), 'althing-time-without-writes.json')
-  writeFileSync(file, `${JSON.stringify(reports, undefined, 2)}\n`)
 })
 
 /** Everything that a run under fire leaves to be judged. */
@@ -45,13 +41,13 @@ describe.each([
   test(
     'lose no acknowledged write, stay linearizable, and serve again after the death of each leader',
     async () => {
-      reports[`${size} nodes`] = await judgedRun(size, fireMs)
+      await judgedRun(size, fireMs)
     },
     fireMs + 2 * judgeWithinMs,
   )
 })
 
-async function judgedRun(size: number, fireMs: number): Promise<OutageReport> {
+async function judgedRun(size: number, fireMs: number): Promise<void> {
   const log: string[] = []
   const aftermath = await underFire(size, fireMs, log)
   const { cluster, killer, outages, surprises } = aftermath
@@ -63,7 +59,6 @@ async function judgedRun(size: number, fireMs: number): Promise<OutageReport> {
     await readAllShared(aftermath)
     expectLinearizable(aftermath.history)
     await expectEveryAcknowledgedWrite(aftermath)
-    return outages
   } finally {
     await cluster.stop()
   }

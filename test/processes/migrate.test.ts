@@ -2,6 +2,7 @@
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Child, command, killAllChildren } from './support/child.ts'
+import { pause } from './support/eventually.ts'
 import { clusterName, NodeCluster, timeout, world } from './support/node-cluster.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
 
@@ -22,7 +23,6 @@ const openOne = ({ url }: NodeCluster): Promise<Althing> =>
   open(url, { world, timeout, clusterId: clusterName })
 const migrate = (...options: string[]): Child =>
   Child.script(command, ['migrate', old.url, fresh.url, '--json', ...options])
-const pause = (ms: number): Promise<void> => new Promise((resolve) => world.timers.after(ms, resolve))
 
 /** Puts and deletes, a few hundred keys, until told to stop, and each key twice at least. */
 async function write(store: Althing['store'], isStopped: () => boolean): Promise<void> {

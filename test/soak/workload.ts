@@ -31,7 +31,7 @@ const callTimeoutMs = 15_000
 /** Of the first kind: the store's bound or the disk's end. Of the second: a client was cut off for longer than its session lives. */
 const expectedCodes: ReadonlySet<string> = new Set(['no-space', 'session-expired'])
 
-export const windowPrefix = 'window/'
+const windowPrefix = 'window/'
 export const ledgerPrefix = 'ledger/'
 
 /** Clients of one store that never rest; what they see is judged window by window. */

@@ -17,8 +17,6 @@ export function natsUnavailable(): string | undefined {
 
 export interface NatsServersOptions {
   readonly members: 1 | 3
-  /** Bytes that all streams of a member may take. */
-  readonly storeBytesMax?: number
   /** Lines for the configuration of each member: accounts, limits. */
   readonly configuration?: string
   /** Clients must come over TLS, with a certificate of this authority. PEM files. */
@@ -182,13 +180,13 @@ function configurationOf(
   address: string,
   routes: readonly string[],
   folder: string,
-  { storeBytesMax, configuration = '', tls }: NatsServersOptions,
+  { configuration = '', tls }: NatsServersOptions,
 ): string {
   const clustered = `cluster { name: althing, listen: "${routes[index]}", routes: [${routes.map((route) => `"nats://${route}"`).join(', ')}] }`
   return `
     listen: "${address}"
     server_name: ${nameOf(index)}
-    jetstream { store_dir: "${folder}"${storeBytesMax === undefined ? '' : `, max_file_store: ${storeBytesMax}`} }
+    jetstream { store_dir: "${folder}" }
     ${routes.length > 1 ? clustered : ''}
     ${tls === undefined ? '' : `tls { ca_file: "${tls.caFile}", cert_file: "${tls.certFile}", key_file: "${tls.keyFile}", verify: true }`}
     ${configuration}

@@ -41,10 +41,6 @@ export class TcpProxy {
     return proxy
   }
 
-  get connections(): number {
-    return this.#pairs.size
-  }
-
   /** Breaks off every connection there is: both sides see it at once. */
   drop(): void {
     for (const pair of this.#pairs) pair.destroy()

@@ -24,8 +24,6 @@ export interface Ending {
 export interface ChildOptions {
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
-  /** Runs this before the script, as in `['bash', '-c', '… exec "$0" "$@"']`. */
-  readonly wrapper?: readonly string[]
 }
 
 /** A Node.js process that a test started. Whatever ends the test ends it too. */
@@ -38,7 +36,7 @@ export class Child {
   #isOver = false
 
   static script(script: string, args: readonly string[] = [], options: ChildOptions = {}): Child {
-    return new Child([...(options.wrapper ?? []), process.execPath, script, ...args], options)
+    return new Child([process.execPath, script, ...args], options)
   }
 
   /** A program on the PATH that is not of Node.js. */

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { packageFolder } from './package-folder.ts'
 
 /** The sources of the first release: disk format 2, version 3 of the messages between nodes. */
-export const previousCommit = '9d9a9d4'
+const previousCommit = '9d9a9d4'
 
 /** A build of the release before this one. */
 export interface PreviousRelease {

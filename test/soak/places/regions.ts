@@ -9,7 +9,7 @@ import { NodeCluster, world } from '../../processes/support/node-cluster.ts'
 
 export const regions = ['eu', 'uk', 'asia'] as const
 export type Region = (typeof regions)[number]
-export const delays = 'eu:uk=10ms,300ms'
+const delays = 'eu:uk=10ms,300ms'
 
 export interface Regions {
   /** A client in that region. `query` follows the addresses in its URL. */
