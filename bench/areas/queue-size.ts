@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
 import { formatTable } from '../../src/base/format-table.ts'
@@ -45,7 +46,7 @@ export async function benchQueueSize(print: (text: string) => void): Promise<Are
 
 async function figuresAt(url: string, waiting: number): Promise<SizeFigures> {
   await fill(url, waiting)
-  const memory = memoryBytes()
+  const memory = await memoryBytes()
   const beganMs = performance.now()
   const althing = await open(url)
   const queue = althing.queues.open('size', { jobsMax: 10_000_000, results: { most: 0 } })
@@ -64,7 +65,7 @@ async function figuresAt(url: string, waiting: number): Promise<SizeFigures> {
   await started
   const startMs = Math.round(performance.now() - beganMs)
   await first.drain()
-  const bytesPerJob = Math.round((memoryBytes() - memory) / waiting)
+  const bytesPerJob = Math.round(((await memoryBytes()) - memory) / waiting)
   const addUs = await processorUs(async () => {
     const adder = async (): Promise<void> => {
       for (let job = 0; job < sample / 50; job++) await queue.add({ payload })
@@ -99,6 +100,11 @@ async function processorUs(run: () => Promise<unknown>): Promise<number> {
   return rounded((user + system) / sample)
 }
 
-function memoryBytes(): number {
+/** One collection is not enough: buffers are freed after it, and pending callbacks keep what was just closed. */
+async function memoryBytes(): Promise<number> {
+  for (let i = 0; i < 3; i++) {
+    heapMebibytesInUse()
+    await pause(20)
+  }
   return heapMebibytesInUse() * 1024 * 1024 + process.memoryUsage().external
 }
