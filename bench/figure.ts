@@ -28,8 +28,9 @@ export function ratioOf({ ours, peer, better }: Figure): number | null {
   return usable.length === 0 ? null : rounded(spreadOf(usable).median)
 }
 
-/** What an area's result says of its first figure. */
-export function headlineOf(figure: Figure): Pick<AreaResult, 'ours' | 'peer' | 'ratio' | 'unit'> {
+/** What the result of an area says of its main figure, if there is one. */
+export function headlineOf(figure: Figure | undefined): Pick<AreaResult, 'ours' | 'peer' | 'ratio' | 'unit'> {
+  if (figure === undefined) return { ours: null, peer: null, ratio: null, unit: 'op/s' }
   const medianOf = (values: readonly number[]): number | null => spreadOrNull(values)?.median ?? null
   return {
     ours: medianOf(figure.ours),

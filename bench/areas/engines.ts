@@ -3,7 +3,7 @@ import type { BareKind } from '../engines/bare/bare-client.ts'
 import { type EngineName, engineNames, type RunningEngine } from '../engines/engine.ts'
 import { tableOfEngines } from '../engines/engine-report.ts'
 import { engineTable } from '../engines/engine-table.ts'
-import { type Figure, ratioOf, reportOf, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, ratioOf, reportOf, verdictOf } from '../figure.ts'
 import type { Goal } from '../goals.ts'
 import type { SliceRates } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
@@ -157,14 +157,9 @@ function resultOf(
     .filter(({ goal }) => goal !== undefined)
     .sort((a, b) => (ratioOf(a) ?? 0) - (ratioOf(b) ?? 0))
   const worst = compared[0]
-  const median = (values: readonly number[] = []) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
   return {
     area: 'engines',
-    ours: median(worst?.ours),
-    peer: median(worst?.peer),
-    ratio: worst === undefined ? null : ratioOf(worst),
-    unit: 'op/s',
+    ...headlineOf(worst),
     setup: {
       headline: worst?.name ?? null,
       ours: 'our layer, where it costs the most',

@@ -1,11 +1,11 @@
 import { loadavg } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Cluster, Contender, PutDriver } from '../cluster.ts'
-import { type Figure, reportOf, tableOfFigures } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import { goals } from '../goals.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
+import { rounded } from '../statistics.ts'
 import { inTurn, type Side, type Sides, startSides, stopSides } from './sides.ts'
 
 const attemptEveryMs = 20
@@ -108,10 +108,7 @@ function resultOf(
   { rounds }: BenchOptions,
   setup: Readonly<Record<string, unknown>>,
 ): AreaResult {
-  const medianOf = (values: readonly number[]) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
-  const ours = medianOf(figure.ours)
-  const peer = medianOf(figure.peer)
+  const { ours, peer } = headlineOf(figure)
   return {
     area: 'failover',
     ours,

@@ -52,9 +52,7 @@ export async function benchFrontDoors(options: BenchOptions, print: Print): Prom
   const { seconds, rounds } = options
   return {
     area: 'front-doors',
-    ...(headline === undefined
-      ? { ours: null, peer: null, ratio: null, unit: 'op/s' }
-      : headlineOf(headline)),
+    ...headlineOf(headline),
     setup: {
       headline: headline?.name ?? null,
       ...{

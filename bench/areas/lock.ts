@@ -1,14 +1,14 @@
 import { loadavg } from 'node:os'
 import { RedisServer, redisUnavailable } from '../../test/engines/servers/redis-server.ts'
 import type { Contender } from '../cluster.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import type { Goal } from '../goals.ts'
 import type { LocksReport } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
 import type { LockTarget } from '../locks/lock-driver.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
+import { rounded } from '../statistics.ts'
 import { startSides, stopSides } from './sides.ts'
 
 const warmupMs = 1_000
@@ -155,14 +155,9 @@ function resultOf(
   const headline = rates.findLast(
     ({ name }) => name.startsWith('own locks') && name.endsWith('cluster / etcd'),
   )
-  const median = (values: readonly number[] = []) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
   return {
     area: 'lock',
-    ours: median(headline?.ours),
-    peer: median(headline?.peer),
-    ratio: headline === undefined ? null : ratioOf(headline),
-    unit: 'op/s',
+    ...headlineOf(headline),
     setup: {
       headline: headline?.name ?? null,
       rounds,

@@ -1,14 +1,14 @@
 import { loadavg } from 'node:os'
 import { RedisServer, redisUnavailable } from '../../test/engines/servers/redis-server.ts'
 import type { Contender } from '../cluster.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import type { Goal } from '../goals.ts'
 import type { QueuesReport } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
 import type { BenchOptions } from '../options.ts'
 import type { QueueTarget } from '../queues/queue-driver.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
+import { rounded } from '../statistics.ts'
 import { startSides, stopSides } from './sides.ts'
 
 const jobs = 20_000
@@ -52,14 +52,9 @@ export async function benchQueue(
     const figures = figuresOf(await measure(targets, rounds))
     print(`\n${tableOfFigures(figures)}`)
     const first = figures.find(({ name }) => name === headline)
-    const median = (values: readonly number[] = []) =>
-      values.length === 0 ? null : rounded(spreadOf(values).median)
     return {
       area: 'queue',
-      ours: median(first?.ours),
-      peer: median(first?.peer),
-      ratio: first === undefined ? null : ratioOf(first),
-      unit: 'jobs/s',
+      ...headlineOf(first),
       setup: {
         headline,
         jobs,

@@ -1,6 +1,6 @@
 import { loadavg } from 'node:os'
 import type { Contender } from '../cluster.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { type Figure, headlineOf, ratioOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
 import { goals } from '../goals.ts'
 import type { BenchOptions, Measurement, Peer } from '../options.ts'
 import { type AreaResult, formatNumber } from '../report.ts'
@@ -105,14 +105,9 @@ function resultOf(
   const rates = figures.filter(({ unit }) => unit === 'op/s')
   const headline = rates.find(({ name }) => name === `put, ${usualClients} clients`) ?? rates[0] ?? figures[0]
   const { seconds, rounds } = options
-  const median = (values: readonly number[] = []) =>
-    values.length === 0 ? null : rounded(spreadOf(values).median)
   return {
     area: 'store',
-    ours: median(headline?.ours),
-    peer: median(headline?.peer),
-    ratio: headline === undefined ? null : ratioOf(headline),
-    unit: headline?.unit ?? 'op/s',
+    ...headlineOf(headline),
     setup: {
       headline: headline?.name ?? null,
       valueBytes,

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { bytesCodec, open } from 'althing'
 import type { Topic } from 'althing/messaging'
 import type { Cluster } from '../cluster.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures } from '../figure.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { BenchOptions } from '../options.ts'
 import { startOurs } from '../our-cluster.ts'
 import { type AreaResult, formatTable } from '../report.ts'
@@ -43,10 +43,7 @@ export async function benchTopicSize(
     print(`${tableOfFigures([figure])}\nthe reader from the start meanwhile: ${lateMiBs} MiB/s`)
     return {
       area: 'topic-size',
-      ours: rounded(spreadOf(figure.ours).median),
-      peer: rounded(spreadOf(figure.peer).median),
-      ratio: ratioOf(figure),
-      unit: figure.unit,
+      ...headlineOf(figure),
       setup: {
         messages,
         residentMiB,

@@ -4,10 +4,9 @@ import pg from 'pg'
 import { PostgresServer, postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
 import { engineNames } from '../engines/engine.ts'
 import { engineTable } from '../engines/engine-table.ts'
-import { type Figure, ratioOf, reportOf, tableOfFigures } from '../figure.ts'
+import { type Figure, headlineOf, ratioOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { BenchOptions } from '../options.ts'
 import type { AreaResult } from '../report.ts'
-import { rounded, spreadOf } from '../statistics.ts'
 
 type Call = () => Promise<unknown>
 type Round = Readonly<Record<'perSecond' | 'p50Ms' | 'p99Ms', number>>
@@ -158,9 +157,7 @@ export async function benchTransactions(
   }
   return {
     area: 'transactions',
-    ours: rounded(spreadOf(worst.ours).median),
-    peer: rounded(spreadOf(worst.peer).median),
-    ratio: ratioOf(worst),
+    ...headlineOf(worst),
     unit: 'sagas/s',
     setup,
   }
