@@ -6,8 +6,7 @@ import { openOurShards, openRedisCluster } from '../shards/shard-drivers.ts'
 
 export async function connectStore(target: LoadTarget): Promise<StoreDriver> {
   if (target.kind === 'althing') return await openOurs(target.addresses)
-  // One connection gives etcd its best rate from one load process: with 64 clients, 4 and 16 are 14 % and 30 % slower.
-  if (target.kind === 'etcd') return new EtcdDriver(target.addresses[0] as string, 1)
+  if (target.kind === 'etcd') return new EtcdDriver(target.addresses[0] as string)
   throw new Error(`${target.kind} is no store with reads and watches here`)
 }
 

@@ -1,5 +1,5 @@
 import { credentials, type ServiceClientConstructor } from '@grpc/grpc-js'
-import { etcdPackages, type Unary } from '../peers/etcd-protocol.ts'
+import { call, etcdPackages, type Unary } from '../peers/etcd-protocol.ts'
 import type { LockDriver } from './lock-driver.ts'
 
 interface LockClient {
@@ -42,7 +42,7 @@ export class EtcdLocks implements LockDriver {
     const locks = new packages.v3lockpb.Lock(address, plain, channelOptions) as unknown as LockClient
     const leases = new packages.etcdserverpb.Lease(address, plain, channelOptions) as unknown as LeaseClient
     const sessions = Array.from({ length: clients }, async () => {
-      const { ID } = await call(leases, leases.leaseGrant, { TTL: sessionTtl })
+      const { ID } = await call(leases, leases.leaseGrant, { TTL: sessionTtl }, callMs)
       return ID
     })
     return new EtcdLocks(locks, leases, await Promise.all(sessions))
@@ -50,26 +50,13 @@ export class EtcdLocks implements LockDriver {
 
   async acquire(client: number, name: string): Promise<() => Promise<unknown>> {
     const lease = this.#sessions[client] as string
-    const { key } = await call(this.#locks, this.#locks.lock, { name: Buffer.from(name), lease })
-    return () => call(this.#locks, this.#locks.unlock, { key })
+    const { key } = await call(this.#locks, this.#locks.lock, { name: Buffer.from(name), lease }, callMs)
+    return () => call(this.#locks, this.#locks.unlock, { key }, callMs)
   }
 
   async close(): Promise<void> {
-    for (const ID of this.#sessions) await call(this.#leases, this.#leases.leaseRevoke, { ID })
+    for (const ID of this.#sessions) await call(this.#leases, this.#leases.leaseRevoke, { ID }, callMs)
     this.#locks.close()
     this.#leases.close()
   }
-}
-
-function call<Request, Reply>(
-  client: object,
-  method: Unary<Request, Reply>,
-  request: Request,
-): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    method.call(client, request, { deadline: Date.now() + callMs }, (error, reply) => {
-      if (error === null) resolve(reply)
-      else reject(error)
-    })
-  })
 }

@@ -1,7 +1,7 @@
 import { type ClientDuplexStream, credentials, type ServiceClientConstructor } from '@grpc/grpc-js'
 import type { StoreDriver } from '../cluster.ts'
 import { forEachAtOnce } from '../load/at-once.ts'
-import { etcdPackages, type Unary } from './etcd-protocol.ts'
+import { call, etcdPackages, type Unary } from './etcd-protocol.ts'
 
 interface PutRequest {
   readonly key: Uint8Array
@@ -66,26 +66,25 @@ const channelOptions = { 'grpc.use_local_subchannel_pool': 1, 'grpc.max_receive_
 const leaseTtl = 3_600
 const revokedAtOnce = 256
 
-/** etcd's store through its own interface, over `connections` connections to one member, used in turn. */
+/** etcd's store through its own interface, over one connection to one member. With 64 clients, 4 and 16 connections are 14 % and 30 % slower. */
 export class EtcdDriver implements StoreDriver {
   readonly #address: string
-  readonly #clients: readonly KvClient[]
-  #next = 0
+  readonly #client: KvClient
   #leases: LeaseClient | undefined
   #watches: EtcdWatches | undefined
 
-  constructor(address: string, connections = 1) {
+  constructor(address: string) {
     this.#address = address
-    this.#clients = Array.from({ length: connections }, () => clientOf<KvClient>('KV', address))
+    this.#client = clientOf<KvClient>('KV', address)
   }
 
   async put(key: string, value: Uint8Array, deadlineMs: number): Promise<void> {
-    const client = this.#client()
+    const client = this.#client
     await call(client, client.put, { key: Buffer.from(key), value }, deadlineMs)
   }
 
   async get(key: string, deadlineMs: number): Promise<number> {
-    const client = this.#client()
+    const client = this.#client
     const { kvs } = await call(client, client.range, { key: Buffer.from(key) }, deadlineMs)
     const found = kvs[0]
     if (found === undefined) throw new Error(`etcd has no key ${key}`)
@@ -93,7 +92,7 @@ export class EtcdDriver implements StoreDriver {
   }
 
   async txn(absentKey: string, key: string, value: Uint8Array, deadlineMs: number): Promise<void> {
-    const client = this.#client()
+    const client = this.#client
     const compare = [{ target: 'VERSION', key: Buffer.from(absentKey), version: 0 }] as const
     const own = Buffer.from(key)
     const success = [{ request_put: { key: own, value } }, { request_range: { key: own } }]
@@ -121,7 +120,7 @@ export class EtcdDriver implements StoreDriver {
   }
 
   async close(): Promise<void> {
-    for (const client of this.#clients) client.close()
+    this.#client.close()
     this.#leases?.close()
     this.#watches?.close()
   }
@@ -131,10 +130,6 @@ export class EtcdDriver implements StoreDriver {
     return this.#leases
   }
 
-  #client(): KvClient {
-    this.#next = (this.#next + 1) % this.#clients.length
-    return this.#clients[this.#next] as KvClient
-  }
 }
 
 /** Many watches on one stream, as etcd's own clients do. It tells of creations in the order in which they were asked for. */
@@ -177,18 +172,4 @@ class EtcdWatches {
 function clientOf<Client>(service: keyof typeof services, address: string): Client {
   const client: unknown = new services[service](address, credentials.createInsecure(), channelOptions)
   return client as Client
-}
-
-function call<Request, Reply>(
-  client: object,
-  method: Unary<Request, Reply>,
-  request: Request,
-  deadlineMs: number,
-): Promise<Reply> {
-  return new Promise((resolve, reject) => {
-    method.call(client, request, { deadline: Date.now() + deadlineMs }, (error, reply) => {
-      if (error === null) resolve(reply)
-      else reject(error)
-    })
-  })
 }

@@ -5,7 +5,7 @@ const deadlineMs = 10_000
 
 /** `@grpc/grpc-js` with the loaded `.proto`, one connection: `Put` and a linearizable `Range`, each with a deadline. */
 export async function openBareEtcd(address: string): Promise<BareClient> {
-  const driver = new EtcdDriver(address, 1)
+  const driver = new EtcdDriver(address)
   return {
     put: (key, value) => driver.put(key, value, deadlineMs),
     get: (key) => driver.get(key, deadlineMs),
