@@ -42,7 +42,6 @@ export interface LoadTarget {
 export interface Cluster {
   /** Name, version and settings, for the report. */
   readonly description: string
-  readonly size: number
   /** Process ids of the members that run. */
   readonly pids: readonly number[]
   /** Where the member that leads serves its HTTP API; absent when it has none. */
@@ -71,7 +70,6 @@ export interface DoorCluster extends Pick<Cluster, 'description' | 'pids' | 'lea
 
 /** Who can be measured, and how it is started. */
 export interface Contender<Started = Cluster> {
-  readonly name: string
   /** Why it cannot run here; `undefined` when it can. */
   unavailable(): string | undefined
   start(): Promise<Started>

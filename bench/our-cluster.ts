@@ -19,7 +19,6 @@ const command = fileURLToPath(new URL('../src/cli/main.js', import.meta.url))
 
 /** Three of our nodes with their defaults, every write on the disks of a quorum before it is acknowledged. */
 export const ourCluster: Contender = {
-  name: 'althing',
   unavailable: () => (existsSync(command) ? undefined : 'this build has no node command'),
   start: () => startOurs(3),
 }
@@ -43,7 +42,6 @@ function protocolFlags(protocol: ConsensusProtocol, size: number, folder: string
 }
 
 class OurCluster implements Cluster, DoorCluster {
-  readonly size: number
   readonly description: string
   readonly doorAddresses: readonly string[]
   readonly #members: readonly ServerProcess[]
@@ -57,7 +55,6 @@ class OurCluster implements Cluster, DoorCluster {
     others: { readonly http: readonly string[]; readonly door: readonly string[] },
     removeData: () => void,
   ) {
-    this.size = members.length
     this.description = `althing, ${members.length} members, defaults`
     this.#members = members
     this.#addresses = addresses

@@ -3,7 +3,6 @@ import type { Cluster, Contender } from '../cluster.ts'
 import { ownArea, roundedFigures, tableOfOwn } from './ours-only.ts'
 
 const peer: Contender = {
-  name: 'peer',
   unavailable: () => undefined,
   start: () => Promise.reject(new Error('the peer was started')),
 }
@@ -13,7 +12,7 @@ const print = (): void => {}
 
 function contender(stopped: string[]): Contender {
   const cluster = { description: 'three members', stop: async () => void stopped.push('ours') }
-  return { name: 'ours', unavailable: () => undefined, start: async () => cluster as unknown as Cluster }
+  return { unavailable: () => undefined, start: async () => cluster as unknown as Cluster }
 }
 
 describe('an area without a peer', () => {

@@ -24,14 +24,12 @@ export async function runCacheRush(request: CacheRushRequest): Promise<CacheRush
     return 'value'
   }
   const stay = await althing.barriers.enter(`rush-${round}`, { parties: processes, waitTimeout: '1m' })
-  const startMs = performance.now()
   const values = await Promise.all(Array.from({ length: calls }, () => cache.getOrLoad(load)))
-  const ms = performance.now() - startMs
   if (values.some((value) => value !== 'value')) throw new Error(`the cache gave ${values.join()}`)
   await stay.leave()
   await cache.close()
   await althing.close()
-  return { loads, ms }
+  return { loads }
 }
 
 async function connect(target: CacheRushTarget, round: string): Promise<RushedCache> {

@@ -141,7 +141,6 @@ export interface LocksReport {
   /** From asking for the lock to having it. */
   readonly p50Ms: number
   readonly p99Ms: number
-  readonly maxMs: number
   /** Of all turns, those before which another had had two since the client asked: 0 where the first come is the first served. */
   readonly overtakenShare: number
 }
@@ -221,8 +220,6 @@ export type CacheRushTarget =
 export interface CacheRushReport {
   /** That this process was asked for. */
   readonly loads: number
-  /** Until all of its callers had the value. */
-  readonly ms: number
 }
 
 /** Longest time that the load itself takes, without connecting and setting up. */

@@ -52,7 +52,6 @@ async function measure(
     operationsPerSecond: turns.total / ((performance.now() - startMs) / 1_000),
     p50Ms: waits.percentileMs(50),
     p99Ms: waits.percentileMs(99),
-    maxMs: waits.maxMs,
     overtakenShare: turns.total === 0 ? 0 : turns.overtaken / turns.total,
   }
 }

@@ -7,7 +7,6 @@ import { etcd } from './etcd-cluster.ts'
 import { EtcdDriver } from './etcd-driver.ts'
 
 const absent = {
-  name: 'nobody',
   unavailable: () => 'not asked for',
   start: () => Promise.reject(new Error('absent')),
 }

@@ -7,13 +7,11 @@ const probeKey = 'bench/probe'
 
 /** A real three-member etcd, with its own defaults: heartbeat 100 ms, election 1000 ms, every write synced before it is acknowledged. */
 export const etcd: Contender<Cluster & DoorCluster> = {
-  name: 'etcd',
   unavailable: etcdUnavailable,
   start: () => EtcdCluster.start(),
 }
 
 class EtcdCluster implements Cluster, DoorCluster {
-  readonly size = size
   readonly description: string
   readonly #servers: EtcdServers
 

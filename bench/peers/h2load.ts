@@ -28,7 +28,6 @@ export interface NativeLoad {
 
 export interface NativeReport {
   readonly requestsPerSecond: number
-  readonly meanMs: number
 }
 
 export function h2loadUnavailable(): string | undefined {
@@ -71,7 +70,6 @@ function argumentsOf(load: NativeLoad, bodyFile: string | undefined): string[] {
 export function reportFrom(output: string, replyBytes = 0, clients = 0): NativeReport {
   const rate = /finished in .*?, ([\d.]+) req\/s/.exec(output)?.[1]
   const [, succeeded, failed] = /(\d+) succeeded, (\d+) failed/.exec(output) ?? []
-  const [, mean, unit] = /time for request:\s+\S+\s+\S+\s+([\d.]+)(us|ms|s)\b/.exec(output) ?? []
   const statuses = /status codes: (\d+) 2xx, 0 3xx, 0 4xx, 0 5xx/.exec(output)?.[1]
   const bodyBytes = Number(/\((\d+)\) data/.exec(output)?.[1] ?? 0)
   // Replies that are under way when the warm-up ends count with their status or body, but not as requests. Or they count as requests, and their
@@ -82,8 +80,7 @@ export function reportFrom(output: string, replyBytes = 0, clients = 0): NativeR
     Number(succeeded) > 0 &&
     Number(failed) === 0 &&
     Number(statuses) + clients >= Number(succeeded)
-  if (rate === undefined || mean === undefined || !isClean)
+  if (rate === undefined || !isClean)
     throw new Error(`h2load did not give a clean result:\n${output}`)
-  const factor = unit === 'us' ? 0.001 : unit === 'ms' ? 1 : 1_000
-  return { requestsPerSecond: Number(rate), meanMs: Number(mean) * factor }
+  return { requestsPerSecond: Number(rate) }
 }

@@ -20,18 +20,18 @@ describe('a native client', () => {
   })
 
   test('is read by its closing lines', () => {
-    expect(reportFrom(output())).toEqual({ requestsPerSecond: 10_364.33, meanMs: 5.94 })
-    expect(reportFrom(output(0, 321)).meanMs).toBe(5.94)
+    expect(reportFrom(output())).toEqual({ requestsPerSecond: 10_364.33 })
+    expect(reportFrom(output(0, 321)).requestsPerSecond).toBe(10_364.33)
   })
 
   test('may lack the status of one request for each client, which came during the warm-up', () => {
-    expect(reportFrom(output(0, 298), 0, 2).meanMs).toBe(5.94)
+    expect(reportFrom(output(0, 298), 0, 2).requestsPerSecond).toBe(10_364.33)
     expect(() => reportFrom(output(0, 297), 0, 2)).toThrow('clean result')
   })
 
   test('has no result when replies lack their bodies, as those of failed gRPC calls do', () => {
     const traffic = 'traffic: 9KB (9000) total, 1KB (1000) headers (space savings 9%), 6KB (6000) data'
-    expect(reportFrom(output() + traffic, 20).meanMs).toBe(5.94)
+    expect(reportFrom(output() + traffic, 20).requestsPerSecond).toBe(10_364.33)
     expect(() => reportFrom(output() + traffic, 30)).toThrow('clean result')
   })
 

@@ -11,13 +11,11 @@ const probeKey = 'bench/probe'
 
 /** Three NATS servers with one JetStream stream on all of them, in files, with NATS's defaults: a write is acknowledged **without** a sync. */
 export const nats: Contender = {
-  name: 'nats',
   unavailable: natsUnavailable,
   start: () => NatsCluster.start(),
 }
 
 class NatsCluster implements Cluster {
-  readonly size = size
   readonly description: string
   readonly #servers: NatsServers
 

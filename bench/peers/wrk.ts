@@ -6,7 +6,6 @@ import { isOnPath } from '../../test/engines/servers/is-on-path.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
 
 export interface WrkReport {
-  readonly requests: number
   readonly requestsPerSecond: number
   readonly p99Ms: number
 }
@@ -56,5 +55,5 @@ function reportFrom(output: string): WrkReport {
   const { requests = 0, durationUs, p99Us, errors } = JSON.parse(line) as Record<string, number>
   if (requests === 0 || durationUs === undefined || p99Us === undefined || errors !== 0)
     throw new Error(`wrk did not give a clean result:\n${output}`)
-  return { requests, requestsPerSecond: (requests * 1_000_000) / durationUs, p99Ms: p99Us / 1_000 }
+  return { requestsPerSecond: (requests * 1_000_000) / durationUs, p99Ms: p99Us / 1_000 }
 }

@@ -8,7 +8,6 @@ const javaFlags = ['-Xmx1000m']
 
 /** A real ensemble of three. */
 export const zooKeeper: Contender<DoorCluster> = {
-  name: 'zookeeper',
   unavailable: zooKeeperUnavailable,
   async start() {
     const servers = await ZooKeeperServers.start({ members: 3, config, javaFlags })

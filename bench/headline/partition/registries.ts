@@ -6,7 +6,6 @@ import { Link } from './link.ts'
 
 /** A registry of services in several processes, with a network between them that can be cut. All speak the same HTTP. */
 export interface Registry {
-  readonly name: string
   /** Where each process serves HTTP. */
   readonly addresses: readonly string[]
   /** Cuts one process off from the others; resolves to its index. */
@@ -77,7 +76,6 @@ export async function openOurs(): Promise<Registry> {
   })
   await started(nodes, addresses)
   return {
-    name: 'althing',
     addresses,
     cut: async () => {
       const leader = await leaderOf(addresses)
@@ -114,7 +112,6 @@ export async function openPlain(): Promise<Registry> {
   })
   await started(copies, addresses)
   return {
-    name: 'two copies',
     addresses,
     cut: async () => {
       links.cut(1)
