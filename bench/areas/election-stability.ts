@@ -22,7 +22,7 @@ interface Stability {
 
 /**
  * Elections while nothing is wrong: writes by many clients, and on every core a busy loop besides, so that each member waits for its turn again and
- * again. One side after the other, each for the whole time.
+ * again. It measures ours, or the peer with `--only peer`.
  */
 export async function benchElectionStability(
   ours: Contender,

@@ -11,7 +11,7 @@ const entries = 10_000
 const ttlMs = 300_000
 const batch = 1_000
 
-/** Half of what is written finds its place taken by another key. */
+/** Twice as many as fit, so writes evict. */
 const keys = Array.from({ length: 2 * entries }, (_, index) => `user:${index}`)
 const value = { name: 'Ada', roles: ['admin'] }
 type Value = typeof value

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { isAlthingError, open } from 'althing'
 import { Discovery, type LiveSet, type ServiceInstance } from 'althing/coordination'
 import { answerParent } from '../scale/bench-process.ts'
@@ -80,7 +81,7 @@ async function poll(
       await read().catch((error: unknown) => {
         if (!isAlthingError(error)) throw error
       })
-      await pause(pollMs - (monotonicMs() - fromMs))
+      await pause(Math.max(0, pollMs - (monotonicMs() - fromMs)))
     }
   })()
 }
@@ -106,8 +107,4 @@ async function until(isTrue: () => boolean): Promise<void> {
     if (monotonicMs() > endMs) throw new Error(`a client has not seen every change within ${withinMs} ms`)
     await pause(50)
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)))
 }

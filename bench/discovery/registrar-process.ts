@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { type Althing, open } from 'althing'
 import type { Registration } from 'althing/coordination'
 import { answerParent } from '../scale/bench-process.ts'
@@ -47,11 +48,7 @@ async function change({ changes, aSecond, firstWeight }: ChangeRequest): Promise
     const registration = registrations[(i * stride) % registrations.length] as Registration
     startedMs.push(monotonicMs())
     await registration.update({ weight: firstWeight + i })
-    await pause(fromMs + ((i + 1) * 1_000) / aSecond - monotonicMs())
+    await pause(Math.max(0, fromMs + ((i + 1) * 1_000) / aSecond - monotonicMs()))
   }
   return { startedMs, lengthMs: monotonicMs() - fromMs }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)))
 }
