@@ -4,17 +4,11 @@ import type { Althing } from './althing.ts'
 import type { Findings } from './findings.ts'
 import type { Operation } from './operations.ts'
 import type { PublicTimeline } from './public-timeline.ts'
-import type { Post, Profile } from './records.ts'
+import type { Post } from './records.ts'
 import type { MailboxMethods } from './services/mailbox.ts'
 
 /** The agents, wherever their actors live. Each call rejects with `not-found` if there is no such agent or post. */
 export interface Agents {
-  profile(handle: string): Promise<Profile>
-  following(handle: string): Promise<readonly string[]>
-  /** Newest first. */
-  postsOf(handle: string): Promise<readonly Post[]>
-  /** Own and followed posts, newest first, read from the store. */
-  timeline(handle: string, limit: number): Promise<readonly Post[]>
   read(postId: string): Promise<Post & { readonly claps: number }>
   /** Calls one of `mailboxMethods`, which the agent's actor has beside its own, with the part `mail`. */
   mailbox<Name extends keyof MailboxMethods>(
