@@ -2,7 +2,7 @@
 
 export type ValueForm = 'json' | 'text' | 'hex'
 
-/** More than this is cut from a hex dump: 64 lines more are of no use on a screen. */
+/** A hex dump shows no more than this. */
 export const hexBytesMax = 4_096
 
 export function bytesOf(item: { readonly value?: string; readonly valueBase64?: string }): Uint8Array {
@@ -15,7 +15,6 @@ export function bytesOf(item: { readonly value?: string; readonly valueBase64?: 
 export function textOf(bytes: Uint8Array): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
-    // biome-ignore lint: control characters are what is looked for
     return /[\u0000-\u0008\u000e-\u001f]/.test(text) ? undefined : text
   } catch {
     return undefined
