@@ -129,7 +129,6 @@ export class EtcdDriver implements StoreDriver {
     this.#leases ??= clientOf<LeaseClient>('Lease', this.#address)
     return this.#leases
   }
-
 }
 
 /** Many watches on one stream, as etcd's own clients do. It tells of creations in the order in which they were asked for. */

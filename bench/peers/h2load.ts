@@ -80,7 +80,6 @@ export function reportFrom(output: string, replyBytes = 0, clients = 0): NativeR
     Number(succeeded) > 0 &&
     Number(failed) === 0 &&
     Number(statuses) + clients >= Number(succeeded)
-  if (rate === undefined || !isClean)
-    throw new Error(`h2load did not give a clean result:\n${output}`)
+  if (rate === undefined || !isClean) throw new Error(`h2load did not give a clean result:\n${output}`)
   return { requestsPerSecond: Number(rate) }
 }
