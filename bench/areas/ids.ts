@@ -30,7 +30,9 @@ export async function benchIds(options: BenchOptions, print: (text: string) => v
       print(
         `${name}: ${(share * 100).toFixed(2)} % of ${duplicatesAmong} ids given twice, at ${formatNumber(perMs)} ids/ms`,
       )
-    print('ours: no id given twice; every id of a round is greater than the one before')
+    print(
+      'ours: every snowflake and segment id of a round was greater than the one before; UUIDs are not checked',
+    )
     const setup = {
       ours: 'althing/ids; worker ids, marks and blocks in the engine file: on the temporary disk',
       peer: 'uuid 14.0.3; beside the snowflakes, their own ceiling',

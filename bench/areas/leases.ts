@@ -83,12 +83,14 @@ async function bindAll(store: Store): Promise<void> {
 
 async function renewAll(store: Store): Promise<void> {
   const all = (await store.leases({ timeoutMs: callMs })).map(({ lease }) => lease)
-  const calls: Promise<unknown>[] = []
+  const calls: Promise<readonly object[]>[] = []
   for (let i = 0; i < all.length; i += renewalsPerCall) {
     const batch = all.slice(i, i + renewalsPerCall)
     calls.push(store.keepLeasesAlive?.(batch, { timeoutMs: callMs }) ?? Promise.resolve([]))
   }
-  await Promise.all(calls)
+  const renewed = (await Promise.all(calls)).flat().filter((result) => !('code' in result))
+  if (renewed.length < all.length)
+    throw new Error(`only ${renewed.length} of ${all.length} leases were renewed`)
 }
 
 /** All leases have the same deadline to within the time that renewing them took. */

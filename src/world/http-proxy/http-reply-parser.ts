@@ -38,7 +38,6 @@ const headEnd = Buffer.from('\r\n\r\n')
 const tokenPattern = /^[!#$%&'*+\-.^_`|~\w]+$/
 const statusLinePattern = /^HTTP\/(?:1\.[01]|2\.0) [1-9]\d\d(?: .*)?$/
 /** All that may not stand in a head. CR and LF are looked at apart. */
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
 const forbiddenPattern = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f]|\r(?!\n)|(?<!\r)\n/
 const chunkSizePattern =
   /^([\da-f]{1,12})(?:;[!#$%&'*+\-.^_`|~\w]+(?:=(?:[!#$%&'*+\-.^_`|~\w]+|"[\t !#-[\]-~\x80-\xff]*"))?)*$/i
