@@ -341,6 +341,7 @@ export class GroupShell {
       logger,
       nowMs: () => clock.monotonicMs(),
       writingForMs: (nowMs) => this.#disk.writingForMs(nowMs),
+      status: () => this.#machine.status(),
       hasLeader: () => this.#leader !== 0,
       changed: () => this.#decideEligibility(),
     })

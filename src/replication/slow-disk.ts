@@ -1,4 +1,5 @@
 import type { Logger, Timer, Timers } from '../contracts/world.ts'
+import type { RaftStatus } from '../protocols/raft/types.ts'
 
 export interface SlowDiskOptions {
   readonly electionTimeoutMs: number
@@ -7,6 +8,7 @@ export interface SlowDiskOptions {
   nowMs(): number
   /** How long the write under way has been so; 0 for none. */
   writingForMs(nowMs: number): number
+  status(): Pick<RaftStatus, 'progress' | 'persistedIndex'>
   hasLeader(): boolean
   /** The answer to {@link SlowDisk.isSlow} is another one. */
   changed(): void
@@ -19,7 +21,8 @@ const leaderlessTimeouts = 3
 
 /**
  * Whether this node's disk is too slow to lead with. It is, once a write has taken longer than an election timeout: the group then waits for a leader that answers heartbeats
- * and cannot bring its own entries to its disk. Where all disks are slow somebody has to lead all the same: after a while without a leader the disk passes for fast.
+ * and cannot bring its own entries to its disk. Where all disks are slow somebody has to lead all the same. So the disk passes for fast on a leader whose followers
+ * are slow too, and on any node after a while without a leader.
  */
 export class SlowDisk {
   readonly #options: SlowDiskOptions
@@ -47,13 +50,28 @@ export class SlowDisk {
   check(): void {
     const nowMs = this.#options.nowMs()
     const forMs = this.#options.writingForMs(nowMs)
-    if (forMs > this.#options.electionTimeoutMs) this.#sawSlowWrite(nowMs, forMs)
+    const { electionTimeoutMs } = this.#options
+    if (forMs > electionTimeoutMs / 2 && this.#areFollowersWriting(nowMs - electionTimeoutMs / 2))
+      this.#lenientUntilMs = nowMs + fastTimeouts * electionTimeoutMs
+    if (forMs > electionTimeoutMs) this.#sawSlowWrite(nowMs, forMs)
     else if (this.#isSlow) this.#reconsider(nowMs)
   }
 
   close(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+  }
+
+  /** All followers that answer were sent what this disk is writing, and none has it on its own disk yet. */
+  #areFollowersWriting(answeredSinceMs: number): boolean {
+    const { progress, persistedIndex } = this.#options.status()
+    const followers = [...progress.values()].filter(({ lastReplyMs }) => lastReplyMs > answeredSinceMs)
+    return (
+      followers.length > 0 &&
+      followers.every(
+        ({ matchIndex, nextIndex }) => matchIndex <= persistedIndex && nextIndex > persistedIndex + 1,
+      )
+    )
   }
 
   #sawSlowWrite(nowMs: number, forMs: number): void {
