@@ -142,7 +142,7 @@ async function everything() {
   await (isQuick ? quickSuites() : allSuites())
 }
 
-const howToRunAll = 'Everything, in under 45 minutes: CI=true npm test'
+const howToRunAll = 'Everything, in up to an hour: CI=true npm test'
 if (isQuick) line(`Quick run. ${howToRunAll}`)
 try {
   await everything()

@@ -4,7 +4,7 @@ docs/comparison.md:
     '[1 MiB](': 'src/engines/core/store-admission.test.ts: requests over a tighter'
   figures:
     '| puts/s, 1 client |': 'npm run bench -- store --peer etcd'
-    '| killed leader to next write |': 'npm run bench -- failover --peer etcd'
+    '| killed leader to next write |': 'npm run bench -- store --peer etcd'
     '| locks/s, 1 client |': 'npm run bench -- lock'
     'When 16 clients want the same lock': 'npm run bench -- lock'
 docs/platforms.md:
@@ -25,7 +25,7 @@ docs/sizing.md:
     'leases of a store | 200,000': 'src/engines/core/store-admission.ts: leasesMax: 200_000'
     'groups of a cluster | 1,000': 'src/engines/cluster/groups/group-descriptor.ts: groupsMax = 1_000'
   figures:
-    '330 to 410 bytes of the JavaScript heap': 'npm run bench -- memory'
+    'takes 180 bytes of heap': 'npm run bench -- memory'
 docs/blocks/cluster.md:
   limits:
     'within 1.5 s of its return': 'src/engines/cluster/cluster.test.ts: writes go on within one and a half election timeouts'

@@ -113,7 +113,7 @@ docs/blocks/membership.md:
     '`degraded` for ten periods': 'src/protocols/membership/types.ts: degradedHoldMs: 10 * probeIntervalMs'
   figures:
     '1.9 s | 8.2 s | 11.4 s': npm run bench -- membership
-    '11,328 | 6,845': npm run bench -- membership
+    '11,029 | 6,751': npm run bench -- membership
 docs/blocks/multi-lock.md:
   limits:
     '1 to 32 names': 'src/coordination/limits.test.ts: names of a multi-lock'

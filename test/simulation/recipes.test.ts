@@ -55,6 +55,16 @@ async function run(
   return await simulateRecipe({ recipe, engine, seed, faults })
 }
 
+const reports = new Map<string, RecipeReport>()
+
+/** For a run that several tests look at. */
+async function runOnce(recipe: RecipeName, engine: RecipeEngine, seed: number): Promise<RecipeReport> {
+  const key = `${recipe} ${engine} ${seed}`
+  const report = reports.get(key) ?? (await run(recipe, engine, seed))
+  reports.set(key, report)
+  return report
+}
+
 function problemOf({ seed, violation }: RecipeReport): string[] {
   return violation === undefined ? [] : [`seed ${seed}: ${violation.message}\n${violation.explanation}`]
 }
@@ -64,7 +74,7 @@ describe('the recipes in the simulator', () => {
     const problems: string[] = []
     let rounds = 0
     for (const seed of fewerSeeds[each.recipe]?.[each.engine] ?? seeds) {
-      const report = await run(each.recipe, each.engine, seed)
+      const report = await runOnce(each.recipe, each.engine, seed)
       problems.push(...problemOf(report))
       rounds += report.calls
     }
@@ -78,7 +88,7 @@ describe('the recipes in the simulator', () => {
 
   test.each(recipeNames)('%s takes the same course whatever its stack traces say', async (recipe) => {
     const [engine, seed] = recipe === 'streams' ? (['local', 7] as const) : (['cluster', 1] as const)
-    const first = await run(recipe, engine, seed)
+    const first = await runOnce(recipe, engine, seed)
     const { stackTraceLimit } = Error
     onTestFinished(() => {
       Error.stackTraceLimit = stackTraceLimit
