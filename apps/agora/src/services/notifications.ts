@@ -37,7 +37,7 @@ export const startNotifications: Start = (parts) => {
   background.repeat(async (signal) => {
     const jobs = queue()
     // Not `locks.with`: all that it ever does would be one endless trace.
-    const lock = await althing.locks.acquire('agora.notifications', { ttl: '5s', signal })
+    const lock = await althing.locks.acquire('agora.notifications', { ttl: '5s', waitTimeout: '1d', signal })
     try {
       while (!lock.lost.aborted)
         if (await addJob(parts, jobs, signal)) await wait(everyMs, undefined, { signal })
