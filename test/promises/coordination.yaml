@@ -55,7 +55,7 @@ docs/blocks/discovery.md:
     'pauses for 4 to 5 s, later up to a minute': 'src/coordination/discovery/service-balancer.ts: ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5'
     'up to `loadFactor` (1.25) times': 'src/coordination/discovery/service-balancer.test.ts: no more than its bound'
   figures:
-    '157 MiB': npm run bench -- discovery
+    '187 MiB': npm run bench -- discovery
     'within 16 ms (p99)': npm run bench -- discovery
 docs/blocks/election.md:
   limits:
