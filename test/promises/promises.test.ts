@@ -31,6 +31,7 @@ test.each([
   ['a.test.ts', 'on %s', 'FAILED'],
   ['a.test.ts', 'is left out', 'not run'],
   ['b.test.ts', 'holds', 'not run'],
+  ['shared-cases.ts', 'holds', 'passed'],
 ])('the result of %s: "%s" is %s', (file, text, expected) => {
   const states = { 'a lock > holds': 'passed', 'a lock > breaks': 'failed', 'is left out': 'skipped' }
   const results = Object.entries(states).map(([name, state]) => ({ file: 'a.test.ts', name, state }))

@@ -13,7 +13,7 @@ export type Result = 'passed' | 'FAILED' | 'not run' | 'in the source' | 'by its
 export function resultOf(evidence: Evidence, results: readonly TestResult[]): Result {
   if (evidence.by === 'command') return 'by its command'
   const inFile = results.filter(({ file }) => file === evidence.file)
-  const candidates = evidence.by === 'test' ? inFile : results
+  const candidates = /\.test\.tsx?$/.test(evidence.file) ? inFile : results
   const named = candidates.filter(({ name }) => name.includes(evidence.text))
   if (evidence.by === 'source' && named.length === 0) return 'in the source'
   const states = (named.length > 0 ? named : inFile).map(({ state }) => state)
