@@ -162,7 +162,7 @@ docs/blocks/resilience.md:
     'More than 10,000 keys': 'src/resilience/call-limit.test.ts: among too many keys'
   figures:
     '0.2 % | 71 % | 98.5 %': npm run bench -- retry-storm
-    '0.13 µs with': npm run bench -- resilience
+    '0.15 µs with': npm run bench -- resilience
 docs/blocks/shared-resilience.md:
   limits:
     'and 2 s at most': 'src/resilience/cluster/shared-limit.ts: chunkLifeMsMax = 2_000'
