@@ -18,6 +18,7 @@ export interface HttpReceiverOptions {
   /** Of the URL itself: nothing is added. */
   readonly isWhole?: boolean
   readonly headers?: Readonly<Record<string, string>>
+  /** Long bodies of OTLP are sent with gzip. The nodes' other routes take none. */
   readonly isPacked: boolean
   /** PEM of the authorities of its certificate; default: those of Node.js. */
   readonly ca?: string | undefined
@@ -42,11 +43,11 @@ export class HttpReceiver implements Receiver {
   async post(path: string, body: Uint8Array, type: string): Promise<string> {
     const { url, isWhole = false, headers, isPacked } = this.#options
     const target = isWhole ? url : `${url.replace(/\/+$/, '')}${path}`
-    const isShort = body.byteLength < packedBytesMin || !isPacked
+    const isPlain = !isPacked || type !== 'application/x-protobuf' || body.byteLength < packedBytesMin
     this.#agent ??= createAgent(this.#options.ca)
     const { status, text } = await this.#send(await this.#agent, target, {
-      body: isShort ? body : await pack(body, { level: 1 }),
-      headers: { ...headers, 'content-type': type, ...(isShort ? {} : { 'content-encoding': 'gzip' }) },
+      body: isPlain ? body : await pack(body, { level: 1 }),
+      headers: { ...headers, 'content-type': type, ...(isPlain ? {} : { 'content-encoding': 'gzip' }) },
     })
     if (status < 300) return text
     const message = `${withoutCredentials(target)} answered ${status}: ${text.slice(0, 200)}`

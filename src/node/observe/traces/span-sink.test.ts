@@ -92,6 +92,18 @@ test('programs hear from each other which traces to keep', async () => {
   await Promise.all([listener.close(), teller.close()])
 })
 
+test('a program tells of as many traces as it may choose between two exchanges', async () => {
+  const heard = new Set<string>()
+  const listener = new SpanSink({ store, world, onChosen: (id) => heard.add(id) })
+  const teller = new SpanSink({ store, world })
+  let n = 0
+  await vi.waitFor(() => {
+    for (let i = 0; i < 1_000; i++) teller.choose((++n).toString(16).padStart(32, 'b'))
+    expect(heard.size).toBeGreaterThanOrEqual(1_000)
+  }, 20_000)
+  await Promise.all([listener.close(), teller.close()])
+})
+
 test('a back end is found as the environment says', () => {
   const found = (env: Record<string, string>, to?: string) => backEndOf(to, 'traces', env)
   expect(found({})).toBeUndefined()

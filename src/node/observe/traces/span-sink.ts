@@ -72,6 +72,7 @@ export class SpanSink {
       readonly mark: string
     }
     this.#mark = answer.mark
-    for (const id of answer.ids) if (!ids.includes(id)) this.#options.onChosen?.(id)
+    const own = new Set(ids)
+    for (const id of answer.ids) if (!own.has(id)) this.#options.onChosen?.(id)
   }
 }
