@@ -169,6 +169,18 @@ test('a parent whose child is at work is not removed, and says so', () =>
     await expect(job.remove()).rejects.toThrow('at work')
   }))
 
+test('a job with the deduplication id of another is not added until that id is free', () =>
+  simulate(async (app) => {
+    const queue = new Queue('once', { connection: open(app) })
+    const add = () => queue.add('n', 1, { deduplication: { id: 'a', ttl: 5_000 } })
+    const first = await add()
+    expect((await add()).id).toBe(first.id)
+    expect(await queue.getWaitingCount()).toBe(1)
+    await sleep(app.world, 6_000)
+    expect((await add()).id).not.toBe(first.id)
+    expect(await queue.getWaitingCount()).toBe(2)
+  }))
+
 test.each([true, 1])(
   'with removeOnComplete: %s, jobs leave no logs, results or ids behind',
   (removeOnComplete) =>

@@ -370,7 +370,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: 'compare: complete.map(',
     replace: 'compare: complete.slice(0, 0).map(',
     source: 'who is seen to wait may be gone by the time that the others are let through',
-    expected: ['barrier-generations'],
+    expected: ['barrier-generations', 'nothing-left-behind'],
     recipe: 'barriers',
   },
   {
@@ -415,7 +415,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: 'store.txn({ compare, then }, options)',
     replace: 'store.txn({ compare: compare.slice(0, 0), then }, options)',
     source: 'a version that was checked before the write, and not with it',
-    expected: ['tree-numbers', 'tree-multi', 'counted-once'],
+    expected: ['tree-numbers', 'tree-multi', 'counted-once', 'held-is-in-store'],
     recipe: 'tree',
   },
   {

@@ -41,15 +41,20 @@ function chosen(): readonly Mutation[] {
   return found
 }
 
+/** A hunt that gives no answer is reported and left out, and the others go on. */
 async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number): Promise<readonly Hunt[]> {
   const hunts: Hunt[] = []
-  const places = all.entries()
+  const rest = all.values()
   const work = async (): Promise<void> => {
-    for (const [place, mutation] of places) {
-      const each = await hunt(mutation, seedsMax)
-      hunts[place] = each
-      const found = `${mutation.name.padEnd(42)}${verdictOf(each).padEnd(28)}`
-      process.stdout.write(`${found}${each.seeds} seeds, ${each.seconds.toFixed(1)} s\n`)
+    for (const mutation of rest) {
+      try {
+        const each = await hunt(mutation, seedsMax)
+        hunts.push(each)
+        const found = `${mutation.name.padEnd(41)} ${verdictOf(each).padEnd(27)} `
+        process.stdout.write(`${found}${each.seeds} seeds, ${each.seconds.toFixed(1)} s\n`)
+      } catch (error) {
+        process.stderr.write(`${(error as Error).message}\n`)
+      }
     }
   }
   await Promise.all(Array.from({ length: jobs }, work))
@@ -58,10 +63,11 @@ async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number)
 
 async function main(): Promise<number> {
   const seedsMax = countFrom('seeds', options.seeds)
-  const hunts = await huntAll(chosen(), seedsMax, countFrom('jobs', options.jobs))
+  const all = chosen()
+  const hunts = await huntAll(all, seedsMax, countFrom('jobs', options.jobs))
   const found = hunts.filter(isFound).length
-  process.stdout.write(`${found} of ${hunts.length} mistakes found within ${seedsMax} seeds\n`)
-  return found === hunts.length ? 0 : 1
+  process.stdout.write(`${found} of ${all.length} mistakes found within ${seedsMax} seeds\n`)
+  return found === all.length ? 0 : 1
 }
 
 process.once('SIGINT', () => process.exit(130))

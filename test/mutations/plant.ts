@@ -19,13 +19,12 @@ export function plant(mutation: Mutation): string {
   const folder = scratchFolder('mutation')
   const parts = [
     'src',
+    'test',
     'scripts',
     'apps/agora/page/client.ts',
     'package.json',
     'vitest.config.ts',
     'tsconfig.json',
-    'test/fail-on-leaks.ts',
-    'test/seeded-fast-check.ts',
   ]
   for (const part of parts) cpSync(inPackage(part), join(folder, part), { recursive: true })
   symlinkSync(inPackage('node_modules'), join(folder, 'node_modules'))

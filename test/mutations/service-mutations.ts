@@ -184,8 +184,7 @@ export const serviceMutations: readonly Mutation[] = [
     find: 'if (this.#left >= calls && nowMs < this.#leftUntilMs) {',
     replace: 'if (this.#left >= calls) {',
     source: 'what each instance has in hand adds up to more than the limit',
-    expected: ['limit-overshoot'],
-    recipe: 'resilience',
+    test: 'resilience/cluster/shared-limit.test.ts',
   },
   {
     name: 'limit-taken-from-an-old-record',

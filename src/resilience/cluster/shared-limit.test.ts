@@ -66,6 +66,18 @@ test('a burst is let through at once, up to the limit', () =>
     expect(results.filter(Boolean)).toHaveLength(100)
   }))
 
+test.each([1, 1.03, 1.06])(
+  'what an instance has not spent in %d s of calls adds nothing to a later burst',
+  (seconds) =>
+    withBed(async (app) => {
+      const policy = policyOf(app)
+      await press(app.world, policy, seconds, 90)
+      await sleep(app.world, 3_000)
+      const results = await Promise.all(Array.from({ length: 150 }, () => passes(policy)))
+      expect(results.filter(Boolean)).toHaveLength(100)
+    }),
+)
+
 test('each key has a limit of its own, which instances share also when they take turns', () =>
   withBed(async (app, bed) => {
     const rules = { limit: { calls: 4, every: '2s', shared: true } } as const
