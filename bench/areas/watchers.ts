@@ -55,7 +55,8 @@ async function measure(cluster: Cluster): Promise<Figures> {
     const memoryAfter = residentMebibytes(pids)
     const arrivals = await Promise.all(watching.map((each) => each.finish()))
     await driver.close()
-    if (arrivals.some(({ missing }) => missing.length > 0)) throw new Error('a watcher has missed a change')
+    if (arrivals.some(({ seenByAll }) => seenByAll !== calmPuts + burstPuts))
+      throw new Error('a watcher has missed a change, or has seen one twice')
     const delays = calm.startedMs.map((startMs, i) => lastOf(arrivals, i) - startMs).sort((a, b) => a - b)
     const burstDelays = burst.startedMs
       .map((startMs, i) => lastOf(arrivals, calmPuts + i) - startMs)

@@ -20,7 +20,6 @@ for (const driver of drivers) {
 }
 process.send?.('ready')
 process.on('message', () => {
-  const missing = seen.flatMap((count, number) => (count === watchers ? [] : [number]))
-  const arrivals: Arrivals = { lastMs, missing }
+  const arrivals: Arrivals = { lastMs, seenByAll: seen.filter((count) => count === watchers).length }
   process.send?.(arrivals, () => process.exit(0))
 })

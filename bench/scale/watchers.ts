@@ -12,7 +12,8 @@ export interface WatcherRequest {
 /** By the number of the change: when the last watcher of the process had seen it. */
 export interface Arrivals {
   readonly lastMs: readonly number[]
-  readonly missing: readonly number[]
+  /** How many changes each watcher has seen once. */
+  readonly seenByAll: number
 }
 
 /** The same for all processes of the machine. */
