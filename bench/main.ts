@@ -20,6 +20,7 @@ import { benchResilience } from './areas/resilience.ts'
 import { benchRetryStorm } from './areas/retry-storm.ts'
 import { benchRing } from './areas/ring.ts'
 import { benchIdleGroups } from './areas/idle-groups.ts'
+import { benchRestart } from './areas/restart.ts'
 import { benchLock } from './areas/lock.ts'
 import { benchLeases } from './areas/leases.ts'
 import { benchMapReduce } from './areas/map-reduce.ts'
@@ -52,6 +53,7 @@ const peerAreas = {
   leases: benchLeases,
   memory: benchMemory,
   'idle-groups': benchIdleGroups,
+  restart: benchRestart,
   scale: benchScale,
   'config-push': benchConfigPush,
 } as const

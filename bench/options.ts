@@ -11,6 +11,7 @@ export const areas = [
   'leases',
   'memory',
   'idle-groups',
+  'restart',
   'scale',
   'engines',
   'lock',
@@ -125,7 +126,8 @@ Areas
   leases              100,000 leases: granted, renewed, listed, expired at once
   memory              bytes of memory for each key
   idle-groups         CPU and memory of three idle nodes with one group, and with a hundred more
-  scale               watchers, leases, memory and idle-groups, one after the other
+  restart             three nodes with a million keys, from kill -9 of all to the first write
+  scale               watchers, leases, memory, idle-groups and restart, one after the other
   engines             the same recipes on every engine, and our layer beside each engine's bare client
   lock                acquire and release: three members beside etcd's lock, and the embedded engine beside redlock on one Redis
   queue               jobs added and done: the embedded engine and three members beside BullMQ on one Redis

@@ -5,6 +5,7 @@ import { benchIdleGroups } from './idle-groups.ts'
 import { benchLeases } from './leases.ts'
 import { benchMemory } from './memory.ts'
 import { ownResult } from './ours-only.ts'
+import { benchRestart } from './restart.ts'
 import { benchWatchers } from './watchers.ts'
 
 const parts = {
@@ -12,6 +13,7 @@ const parts = {
   leases: benchLeases,
   memory: benchMemory,
   'idle-groups': benchIdleGroups,
+  restart: benchRestart,
 } as const
 
 /** What one cluster carries: all of its areas, one after the other, each on a cluster of its own. */

@@ -26,6 +26,7 @@ docs/sizing.md:
     'groups of a cluster | 1,000': 'src/engines/cluster/groups/group-descriptor.ts: groupsMax = 1_000'
   figures:
     'takes 180 bytes of heap': 'npm run bench -- memory'
+    'about 20 s for a million keys': 'npm run bench -- restart'
 docs/blocks/cluster.md:
   limits:
     'within 1.5 s of its return': 'src/engines/cluster/cluster.test.ts: writes go on within one and a half election timeouts'
@@ -81,7 +82,7 @@ docs/blocks/pbft.md:
 docs/blocks/protocols.md:
   figures:
     '| 4 | 6 / 12 |': 'npx vitest run --project unit src/testing/consensus/decision-costs.test.ts'
-    'measures puts per second': 'npm run bench -- protocols --seconds 2'
+    'measures puts per second': 'npm run bench -- protocols --seconds 1'
 docs/blocks/replication.md:
   limits:
     'silent for an election timeout, or lags for two': 'src/protocols/in-sync/sync-machine.test.ts: a copy that lags leaves the set'
