@@ -55,8 +55,8 @@ docs/blocks/discovery.md:
     'pauses for 4 to 5 s, later up to a minute': 'src/coordination/discovery/service-balancer.ts: ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5'
     'up to `loadFactor` (1.25) times': 'src/coordination/discovery/service-balancer.test.ts: no more than its bound'
   figures:
-    '187 MiB': npm run bench -- discovery
-    'within 16 ms (p99)': npm run bench -- discovery
+    'about 180 MiB': npm run bench -- discovery
+    'within 20 ms (p99)': npm run bench -- discovery
 docs/blocks/election.md:
   limits:
     'within the ttl (10 s)': 'src/coordination/election/election.test.ts: the next one leads within the ttl'

@@ -91,7 +91,7 @@ docs/blocks/actors.md:
     'passes 1 MiB': 'src/actors/limits.test.ts: works, and one more is'
     'over 126 parts and tells': 'src/actors/limits.test.ts: works, and one more is'
   figures:
-    'about 140 bytes of heap': npm run bench -- actors
+    'about 450 bytes of heap': npm run bench -- actors
 
 docs/blocks/fastify.md:
   limits:
