@@ -103,7 +103,7 @@ describe.each([
     copies.move([2])
     let last = 0
     expect(() => {
-      for (;;) {
+      while (last < 1_000) {
         copies.put(1, 'k', `v${last + 1}`)
         last += 1
       }
