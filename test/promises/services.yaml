@@ -134,7 +134,7 @@ docs/blocks/agora-api.md:
 docs/blocks/agora-figures.md:
   figures:
     'a million agents at 3,000 interactions a second': npm run headline -- agora --rate 3000 --minutes 30 --faults
-    'About once a minute': npm run headline -- agora --rate 3000 --minutes 30 --faults
+    'about a fifth of its 10 s windows': npm run headline -- agora --rate 3000 --minutes 30 --faults
     '| agents | 10,000 | 100,000 | 1,000,000 |': npm run bench -- agora-size
 
 docs/blocks/agora-load.md:
