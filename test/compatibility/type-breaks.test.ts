@@ -28,6 +28,8 @@ const breaking: readonly (readonly [before: string, now: string, found: string])
     'function f(each: (o: { a: 1 }) => void): void',
     'f(each)(o).b: is gone',
   ],
+  ['interface S<T> { map<U>(): S<U>; a: T }', 'interface S<T> { map<U>(): S<U> }', 'S.a: is gone'],
+  ['interface S<T> { m(): S<{ a: T }> }', 'interface S<T> { m(): S<{}> }', 'S.m().a: is gone'],
 ]
 
 const harmless: readonly (readonly [before: string, now: string])[] = [

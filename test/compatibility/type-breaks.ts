@@ -15,6 +15,8 @@ export class TypeComparison {
   readonly #checker: ts.TypeChecker
   /** Types refer to each other in circles. A pair that is being compared has no breaks yet. */
   readonly #found = new Map<string, readonly string[]>()
+  /** Pairs of generic types whose members are being compared. */
+  readonly #expanding = new Set<string>()
   readonly #ids = new Map<ts.Type, number>()
 
   constructor(program: DeclarationProgram) {
@@ -22,9 +24,9 @@ export class TypeComparison {
     this.#checker = program.checker
   }
 
-  /** A line for each break of an entry point. */
-  breaksOf(path: string): readonly string[] {
-    const [before, now] = [this.#program.exportsOf('before', path), this.#program.exportsOf('now', path)]
+  /** A line for each break of an entry point, which may have moved to `pathNow`. */
+  breaksOf(path: string, pathNow = path): readonly string[] {
+    const [before, now] = [this.#program.exportsOf('before', path), this.#program.exportsOf('now', pathNow)]
     if (before.size === 0) throw new Error(`${path} exported nothing before`)
     const found = [...before].flatMap(([name, each]) => {
       const other = now.get(name)
@@ -100,15 +102,30 @@ export class TypeComparison {
     const isObject = (type: ts.Type): boolean =>
       (type.flags & ts.TypeFlags.Object) !== 0 || type.isIntersection()
     const isOwn = !this.#isForeign(before) && !this.#isForeign(now)
-    if (isOwn && isObject(before) && isObject(now)) return this.#objects(before, now, use, place)
+    if (isOwn && isObject(before) && isObject(now)) return this.#instances(before, now, use, place)
     if (before.isTypeParameter() && now.isTypeParameter()) return []
-    if (!isOwn && before.symbol === now.symbol) {
-      const present = this.#argumentsOf(now)
-      return this.#argumentsOf(before).flatMap((type, i) => this.#types(type, present[i] ?? type, use, place))
-    }
+    if (!isOwn && before.symbol === now.symbol) return this.#arguments(before, now, use, place)
     const [source, target] = use === 'result' ? [now, before] : [before, now]
     if (this.#checker.isTypeAssignableTo(source, target) || this.#text(before) === this.#text(now)) return []
     return [`${place}: was ${this.#text(before)}, and is ${this.#text(now)}`]
+  }
+
+  /** `Stream<T>.map` returns a `Stream<U>`, and so on without end. Within itself, a generic type is compared by its arguments. */
+  #instances(before: ts.Type, now: ts.Type, use: Use, place: string): readonly string[] {
+    const [old, present] = [before, now].map((type) => (type as Partial<ts.TypeReference>).target)
+    if (!old?.isClassOrInterface() || !present?.isClassOrInterface())
+      return this.#objects(before, now, use, place)
+    const pair = `${this.#idOf(old)} ${this.#idOf(present)} ${use}`
+    if (this.#expanding.has(pair)) return this.#arguments(before, now, use, place)
+    this.#expanding.add(pair)
+    const found = this.#objects(before, now, use, place)
+    this.#expanding.delete(pair)
+    return found
+  }
+
+  #arguments(before: ts.Type, now: ts.Type, use: Use, place: string): readonly string[] {
+    const present = this.#argumentsOf(now)
+    return this.#argumentsOf(before).flatMap((type, i) => this.#types(type, present[i] ?? type, use, place))
   }
 
   #objects(before: ts.Type, now: ts.Type, use: Use, place: string): readonly string[] {
