@@ -1,5 +1,5 @@
 import { format } from 'node:util'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 
 /** As the first release printed it. */
 const printed = `
@@ -30,9 +30,10 @@ closed 0
 
 test('a program of the first release runs as it is', async () => {
   const lines: string[] = []
-  vi.spyOn(console, 'log').mockImplementation((...values) => {
+  const log = vi.spyOn(console, 'log').mockImplementation((...values) => {
     lines.push(format(...values))
   })
+  onTestFinished(() => log.mockRestore())
   await import('./program.ts')
   expect(lines).toEqual(printed.trim().split('\n'))
 })
