@@ -1,7 +1,7 @@
 // What `record-files.ts` stores, and `files.test.ts` must find again.
-import type { World } from '../../src/contracts/world.ts'
-import { openClusterNode } from '../../src/engines/cluster/cluster-node.ts'
-import type { Simulation } from '../../src/testing/world/simulation.ts'
+import type { World } from 'althing/contracts'
+import type { openClusterNode } from 'althing/engines'
+import type { Simulation } from 'althing/testing/world'
 
 /** Six chunks, so that no piece of it is empty once it is coded. */
 export const coldBytes = 6 * 64 * 1024
@@ -25,10 +25,7 @@ export const recordedBlob = {
 }
 
 /** As the tools of S3 store it. */
-export const recordedObject = {
-  name: { bucket: 'bucket', key: 'implied/object' },
-  attributes: { 'content-type': 'text/größe' },
-}
+export const recordedObject = { Bucket: 'bucket', Key: 'implied/object', ContentType: 'text/csv' }
 
 export const members = Array.from({ length: 9 }, (_, i) => ({ id: i + 1, address: `node${i + 1}:7400` }))
 export const nodePlace = { clusterId: 'recorded', directory: 'store' }
@@ -36,14 +33,14 @@ export const nodePlace = { clusterId: 'recorded', directory: 'store' }
 /** Starts these members, each after `prepare`. */
 export function startNodes(
   simulation: Simulation,
+  openNode: typeof openClusterNode,
   started: typeof members,
-  all: typeof members,
   prepare: (world: World, id: number) => Promise<void> = async () => {},
 ) {
   return started.map(({ id }) =>
     simulation.process(`node${id}`, async (world) => {
       await prepare(world, id)
-      await openClusterNode({ world, id, members: all, ...nodePlace })
+      await openNode({ world, id, members, ...nodePlace })
     }),
   )
 }

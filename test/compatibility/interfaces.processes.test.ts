@@ -5,9 +5,9 @@ import { removeScratchFolders, scratchFolder } from '../processes/support/scratc
 import { breaks } from './breaks.ts'
 import type { Contents } from './contents.ts'
 import { documentOf, fromCompact, type OperationForm, operationForms } from './http-forms.ts'
-import { answersToCalls, answersToCommands, type Metric, metricsOf } from './node-answers.ts'
+import { answersToCalls, answersToCommands, blockCalls, type Metric, metricsOf } from './node-answers.ts'
 import { NodeOfRelease } from './node-of-release.ts'
-import { readJson } from './stored-data.ts'
+import { readJson, releases } from './stored-data.ts'
 
 let node: NodeOfRelease
 let forms: Readonly<Record<string, OperationForm>>
@@ -20,6 +20,7 @@ beforeAll(async () => {
   // In this order, as when they were recorded: some list what others have made.
   toCalls = await answersToCalls(node)
   toCommands = await answersToCommands(node)
+  toCalls = { ...toCalls, ...(await answersToCalls(node, blockCalls)) }
 })
 
 afterAll(async () => {
@@ -27,8 +28,8 @@ afterAll(async () => {
   removeScratchFolders()
 })
 
-describe('the HTTP API still has', () => {
-  const before = operationForms(fromCompact(readJson<Contents>('release/openapi.json')))
+describe.each(releases)('since %s, the HTTP API still has', (release) => {
+  const before = operationForms(fromCompact(readJson<Contents>(`${release}/openapi.json`)))
 
   test.each(Object.entries(before))('%s', (name, { takes, demands, answers }) => {
     const now = forms[name] ?? { takes: [], demands: [], answers: [] }
@@ -38,13 +39,13 @@ describe('the HTTP API still has', () => {
   })
 })
 
-describe('the metric is still there:', () => {
+describe.each(releases)('since %s, the metric is still there:', (release) => {
   let now: Readonly<Record<string, Metric>>
   beforeAll(async () => {
     now = await metricsOf(node)
   })
 
-  test.each(Object.entries(readJson<Readonly<Record<string, Metric>>>('release/metrics.json')))(
+  test.each(Object.entries(readJson<Readonly<Record<string, Metric>>>(`${release}/metrics.json`)))(
     '%s',
     (name, { kind, labels }) => {
       expect(now[name]?.kind).toBe(kind)
@@ -55,12 +56,12 @@ describe('the metric is still there:', () => {
   )
 })
 
-describe('the answer is as before to', () => {
-  test.each(Object.entries(readJson<Contents>('release/http-answers.json')))('%s', (call, answer) => {
+describe.each(releases)('since %s, the answer is as before to', (release) => {
+  test.each(Object.entries(readJson<Contents>(`${release}/http-answers.json`)))('%s', (call, answer) => {
     expect(breaks(answer, toCalls[call])).toEqual([])
   })
 
-  test.each(Object.entries(readJson<Contents>('release/command-answers.json')))(
+  test.each(Object.entries(readJson<Contents>(`${release}/command-answers.json`)))(
     'althing %s',
     (line, answer) => {
       expect(breaks(answer, toCommands[line])).toEqual([])

@@ -91,12 +91,42 @@ const httpCalls: readonly string[] = [
   'GET /nothing',
 ]
 
+/** Of the blocks that came after the first release. Made last, because the other answers list groups and leases. */
+export const blockCalls: readonly string[] = [
+  'POST /queues/mails/jobs {"data":"[1]","id":"7","priority":2}',
+  'POST /queues/mails/jobs {"data":"2","id":"7"}',
+  'GET /queues/mails/jobs/7',
+  'GET /queues/mails/jobs/nothing',
+  'POST /queues/mails/pause {}',
+  'POST /queues/mails/jobs/7/cancel {}',
+  'POST /bus/exchanges/orders/bind {"queue":"mails","rule":"orders.*"}',
+  'GET /bus/exchanges',
+  'PUT /topics/orders {"partitions":2}',
+  'PUT /topics/orders {"partitions":3}',
+  'POST /topics/orders/messages {"data":"7","key":"größe"}',
+  'POST /topics/orders/groups/billing/reset {"to":"end"}',
+  'PUT /files/content/note hello',
+  'GET /files/content/note',
+  'POST /files/mkdir {"path":"/note"}',
+  'GET /files/usage',
+  'POST /compute/tasks {"task":"double","id":"7"}',
+  'DELETE /compute/tasks/7',
+  'POST /caches/users/clear {}',
+  'GET /transactions',
+  'GET /transactions/order/nothing',
+  'GET /streams/jobs/nothing',
+  'GET /shards/nothing',
+]
+
 /** They tell how the node is doing. The document of the HTTP API says which fields are always there. */
 const conditions = ['status', 'GET /status', 'member list', 'GET /members', 'GET /groups']
 
-export async function answersToCalls(node: NodeOfRelease): Promise<Readonly<Record<string, unknown>>> {
+export async function answersToCalls(
+  node: NodeOfRelease,
+  calls = httpCalls,
+): Promise<Readonly<Record<string, unknown>>> {
   const answers: Record<string, unknown> = {}
-  for (const call of httpCalls) {
+  for (const call of calls) {
     const [method, path, body] = call.split(' ') as [string, string, string?]
     const reply = await fetch(`${node.http}/api/v1${path}`, {
       method,

@@ -1,7 +1,9 @@
+import { join } from 'node:path'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import type { ErrorJson } from 'althing'
 import { Child } from '../processes/support/child.ts'
 import { eventually } from '../processes/support/eventually.ts'
+import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
 export interface Answer {
   readonly code: number | null
@@ -51,6 +53,18 @@ export class NodeOfRelease {
     const node = new NodeOfRelease(script, ['node', ...place, ...data], { port, httpPort })
     await node.#process.event({ event: 'listening' })
     return node
+  }
+
+  /** `althing restore`, then the node of the new cluster. */
+  static async restore(
+    script: string,
+    backup: string,
+    flags: readonly string[] = [],
+  ): Promise<NodeOfRelease> {
+    const folder = scratchFolder('restored')
+    const place = ['--data', folder, '--members', '1=127.0.0.1:1']
+    const { clusterId } = await done(runCommand(script, ['restore', backup, ...place, ...flags]))
+    return await NodeOfRelease.start(script, join(folder, 'node-1'), String(clusterId))
   }
 
   /** `althing dev` */

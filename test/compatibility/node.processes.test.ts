@@ -1,5 +1,4 @@
 // The data folder and the backup of a node that earlier releases have written, with access control and two groups.
-import { join } from 'node:path'
 import { open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
 import { command, killAllChildren } from '../processes/support/child.ts'
@@ -7,9 +6,9 @@ import { removeScratchFolders, scratchFolder } from '../processes/support/scratc
 import { breaks } from './breaks.ts'
 import { type Contents, testMasterKey } from './contents.ts'
 import { answersOf, operator, tokenOf } from './node-contents.ts'
-import { done, NodeOfRelease, runCommand } from './node-of-release.ts'
-import { expectContents, expectGoesOn } from './opened-data.test-support.ts'
-import { formats, readJson, readStored, storedFile, unpackFolder } from './stored-data.ts'
+import { NodeOfRelease } from './node-of-release.ts'
+import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
+import { readJson, readStored, releases, releasesWithWork, storedFile, unpackFolder } from './stored-data.ts'
 
 afterAll(async () => {
   await killAllChildren()
@@ -17,45 +16,51 @@ afterAll(async () => {
 })
 
 const signedIn = { user: operator.ALTHING_USER, password: operator.ALTHING_PASSWORD }
-const options = { configKeys: [testMasterKey], ...signedIn }
+const options = { configKeys: [testMasterKey], timeout: '1m', ...signedIn } as const
 
-describe.each(formats)('a node of format %s', (format) => {
-  const recorded = readJson<Contents>(`${format}/node.answers.json`)
+describe.each(releases)('a node of %s', (release) => {
+  const hasWork = releasesWithWork.includes(release)
+  const recorded = readJson<Contents>(`${release}/node.answers.json`)
   const shop = tokenOf('shop', recorded)
 
   test('starts with all that was in it, answers as before, and goes on', async () => {
     const folder = scratchFolder('node')
-    unpackFolder(readStored(`${format}/node.json.gz`), folder)
+    unpackFolder(readStored(`${release}/node.json.gz`), folder)
     const node = await NodeOfRelease.start(command, folder)
     const root = tokenOf('root', recorded)
     expect(breaks(recorded, await answersOf(node, root, Object.keys(recorded)))).toEqual([])
-    const althing = await open(node.url, options)
-    await expectContents(althing, `${format}/node`)
+    await using althing = await open(node.url, options)
+    await expectContents(althing, `${release}/node`)
     await expectGoesOn(althing)
+    if (hasWork) await expectWorkResumes(althing, `${release}/node`)
     await althing.close()
     await expectRights(node, shop)
     await node.kill()
   })
 
   test('left a backup that becomes a new cluster', async () => {
-    const folder = scratchFolder('restored')
-    const restore = [
-      'restore',
-      storedFile(`${format}/node.bak`),
-      '--data',
-      folder,
-      '--members',
-      '1=127.0.0.1:1',
-    ]
-    const { clusterId } = await done(runCommand(command, restore))
-    const node = await NodeOfRelease.start(command, join(folder, 'node-1'), String(clusterId))
-    const althing = await open(node.url, options)
-    expect((await althing.store.get('plain/text'))?.value).toBe('Þingvellir')
-    expect((await althing.config.get('shop', { reveal: true })).latest).toBe(4)
+    const node = await NodeOfRelease.restore(command, storedFile(`${release}/node.bak`))
+    await using althing = await open(node.url, options)
+    await expectContents(althing, `${release}/node`)
+    await expectGoesOn(althing)
+    if (hasWork) await expectWorkResumes(althing, `${release}/node`)
     await althing.close()
     await expectRights(node, shop)
     await node.kill()
   })
+})
+
+test.each(releasesWithWork)('a backup of %s without blobs becomes a new cluster', async (release) => {
+  const backup = storedFile(`${release}/node-without-blobs.bak`)
+  const node = await NodeOfRelease.restore(command, backup, ['--blobs-elsewhere'])
+  await using althing = await open(node.url, options)
+  await expectContents(althing, `${release}/node`)
+  await expectWorkResumes(althing, `${release}/node`, { except: 'files' })
+})
+
+test('the recorded backups cover formats 1 to 3', () => {
+  const backups = ['d5745e6/node', '9de544b/node-without-blobs', '9de544b/node']
+  expect(backups.map((name) => readStored(`releases/${name}.bak`).readUInt32LE(8))).toEqual([1, 2, 3])
 })
 
 /** A token of the recorded release signs in, and reaches what it reached. */

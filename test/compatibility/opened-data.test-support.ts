@@ -1,8 +1,10 @@
-import type { Althing } from 'althing'
+import { type Althing, isAlthingError } from 'althing'
 import { expect } from 'vitest'
+import { within } from '../processes/support/eventually.ts'
 import { breaks } from './breaks.ts'
 import { type Contents, readAll } from './contents.ts'
 import { readJson } from './stored-data.ts'
+import { type Scenarios, scenarios } from './work/scenarios.ts'
 
 /** All that the recorded release read from its own files. */
 export async function expectContents(althing: Althing, name: string): Promise<void> {
@@ -27,4 +29,40 @@ export async function expectGoesOn({ store, locks, config, counters, ids }: Alth
   })
   const orders = await ids.snowflake('orders')
   expect(await orders.nextAsync()).toBeGreaterThan(BigInt(last.order))
+}
+
+/** Ends the leases of the recorded workers now, instead of waiting for them to expire. Leases of an hour stay. */
+async function endShortLeases({ raw }: Althing, recorded: readonly unknown[]): Promise<void> {
+  for (const { lease, ttlMs } of await raw.leases()) {
+    if (ttlMs > 300_000 || !recorded.includes(lease)) continue
+    await raw.revokeLease(lease).catch((error: unknown) => {
+      if (!isAlthingError(error, 'lease-not-found')) throw error
+    })
+  }
+}
+
+/** Finishes each scenario that the recorded release began. A failure names its scenario. */
+export async function expectWorkResumes(
+  althing: Althing,
+  name: string,
+  { more, except }: { readonly more?: Scenarios; readonly except?: string } = {},
+): Promise<void> {
+  const { leases, ...begun } = readJson<Contents>(`${name}.work.json`)
+  await endShortLeases(althing, leases as readonly unknown[])
+  const failures: Error[] = []
+  const resume = async ([title, notes]: [string, unknown]): Promise<void> => {
+    try {
+      const scenario = more?.[title] ?? scenarios[title]
+      if (scenario === undefined) throw new Error('the scenario is gone')
+      await within(title, scenario.resume(althing, notes))
+    } catch (cause) {
+      failures.push(new Error(`${title} did not resume`, { cause }))
+    }
+  }
+  await Promise.all(
+    Object.entries(begun)
+      .filter(([title]) => title !== except)
+      .map(resume),
+  )
+  if (failures.length > 0) throw new AggregateError(failures)
 }

@@ -1,5 +1,5 @@
 // `node test/compatibility/record.mjs [FOLDER]`: stores what this release writes, offers and answers, or the one whose built
-// checkout is in FOLDER. Run it when the format of the files changes, and at each release.
+// checkout is in FOLDER. Run it at each release. The recording is named for the commit, and needs all test servers.
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { build } from '../../scripts/prepare.mjs'
@@ -10,6 +10,7 @@ const release = resolve(process.argv[2] ?? inTree())
 const script = inTree('dist', 'test', 'compatibility', 'record.js')
 const machine = inTree('test', 'compatibility', 'neutral-machine.mjs')
 const { status } = spawnSync(process.execPath, [script, release], {
+  cwd: inTree(),
   stdio: 'inherit',
   env: { ...process.env, NODE_OPTIONS: `--import ${machine}`, TZ: 'UTC' },
 })

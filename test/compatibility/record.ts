@@ -1,49 +1,79 @@
 // Started by `record.mjs`, which says what it is for.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type Althing } from 'althing'
+import type { Althing } from 'althing'
 import { killAllChildren } from '../processes/support/child.ts'
+import { within } from '../processes/support/eventually.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 import type { Command } from 'commander'
 import { common } from './breaks.ts'
 import { type Contents, readAll, testMasterKey, writeAll } from './contents.ts'
 import { commandForms } from './command-forms.ts'
 import { compactDocument, documentOf } from './http-forms.ts'
-import { answersToCalls, answersToCommands, metricsOf } from './node-answers.ts'
+import { answersToCalls, answersToCommands, blockCalls, metricsOf } from './node-answers.ts'
 import { answersOf, operator, setUp } from './node-contents.ts'
 import { done, NodeOfRelease } from './node-of-release.ts'
+import { setUps, singleServer, withServers } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
-import { packFolder, store, storeJson, unpackFolder } from './stored-data.ts'
+import { recordFiles } from './record-files.ts'
+import { recordShards } from './record-shards.ts'
+import { recordTopics } from './record-topics.ts'
+import { importPathsOf, loadRelease } from './release.ts'
+import { packFolder, store, storedFile, storeJson, unpackFolder } from './stored-data.ts'
+import { type Scenarios, scenarios } from './work/scenarios.ts'
 
-const [release = '.'] = process.argv.slice(2)
-const built = (path: string): string => join(release, 'dist', 'src', path)
-const load = async <T>(path: string): Promise<T> => (await import(pathToFileURL(built(path)).href)) as T
+const release = await loadRelease(process.argv[2] ?? '.')
+const place = `releases/${release.name}`
+if (existsSync(storedFile(place)))
+  throw new Error(`testdata/${place} exists. To record it again, delete it first`)
 
-const { open, Althing: AlthingOfRelease } = await load<typeof import('althing')>('index.js')
-const { openLocalStore } = await load<typeof import('althing/engines')>('engines/index.js')
-const { createNodeWorld, NodeLogger } = await load<typeof import('althing/world')>('world/index.js')
+const { open, Althing: AlthingOfRelease } = release.main
+const { openLocalStore, openNatsStore } = release.engines
+const { createNodeWorld, NodeLogger } = release.world
 const options = { configKeys: [testMasterKey] }
-/** Named for the format version that stands in the head of a log. */
-const formatOf = (folder: string): string =>
-  `disk-${readFileSync(join(folder, 'store', 'wal-0000000001.log')).readUInt32LE(8)}`
+
+/** Writes data of every block. Resolves with a client that still holds locks and a job: copy the data while it is open. */
+async function fill(
+  name: string,
+  connect: (isInterrupted: boolean) => Promise<Althing>,
+  more?: Scenarios,
+): Promise<Althing> {
+  const notes: Record<string, unknown> = {}
+  const begin = async (isInterrupted: boolean): Promise<Althing> => {
+    const althing = await connect(isInterrupted)
+    for (const [title, scenario] of Object.entries({ ...more, ...scenarios }))
+      if ((scenario.isInterrupted ?? false) === isInterrupted)
+        notes[title] = (await within(title, scenario.begin(althing, release), 60_000)) ?? null
+    return althing
+  }
+  await (await begin(false)).close()
+  const althing = await begin(true)
+  await writeAll(althing)
+  const leases = (await althing.raw.leases()).map(({ lease }) => lease)
+  storeJson(`${place}/${name}.work.json`, { leases, ...notes })
+  return althing
+}
+
+/** Does not wait: the client's server may be gone, and one of its actors never returns. */
+function abandon(althing: Althing): void {
+  void Promise.allSettled([althing.close(), althing.raw.close()])
+}
 
 async function recordEmbedded(
   name: string,
   openFirst: (directory: string) => Promise<Althing>,
 ): Promise<void> {
   const scratch = scratchFolder(name)
-  const first = await openFirst(join(scratch, 'first'))
-  await writeAll(first)
+  const first = await fill(name, () => openFirst(join(scratch, 'first')))
   const contents = await readAll(first)
   const packed = packFolder(join(scratch, 'first'))
-  const format = formatOf(join(scratch, 'first'))
   unpackFolder(packed, join(scratch, 'second'))
   const second = await open(`file:${join(scratch, 'second')}`, options)
-  store(`${format}/${name}.json.gz`, packed)
-  storeJson(`${format}/${name}.contents.json`, common(contents, await readAll(second)) as Contents)
+  store(`${place}/${name}.json.gz`, packed)
+  storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(second)) as Contents)
   await second.close()
-  await first.close()
+  abandon(first)
 }
 
 /** Most of it in a snapshot, the rest in the log. */
@@ -58,7 +88,7 @@ async function openWithSnapshots(directory: string): Promise<Althing> {
 
 async function recordNode(): Promise<void> {
   const scratch = scratchFolder('node')
-  const script = built('cli/main.js')
+  const script = release.command
   const data = join(scratch, 'first')
   const node = await NodeOfRelease.start(script, data)
   const { token } = await done(node.run(['access', 'enable']))
@@ -68,48 +98,76 @@ async function recordNode(): Promise<void> {
   await done(node.run([...addOperator, '--password-file', password], { ALTHING_TOKEN: String(token) }))
   for (const line of setUp) await done(node.run(line.split(' '), operator))
   const clients = { user: operator.ALTHING_USER, password: operator.ALTHING_PASSWORD }
-  const althing = await open(node.url, { ...options, ...clients })
-  await writeAll(althing)
-  await done(node.run(['backup', join(scratch, 'all.bak'), '--all'], operator))
+  const althing = await fill('node', () => open(node.url, { ...options, ...clients }))
+  for (const [file, ...flags] of [['node.bak'], ['node-without-blobs.bak', '--without-blobs']] as const) {
+    await done(node.run(['backup', join(scratch, file), '--all', ...flags], operator))
+    store(`${place}/${file}`, readFileSync(join(scratch, file)))
+  }
   const contents = await readAll(althing)
   const answers = await answersOf(node, String(token))
   await node.kill()
+  abandon(althing)
   const packed = packFolder(data)
-  const format = formatOf(data)
 
   unpackFolder(packed, join(scratch, 'second'))
   const second = await NodeOfRelease.start(script, join(scratch, 'second'))
   const again = await open(second.url, { ...options, ...clients })
-  store(`${format}/node.json.gz`, packed)
-  store(`${format}/node.bak`, readFileSync(join(scratch, 'all.bak')))
-  storeJson(`${format}/node.contents.json`, common(contents, await readAll(again)) as Contents)
-  storeJson(
-    `${format}/node.answers.json`,
-    common(answers, await answersOf(second, String(token))) as Contents,
-  )
+  store(`${place}/node.json.gz`, packed)
+  storeJson(`${place}/node.contents.json`, common(contents, await readAll(again)) as Contents)
+  storeJson(`${place}/node.answers.json`, common(answers, await answersOf(second, String(token))) as Contents)
+  await again.close()
+  await second.kill()
+}
+
+/** By default NATS gets its first snapshot after 10,000 messages. */
+async function openNatsWithSnapshots(url: string): Promise<Althing> {
+  const world = createNodeWorld({ dataFolder: scratchFolder('nats'), logger: new NodeLogger('warn') })
+  return new AlthingOfRelease(await openNatsStore(world, { url, snapshotMessages: 100 }), world, singleServer)
+}
+
+async function recordOutsideEngines(): Promise<void> {
+  for (const [name, setUp] of Object.entries(setUps))
+    await withServers(setUp, async (servers, options) => {
+      const { url, scenarios: more } = servers.store
+      const connect = (isLast: boolean) =>
+        name === 'nats' && isLast ? openNatsWithSnapshots(url) : open(url, options)
+      const althing = await fill(name, connect, more)
+      const contents = await readAll(althing)
+      storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(althing)) as Contents)
+      for (const [role, server] of Object.entries(servers))
+        store(`${place}/${name}.${role}.json.gz`, await server.dump())
+      abandon(althing)
+    })
 }
 
 /** What a release offers and answers, whatever its files are like. */
 async function recordInterfaces(): Promise<void> {
-  store('release/types.txt', reachable(declarationsOf(release)))
-  const { createProgram } = await load<{ createProgram(): Promise<Command> }>('cli/program.js')
-  storeJson('release/commands.json', commandForms(await createProgram()))
+  store(`${place}/types.txt`, reachable(declarationsOf(release.checkout)))
+  storeJson(`${place}/exports.json`, importPathsOf(release.checkout))
+  const program = pathToFileURL(join(release.command, '..', 'program.js'))
+  const { createProgram } = (await import(program.href)) as { createProgram(): Promise<Command> }
+  storeJson(`${place}/commands.json`, commandForms(await createProgram()))
   const recordings: Contents[][] = []
   for (const folder of [scratchFolder('dev'), scratchFolder('dev')]) {
-    const node = await NodeOfRelease.startDev(built('cli/main.js'), folder)
-    storeJson('release/openapi.json', compactDocument(await documentOf(node)))
-    recordings.push([await answersToCalls(node), await answersToCommands(node)])
-    storeJson('release/metrics.json', await metricsOf(node))
+    const node = await NodeOfRelease.startDev(release.command, folder)
+    storeJson(`${place}/openapi.json`, compactDocument(await documentOf(node)))
+    const [toCalls, toCommands] = [await answersToCalls(node), await answersToCommands(node)]
+    recordings.push([{ ...toCalls, ...(await answersToCalls(node, blockCalls)) }, toCommands])
+    storeJson(`${place}/metrics.json`, await metricsOf(node))
     await node.kill()
   }
   const [calls, commands] = common(recordings[0], recordings[1]) as [Contents, Contents]
-  storeJson('release/http-answers.json', calls)
-  storeJson('release/command-answers.json', commands)
+  storeJson(`${place}/http-answers.json`, calls)
+  storeJson(`${place}/command-answers.json`, commands)
 }
 
 await recordInterfaces()
+await recordTopics(release)
+await recordShards(release)
+await recordFiles(release)
 await recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options))
 await recordEmbedded('embedded-snapshot', openWithSnapshots)
 await recordNode()
+await recordOutsideEngines()
 await killAllChildren()
 process.exit(0)

@@ -1,5 +1,6 @@
 // Folders and answers of earlier releases, in `testdata`.
 import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join, posix } from 'node:path'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import type { Disk } from 'althing/contracts'
@@ -7,8 +8,16 @@ import { packageFolder } from '../processes/support/package-folder.ts'
 
 const testdata = join(packageFolder, 'test', 'compatibility', 'testdata')
 
-/** The disk formats of which folders are stored, such as `disk-2`. */
-export const formats: readonly string[] = readdirSync(testdata).filter((name) => name.startsWith('disk-'))
+/** The folder of each recorded release, such as `releases/d5745e6`. */
+export const releases: readonly string[] = readdirSync(join(testdata, 'releases')).map(
+  (name) => `releases/${name}`,
+)
+
+/** The first release had only coordination blocks, and was recorded on the built-in engines only. */
+export const releasesWithWork = releases.filter((release) => release !== 'releases/d5745e6')
+
+export const gzippedJson = (value: unknown): Buffer => gzipSync(JSON.stringify(value), { level: 9 })
+export const fromGzippedJson = <T>(packed: Buffer): T => JSON.parse(gunzipSync(packed).toString()) as T
 
 /** A log is made long in advance: the zeros at its end are only counted. */
 interface PackedFile {
@@ -25,11 +34,11 @@ export function packFolder(folder: string): Buffer {
     const used = bytes.findLastIndex((byte) => byte !== 0) + 1
     files[path.replaceAll('\\', '/')] = { length: bytes.length, hex: bytes.toString('hex', 0, used) }
   }
-  return gzipSync(JSON.stringify(files), { level: 9 })
+  return gzippedJson(files)
 }
 
 export function unpackFolder(packed: Buffer, folder: string): void {
-  const files = JSON.parse(gunzipSync(packed).toString()) as Record<string, PackedFile>
+  const files = fromGzippedJson<Record<string, PackedFile>>(packed)
   for (const [path, { length, hex }] of Object.entries(files)) {
     const file = join(folder, path)
     mkdirSync(dirname(file), { recursive: true })
@@ -40,7 +49,7 @@ export function unpackFolder(packed: Buffer, folder: string): void {
 
 /** The same, onto the disk of a simulated machine. */
 export async function unpackOnto(disk: Disk, packed: Buffer, folder: string): Promise<void> {
-  const files = JSON.parse(gunzipSync(packed).toString()) as Record<string, PackedFile>
+  const files = fromGzippedJson<Record<string, PackedFile>>(packed)
   for (const [path, { length, hex }] of Object.entries(files)) {
     await disk.makeDirectory(posix.dirname(`${folder}/${path}`))
     const file = await disk.open(`${folder}/${path}`, { create: true })
@@ -60,7 +69,17 @@ export function readJson<T>(name: string): T {
   return JSON.parse(readStored(name).toString()) as T
 }
 
+/** Recordings are committed, so they must be small and hold no path of this machine. */
+function assertPortable(name: string, content: Buffer): void {
+  if (content.length > 500 * 1024) throw new Error(`${name} has ${content.length} bytes, over 500 KiB`)
+  const unpacked = name.endsWith('.gz') ? gunzipSync(content) : content
+  for (const path of [packageFolder, `${tmpdir()}/`, '/dist/chunks/'])
+    if (unpacked.includes(path) || unpacked.includes(Buffer.from(path).toString('hex')))
+      throw new Error(`${name} holds the path ${path}`)
+}
+
 export function store(name: string, content: string | Buffer): void {
+  assertPortable(name, Buffer.from(content))
   const file = storedFile(name)
   mkdirSync(dirname(file), { recursive: true })
   writeFileSync(file, content)

@@ -2,19 +2,23 @@
 import { afterAll, describe, expect, test } from 'vitest'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
-import { DeclarationProgram, declarationsIn, declarationsOf, entriesOf } from './public-types.ts'
-import { readStored } from './stored-data.ts'
+import { DeclarationProgram, declarationsIn, declarationsOf } from './public-types.ts'
+import { importPathsOf } from './release.ts'
+import { readJson, readStored, releases } from './stored-data.ts'
 import { TypeComparison } from './type-breaks.ts'
 
 afterAll(removeScratchFolders)
 
-describe('a program that was written for the last release', () => {
-  const before = declarationsIn(readStored('release/types.txt').toString())
-  const comparison = new TypeComparison(
-    new DeclarationProgram({ before, now: declarationsOf(packageFolder) }),
-  )
+const now = declarationsOf(packageFolder)
+const entries = importPathsOf(packageFolder)
 
-  test.each(entriesOf(before))('compiles against %s of today', (entry) => {
-    expect(comparison.breaksOf(entry)).toEqual([])
+describe.each(releases)('a program that was written for %s', (release) => {
+  const before = declarationsIn(readStored(`${release}/types.txt`).toString())
+  const comparison = new TypeComparison(new DeclarationProgram({ before, now }))
+  const imported = Object.entries(readJson<typeof entries>(`${release}/exports.json`))
+
+  test.each(imported)('compiles against %s of today', (path, entry) => {
+    expect(Object.keys(entries)).toContain(path)
+    expect(comparison.breaksOf(entry, entries[path])).toEqual([])
   })
 })

@@ -1,0 +1,28 @@
+// Rows, keys, messages and objects that earlier releases have written, loaded into fresh servers.
+import { open } from 'althing'
+import { afterAll, describe, test } from 'vitest'
+import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
+import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
+import { setUps, withServers } from './outside-servers.ts'
+import { readStored, releasesWithWork } from './stored-data.ts'
+
+afterAll(removeScratchFolders)
+
+// Concurrent, because the S3 server idles for 15 seconds before it takes a write.
+describe.concurrent.each(releasesWithWork)('the data of %s', (release) => {
+  test.for(Object.entries(setUps))(
+    'opens whole on %s, and its work resumes',
+    async ([engine, setUp], { skip }) => {
+      for (const { missing } of Object.values(setUp)) if (missing !== undefined) skip(missing)
+      const name = `${release}/${engine}`
+      await withServers(setUp, async (servers, options) => {
+        for (const [role, server] of Object.entries(servers))
+          await server.load(readStored(`${name}.${role}.json.gz`))
+        await using althing = await open(servers.store.url, options)
+        await expectContents(althing, name)
+        await expectGoesOn(althing)
+        await expectWorkResumes(althing, name, { more: servers.store.scenarios })
+      })
+    },
+  )
+})

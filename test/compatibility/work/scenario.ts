@@ -1,0 +1,26 @@
+import type { Althing } from 'althing'
+import type { Release } from '../release.ts'
+
+/**
+ * Work that one release begins and a later one finishes. Recordings refer to a scenario by name, so its `resume` must
+ * keep fitting them: to record something else, add a scenario.
+ */
+export interface Scenario<Notes = void> {
+  /** The data is copied while the writer is still open, as after a crash. By default the writer closes first. */
+  readonly isInterrupted?: boolean
+  /** Runs on the recorded release. Its result is stored as JSON, and passed to `resume`. */
+  begin(althing: Althing, release: Release): Promise<Notes>
+  /** Runs on today's code, at the same time as the other scenarios. Throws if anything is lost. */
+  resume(althing: Althing, notes: Notes): Promise<void>
+}
+
+/** For everything that expires by the calendar. A lease needs less, because its time starts again with its server. */
+export const century = '36500d'
+
+/** Keys that a change of encoding could damage or confuse. */
+export const awkwardKeys = ['größe', '日本語/🦊', '7', '007', '10', '50% off']
+
+/** A handler for work that the recorded release has done already. */
+export function neverAgain(): never {
+  throw new Error('finished work ran again')
+}

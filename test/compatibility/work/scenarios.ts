@@ -1,0 +1,11 @@
+import * as queues from './queues.ts'
+import type { Scenario } from './scenario.ts'
+import * as sessions from './sessions.ts'
+import * as state from './state.ts'
+import * as topics from './topics.ts'
+import * as transactions from './transactions.ts'
+
+export type Scenarios = Readonly<Record<string, Scenario<unknown>>>
+
+/** These run on every engine. `contents.ts` has the coordination blocks. */
+export const scenarios: Scenarios = { ...queues, ...sessions, ...state, ...topics, ...transactions }
