@@ -1,14 +1,16 @@
 // Writes the generated parts of the docs: the tables of docs/engines/README.md, as the engines declare them, and docs/guarantees.md, from the pages
-// of the blocks and engines. A part of `npm run fix`; also `node scripts/pages.mjs`. The tests that write them fail where they are out of date.
+// of the blocks and engines. A part of `npm run fix`; also `node scripts/pages.mjs`.
+import { writeFileSync } from 'node:fs'
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
+import { guaranteesPage } from './guarantees-page.mjs'
 import { capture } from './run.mjs'
 import { inTree } from './tree.mjs'
 
 export async function writePages() {
+  writeFileSync(inTree('docs/guarantees.md'), guaranteesPage())
   const command = [inTree('node_modules/vitest/vitest.mjs'), 'run', '--project', 'unit']
-  const tests = ['test/engine-pages.test.ts', 'test/guarantees.test.ts']
-  const { code, output } = await capture(process.execPath, [...command, ...tests], {
+  const { code, output } = await capture(process.execPath, [...command, 'test/engine-pages.test.ts'], {
     env: { ...process.env, ALTHING_WRITE_PAGES: '1' },
   })
   if (code !== 0) process.stderr.write(output)

@@ -29,7 +29,7 @@ function anchorsIn(page: string): Set<string> {
 /** Links within the project: those of Markdown, outside of code. */
 function linksOf(page: string): string[] {
   const text = readText(page).replaceAll(/```[\s\S]*?```|`[^`\n]*`/g, '')
-  return [...text.matchAll(/\]\(([^)\s]+)\)/g)]
+  return [...text.matchAll(/\]\(([^)\s]+)(?: "[^"]*")?\)/g)]
     .map(([, target]) => target as string)
     .filter((target) => !/^[a-z]+:/.test(target))
 }

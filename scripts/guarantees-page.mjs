@@ -1,19 +1,13 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
-import { readText, root } from './source-tree.ts'
+import { root } from './tree.mjs'
 
-export interface Guarantee {
-  readonly page: string
-  readonly guarantee: string
-  readonly condition: string
-  readonly file: string
-  readonly title: string
-}
+const readText = (file) => readFileSync(path.join(root, file), 'utf8')
 
 const header = '| guarantee | condition | shown by |\n| --- | --- | --- |\n'
 
 /** The table under `## Guarantees` of a page in docs/, as it stands there; undefined if the page has no such section. */
-function tableOf(page: string): string | undefined {
+function tableOf(page) {
   const section = readText(`docs/${page}`).split('\n## Guarantees\n\n')[1]
   if (section === undefined) return undefined
   if (!section.startsWith(header))
@@ -21,23 +15,10 @@ function tableOf(page: string): string | undefined {
   return section.split('\n\n')[0]?.trimEnd()
 }
 
-export function guaranteesIn(page: string, table: string): Guarantee[] {
-  return table
-    .slice(header.length)
-    .split('\n')
-    .map((line) => {
-      const match = /^\| (.+?) \| (?:(.*?) )?\| `([^`]+)`: (.+) \|$/.exec(line)
-      if (match === null)
-        throw new Error(`docs/${page}: not of the form "| ... | ... | \`file\`: title |": ${line}`)
-      const [, guarantee = '', condition = '', file = '', title = ''] = match
-      return { page, guarantee, condition, file, title }
-    })
-}
-
 /** The pages with guarantees, in the order in which docs/README.md lists them. */
-export function guaranteeTables(): { page: string; title: string; table: string }[] {
+function guaranteeTables() {
   const listed = [...readText('docs/README.md').matchAll(/\]\(((?:blocks|engines)\/[\w-]+\.md)\)/g)]
-  const pages = new Set([...listed.map(([, page]) => page as string), 'security.md'])
+  const pages = new Set([...listed.map(([, page]) => page), 'security.md'])
   for (const folder of ['blocks', 'engines'])
     for (const file of readdirSync(path.join(root, 'docs', folder))) pages.add(`${folder}/${file}`)
   return [...pages].flatMap((page) => {
@@ -48,16 +29,16 @@ export function guaranteeTables(): { page: string; title: string; table: string 
 }
 
 /** docs/guarantees.md: the tables of all pages. Links start from docs/, and tests become links. */
-export function guaranteesPage(): string {
+export function guaranteesPage() {
   const sections = guaranteeTables().map(({ page, title, table }) => {
-    const moved = table.replaceAll(/\]\((?![a-z]+:)([^)#]*)([^)]*)\)/g, (_, file: string, anchor: string) => {
+    const moved = table.replaceAll(/\]\((?![a-z]+:)([^)#]*)([^)]*)\)/g, (_, file, anchor) => {
       const target = file === '' ? page : path.posix.join(path.posix.dirname(page), file)
       return `](${target}${anchor})`
     })
     const titled = moved.replace(header, '| | | |\n| --- | --- | --- |\n')
     const linked = titled.replaceAll(
       /`([^`]+\/([^`/]+))`: .+ \|$/gm,
-      (_, file: string, name: string) => `[${name}](../${file}) |`,
+      (_, file, name) => `[${name}](../${file}) |`,
     )
     return `## [${title}](${page})\n\n${linked}\n`
   })
