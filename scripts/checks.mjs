@@ -1,4 +1,4 @@
-// The checks that only read, the quickest first. `npm run verify` runs all of them; `npm test` runs them among its parts.
+// The checks that only read, the quickest first. `npm run verify` runs all of them; `npm test` runs them before any test.
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
@@ -17,6 +17,11 @@ export const checks = [
     name: 'lint',
     hint: 'npm run fix mends some of it',
     run: () => capture(bin('oxlint'), ['--type-aware', '--deny-warnings']),
+  },
+  {
+    name: 'architecture',
+    hint: 'the messages say what to write instead',
+    run: () => capture(bin('vitest'), ['run', '--project', 'static']),
   },
   { name: 'package', hint: 'exports and files of package.json', run: checkPackage, needsBuild: true },
 ]

@@ -1,4 +1,4 @@
-// A vitest reporter that leaves the counts of a run, what was left out and why, and the engines that were met, in the file named by ALTHING_TEST_COUNTS, for scripts/test.mjs to
+// A vitest reporter that leaves the counts of a run, what was left out and why, and the engines that were met, in the file named by ALTHING_TEST_COUNTS, for scripts/test-run.mjs to
 // add up. Where a suite is run by itself (scripts/suite.mjs) it says the latter two at the end.
 import { writeFileSync } from 'node:fs'
 import { engineOf, enginesLine, notTestedLines } from './not-tested.mjs'
@@ -9,28 +9,32 @@ export default class CountReporter {
     const notTested = []
     const engines = {}
     const failures = []
-    const results = []
     for (const module of modules) {
       for (const test of module.children.allTests()) {
         const { state, note } = test.result()
         const part = partOf(test)
         if (note !== undefined) notTested.push({ part, reason: note })
         counts[state === 'pending' ? 'skipped' : state] += 1
-        results.push({ file: module.relativeModuleId, name: test.fullName, state })
         if (state === 'failed') failures.push(`${module.relativeModuleId}: ${test.fullName}`)
         const engine = engineOf(part)
         if (engine !== undefined) engines[engine] = (engines[engine] ?? 0) + (state === 'passed' ? 1 : 0)
       }
       // A module that fails to load, or whose suite hooks fail, has no failed test to show for it.
-      if (module.state() === 'failed' && !hasFailedTest(module)) counts.failed += 1
+      if (module.state() === 'failed' && !hasFailedTest(module)) {
+        counts.failed += 1
+        failures.push(module.relativeModuleId)
+      }
     }
     const times = modules.map((module) => ({
       file: module.relativeModuleId,
-      ms: module.diagnostic().duration,
+      ms: Math.round(module.diagnostic().collectDuration + module.diagnostic().duration),
+      slowTests: [...module.children.allTests()]
+        .map((test) => ({ name: test.name, ms: Math.round(test.diagnostic()?.duration ?? 0) }))
+        .filter(({ ms }) => ms >= 1_000),
     }))
     const file = process.env.ALTHING_TEST_COUNTS
     if (file === undefined) say(notTested, engines)
-    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines, failures, times, results }))
+    else writeFileSync(file, JSON.stringify({ ...counts, notTested, engines, failures, times }))
   }
 }
 

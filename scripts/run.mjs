@@ -1,6 +1,5 @@
 // Runs commands and reports them in the one form that all scripts share.
 import { spawn } from 'node:child_process'
-import { setPriority } from 'node:os'
 import { root } from './tree.mjs'
 
 export const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`
@@ -16,11 +15,10 @@ export function show(command, args, options = {}) {
   })
 }
 
-/** Runs a command and keeps its output. Resolves with the exit code and the output; never rejects. `niceness` also holds for its children. */
-export function capture(command, args, { niceness, ...options } = {}) {
+/** Runs a command and keeps its output. Resolves with the exit code and the output; never rejects. */
+export function capture(command, args, options = {}) {
   return new Promise((resolve) => {
     const child = spawn(command, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'], ...options })
-    if (niceness !== undefined && child.pid !== undefined) lower(child.pid, niceness)
     const chunks = []
     child.stdout.on('data', (chunk) => chunks.push(chunk))
     child.stderr.on('data', (chunk) => chunks.push(chunk))
@@ -28,14 +26,6 @@ export function capture(command, args, { niceness, ...options } = {}) {
     child.once('error', (error) => resolve({ code: 127, output: `${output()}${error.message}\n` }))
     child.once('close', (code) => resolve({ code: code ?? 128, output: output() }))
   })
-}
-
-function lower(pid, niceness) {
-  try {
-    setPriority(pid, niceness)
-  } catch {
-    // It is lower already.
-  }
 }
 
 /**

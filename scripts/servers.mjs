@@ -72,12 +72,32 @@ function isInstalled({ command, within, condaPackage, file }) {
   return readdirSync(within).some((version) => existsSync(path.join(within, version, 'bin', command)))
 }
 
+/** Those of `wanted` that this machine lacks. */
+export function missingOf(wanted) {
+  return wanted.filter((program) => !isInstalled(program))
+}
+
+/** Names each missing program with its package, and says how to get them. */
+export function missingText(missing) {
+  const lines = missing.map((each) => {
+    const source = each.debianPackage ?? `${each.condaPackage} of conda-forge`
+    return `${each.command} is missing (package ${source}). It is needed for ${each.for}.`
+  })
+  return [...lines, '`npm run servers` installs them, as root on Debian with micromamba on PATH.'].join('\n')
+}
+
 /** Installs what is missing, as far as it can. Resolves with the programs that are still missing. */
 export async function provide(wanted) {
-  const missing = wanted.filter((program) => !isInstalled(program))
+  const missing = missingOf(wanted)
   await fromDebian(missing.flatMap((program) => program.debianPackage ?? []))
   for (const name of missing.flatMap((program) => program.condaPackage ?? [])) await fromCondaForge(name)
-  return missing.filter((program) => !isInstalled(program))
+  return missingOf(missing)
+}
+
+/** Shows the output of an installer that fails. The caller finds out what is still missing. */
+async function attempt(command, args, options) {
+  const { code, output } = await capture(command, args, options)
+  if (code !== 0) process.stderr.write(output)
 }
 
 /** Only as root on a Debian. */
@@ -85,8 +105,8 @@ async function fromDebian(packages) {
   if (packages.length === 0 || process.getuid?.() !== 0 || !existsSync('/usr/bin/apt-get')) return
   const options = { env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } }
   await during(`Installing ${packages.join(', ')}`, async () => {
-    await capture('apt-get', ['update', '-qq'], options)
-    await capture('apt-get', ['install', '-qq', '-y', '--no-install-recommends', ...packages], options)
+    await attempt('apt-get', ['update', '-qq'], options)
+    await attempt('apt-get', ['install', '-qq', '-y', '--no-install-recommends', ...packages], options)
   })
 }
 
@@ -103,5 +123,5 @@ async function fromCondaForge(name) {
     'conda-forge',
     name,
   ]
-  await during(`Installing ${name}`, () => capture('micromamba', args))
+  await during(`Installing ${name}`, () => attempt('micromamba', args))
 }

@@ -1,22 +1,7 @@
 // `npm run verify`: everything that can be checked without running the product. Changes no source.
 import { checks } from './checks.mjs'
 import { build, install } from './prepare.mjs'
-import { capture, during, line, seconds } from './run.mjs'
-import { inTree } from './tree.mjs'
-
-const architecture = {
-  name: 'architecture',
-  hint: 'the messages say what to write instead',
-  run: () =>
-    capture(inTree('node_modules', '.bin', 'vitest'), [
-      'run',
-      '--project',
-      'unit',
-      'test/architecture.test.ts',
-      'test/errors.test.ts',
-      'test/exports.test.ts',
-    ]),
-}
+import { during, line, seconds } from './run.mjs'
 
 let failed = 0
 try {
@@ -26,7 +11,7 @@ try {
   process.stderr.write(`${error.message}\n`)
   failed += 1
 }
-for (const check of [...checks, architecture]) {
+for (const check of checks) {
   const startedMs = Date.now()
   const { code, output } = await during(check.name, check.run)
   line(

@@ -7,9 +7,10 @@ import { codecTarget, type FuzzTarget } from './fuzz/fuzz-target.ts'
 import { MemoryDisk } from './fuzz/memory-disk.ts'
 import { fillFolder, type GroupContent, readFolder } from './fuzz/targets/node-folder.ts'
 import { worldWith } from './fuzz/targets/disk-world.ts'
+import { effort } from './levels/level.ts'
 
 /** `npm run fuzz` gives them millions. */
-const inputs = 60_000
+const inputs = effort(3_000, 60_000)
 const regressions = new URL('./fuzz/regressions/', import.meta.url)
 
 describe('what reads bytes that others have made', () => {

@@ -2,6 +2,7 @@ import { Agent, createServer, request as httpRequest } from 'node:http'
 import express from 'express'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { open } from 'althing'
+import { waitFor } from '../../test/levels/wait-for.ts'
 import { createMiddleware } from '../express/index.ts'
 import type { Althing } from '../node/althing.ts'
 import { currentScope } from '../resilience/call-scope.ts'
@@ -99,7 +100,7 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 })
     const late = await get(url, agent, { 'althing-deadline-ms': '20' })
     expect([late.status, JSON.parse(late.body)]).toMatchObject([504, { error: { code: 'timeout' } }])
-    await vi.waitFor(() => expect(ended).toHaveBeenCalledWith('timeout'))
+    await waitFor(() => expect(ended).toHaveBeenCalledWith('timeout'))
     const next = await get(url, agent, {})
     expect([next.status, next.port]).toEqual([200, late.port])
     expect((await get(url, agent, { 'althing-deadline-ms': '0' })).status).toBe(504)
@@ -123,10 +124,10 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     )
     const leaving = new AbortController()
     const asked = fetch(`${url}/route`, { signal: leaving.signal }).catch(() => 'left')
-    await vi.waitFor(() => expect(began).toHaveBeenCalled())
+    await waitFor(() => expect(began).toHaveBeenCalled())
     leaving.abort()
     expect(await asked).toBe('left')
-    await vi.waitFor(() => expect(reasons).toEqual(['aborted']))
+    await waitFor(() => expect(reasons).toEqual(['aborted']))
   })
 
   test('tells whether it lives and is ready, and why not only to those who may know', async () => {
@@ -220,7 +221,7 @@ test('an instance that cannot reach its store is not ready, unless it is asked w
   }
   expect((await ask('/readyz')).status).toBe(200)
   await own.raw.close()
-  await vi.waitFor(async () => expect((await ask('/readyz')).status).toBe(503), { timeout: 60_000 })
+  await waitFor(async () => expect((await ask('/readyz')).status).toBe(503))
   expect((await ask('/readyz')).body).toMatchObject({
     problems: { store: expect.stringContaining('closed') },
   })

@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { effort } from '../../test/levels/level.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import {
   blocked,
@@ -111,7 +112,7 @@ async function hunt(seed: number, restartsMin: number): Promise<{ readonly given
 const seeds = Number(process.env['IDS_SEEDS'] ?? 1)
 const firstSeed = Number(process.env['IDS_FIRST_SEED'] ?? 1)
 
-for (const half of [0, 1]) {
+for (const half of effort([0], [0, 1])) {
   testInSimulator(
     'faults of all kinds at chosen moments, and steps of the clock',
     `no id is given twice over 500 crashes with restart, with stops, stalls, partitions, drift, and steps of the clock of hours; ids of a generator grow (${half + 1} of 2)`,

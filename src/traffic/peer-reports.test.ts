@@ -8,7 +8,7 @@ import { createDeferred } from '../base/deferred.ts'
 import { testTls } from '../world/certificates.test-support.ts'
 import { NodeHttpProxyHost } from '../world/http-proxy/http-proxy.ts'
 import {
-  cleanups,
+  cleanUp,
   echo,
   exchangeBytes,
   listening,
@@ -40,7 +40,7 @@ async function gatewayTo(
     { world, http: new NodeHttpProxyHost(timers), directory: { watch } },
     { routes: [{ service: 'shop' }], listen: '127.0.0.1:0', ...options },
   )
-  cleanups.push(() => gateway.close())
+  cleanUp(() => gateway.close())
   return gateway
 }
 
@@ -140,7 +140,7 @@ test('a client that leaves a refused WebSocket frees the connection to the insta
 test('over HTTP/2, a plain 200 of the instance does not pass for an open WebSocket', async () => {
   const { tls, ca } = testTls()
   const session = connectHttp2(`https://${(await gatewayTo(await mirror(), { tls })).address}`, { ca })
-  cleanups.push(() => session.destroy())
+  cleanUp(() => session.destroy())
   await once(session, 'remoteSettings')
   const stream = session.request({ ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/' })
   expect((await once(stream, 'response'))[0]).toMatchObject({ ':status': 502 })
@@ -181,7 +181,7 @@ test('a prefix is cut from the path and never from the query', async () => {
 test('a connection serves further requests after a large upload', async () => {
   const { address } = await gatewayTo(await listening(createServer({ keepAliveTimeout: 0 }, echo)))
   const client = new Client(`http://${address}`)
-  cleanups.push(() => client.destroy())
+  cleanUp(() => client.destroy())
   for (const bytes of [5, 2_000_000, 5]) {
     const { body } = await client.request({ method: 'POST', path: '/', body: Buffer.alloc(bytes) })
     expect((await body.arrayBuffer()).byteLength).toBe(bytes)

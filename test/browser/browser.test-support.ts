@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type BrowserContext, chromium, type Page } from 'playwright-core'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 const places = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome']
 
@@ -42,7 +43,7 @@ export class TestBrowser {
     this.#context = context
     this.#profile = profile
     this.page = page
-    page.setDefaultTimeout(300_000)
+    page.setDefaultTimeout(waitTimeoutMs)
     page.on('pageerror', (error) => this.errors.push(error.message))
     page.on('console', (message) => {
       if (message.type() === 'error') this.errors.push(message.text())

@@ -8,6 +8,7 @@ import { blobConformance } from '../../src/testing/conformance/blob-conformance.
 import { joined, patterned } from '../../src/testing/conformance/blob-scene.ts'
 import { HttpFront } from '../engines/servers/http-front.ts'
 import { S3Server, s3Bucket, s3Login, s3Reader, s3Unavailable } from '../engines/servers/s3-server.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 import { describeBlobConformance, describeUntested } from './register.ts'
 
 const world = quietWorld('.')
@@ -124,7 +125,7 @@ if (unavailable === undefined) {
     test('go on with a body where its connection broke', async () => {
       await using front = await HttpFront.start(server.port)
       await using blobs = await behind(front, 'broken')
-      const bytes = patterned(300_000)
+      const bytes = patterned(waitTimeoutMs)
       await blobs.put('a', bytes)
       const ranges: unknown[] = []
       let cut = (): void => {}
@@ -153,8 +154,8 @@ if (unavailable === undefined) {
         for (; ; taken++) yield mebibyte
       }
       const caller = new AbortController()
-      const put = blobs.put('a', endless(), { signal: caller.signal, timeoutMs: 300_000 })
-      await vi.waitUntil(() => held.length === 3, 300_000)
+      const put = blobs.put('a', endless(), { signal: caller.signal, timeoutMs: waitTimeoutMs })
+      await vi.waitUntil(() => held.length === 3, waitTimeoutMs)
       expect([(await blobs.listUploads()).length, taken]).toEqual([1, 24])
       caller.abort()
       await expect(put).rejects.toMatchObject({ code: 'aborted', outcome: 'none' })

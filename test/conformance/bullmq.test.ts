@@ -3,9 +3,10 @@ import * as theirs from 'bullmq'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { redisUnavailable, RedisServer } from '../engines/servers/redis-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 import { type Library, type Place, programs } from './bullmq/programs.ts'
 
-const waitMs = 300_000
+const waitMs = waitTimeoutMs
 
 async function run(
   program: (place: Place) => Promise<unknown>,

@@ -10,7 +10,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'
 import { EtcdServers, etcdUnavailable, quickElections } from '../engines/servers/etcd-servers.ts'
 import { allowPrefixes } from '../engines/servers/etcd-users.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 const isAbsent = etcdUnavailable() !== undefined
 
@@ -51,7 +51,7 @@ describe.skipIf(isAbsent)('open with the URL of an etcd', () => {
   })
 
   test('carries locks: one holder at a time, kept alive over many lengths of its lease, with tokens that grow', async () => {
-    const ttlMs = 2_000 * slowness()
+    const ttlMs = 2_000 * slack
     const held = await one.locks.acquire('orders/42', { ttl: `${ttlMs}ms` })
     const endMs = performance.now() + ttlMs * 2.5
     while (performance.now() < endMs) {

@@ -11,8 +11,9 @@ import {
   installedEtcdVersion,
   quickElections,
 } from '../engines/servers/etcd-servers.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { eventually } from '../engines/servers/server-process.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const isAbsent = etcdUnavailable() !== undefined
@@ -71,7 +72,7 @@ describe.skipIf(isAbsent)('what an etcd of three members does not guarantee, and
   test.skipIf(!endsLeasesOfSuccessor)(
     'before 3.4.31 and 3.5.13 a leader that stood still ends leases that its successor has renewed, so locks refuse to start',
     async ({ skip }) => {
-      const ttlMs = 3_000 * slowness()
+      const ttlMs = 3_000 * slack
       // Whether the old leader learns in time that it is none is a race, which it loses more often than not.
       for (let round = 0, shown = false; !shown; round++) {
         if (round === 10) skip('locks refused to start, but the race inside etcd did not show in ten rounds')
@@ -162,7 +163,7 @@ describe.skipIf(isAbsent)('what an etcd of three members does not guarantee, and
     expect(await read(there, 'linearizable')).toBe('old')
     await servers.isolate(cutOff)
     // The connections of the others broke too, and with them what was on its way.
-    const { revision } = await eventually('the others go on', 300_000, () => put('new'))
+    const { revision } = await eventually('the others go on', waitTimeoutMs, () => put('new'))
     expect(await read(elsewhere, 'linearizable')).toBe('new')
     expect(await read(there, 'serializable')).toBe('old')
     await expect(read(there, 'linearizable')).rejects.toMatchObject({ retryable: true })

@@ -7,7 +7,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectToEnd, expectTruth, Follower, Writer } from '../engines/fault-traffic.ts'
 import { oneOf, testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
@@ -31,7 +31,7 @@ describe.skipIf(natsUnavailable() !== undefined)('a real NATS server, in trouble
 
   test('a lease does not end early because the server was away for longer than its time', async () => {
     const { server, store } = scene
-    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slowness() })
+    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slack })
     await server.kill()
     await wait(ttlMs + 500)
     await server.restart()

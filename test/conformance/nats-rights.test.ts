@@ -12,7 +12,7 @@ import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 const nodeWorld = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 // A thread loads what is built; the sources run in this loop.
@@ -106,12 +106,10 @@ describe.skipIf(natsUnavailable() !== undefined)('a user of NATS with rights of 
     await withUser(withoutReaders, async (options) => {
       const { connect: _, ...asMaker } = options
       await (await openNatsStore(world, asMaker)).close()
-      await expect(openNatsStore(world, { ...options, timeoutMs: 2_000 * slowness() })).rejects.toMatchObject(
-        {
-          code: 'permission-denied',
-          message: expect.stringContaining('$JS.API.CONSUMER.CREATE.ALTHING_orders') as string,
-        },
-      )
+      await expect(openNatsStore(world, { ...options, timeoutMs: 2_000 * slack })).rejects.toMatchObject({
+        code: 'permission-denied',
+        message: expect.stringContaining('$JS.API.CONSUMER.CREATE.ALTHING_orders') as string,
+      })
     })
   })
 

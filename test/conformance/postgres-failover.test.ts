@@ -7,11 +7,12 @@ import { LoopThreads } from '../engines/loop-threads.ts'
 import { PostgresServer, postgresUnavailable, urlAt } from '../engines/servers/postgres-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 const nodeWorld = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 // A thread loads what is built; the sources run in this loop.
 const world = { ...nodeWorld, threads: new LoopThreads(nodeWorld) }
-const timeoutMs = 300_000
+const timeoutMs = waitTimeoutMs
 
 /** Connections of a store that this server has. */
 async function clientsOf(server: PostgresServer): Promise<number> {
@@ -64,7 +65,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('several PostgreSQL servers
       const lock = await program.locks.acquire('one', { ttl: '10m' })
       await program.store.put('a', 1)
       const watch = program.store.watch('a', { fromRevision: 1 })[Symbol.asyncIterator]()
-      await eventually('the standby has it all', 300_000, async () => {
+      await eventually('the standby has it all', waitTimeoutMs, async () => {
         const revision = 'select revision::int from althing.meta'
         expect(await standby.query(revision)).toEqual(await primary.query(revision))
       })

@@ -5,7 +5,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectToEnd } from '../engines/fault-traffic.ts'
 import { testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { PostgresServer, postgresUnavailable, urlAt } from '../engines/servers/postgres-server.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
@@ -40,7 +40,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('a real PostgreSQL, in trou
 
   test('a lease does not end early because the server was away for longer than its time', async () => {
     const { server, store } = scene
-    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slowness() })
+    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slack })
     await server.kill()
     await wait(ttlMs)
     await server.restart()

@@ -6,7 +6,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectToEnd, Writer } from '../engines/fault-traffic.ts'
 import { testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { RedisServer, redisUnavailable, urlAt } from '../engines/servers/redis-server.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
@@ -50,7 +50,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a real Redis that syncs every
 
   test('a lease does not end early because the server was away, or stood still, for longer than its time', async () => {
     const { server, store } = scene
-    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slowness() })
+    const { lease, ttlMs } = await store.grantLease({ ttlMs: 4_000 * slack })
     await server.kill()
     await wait(ttlMs)
     await server.restart()

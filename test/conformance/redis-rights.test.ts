@@ -7,6 +7,7 @@ import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
@@ -54,7 +55,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a user of Redis with rights o
     const announced = { 'cluster-enabled': 'yes', 'cluster-announce-ip': '127.0.0.1' }
     const server = await RedisServer.start({ ...syncsAlways, ...announced })
     await server.command('cluster', 'addslotsrange', '0', '16383')
-    await eventually('the cluster is up', 300_000, async () => {
+    await eventually('the cluster is up', waitTimeoutMs, async () => {
       expect(String(await server.command('cluster', 'info'))).toContain('cluster_state:ok')
     })
     const [host, port] = server.address.split(':') as [string, string]

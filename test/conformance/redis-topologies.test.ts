@@ -11,6 +11,7 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { eventually, ServerProcess } from '../engines/servers/server-process.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
 const weak = { linearizable: false, durability: 'memory', leaseSurvivesFailover: false, fencing: false }
@@ -44,7 +45,7 @@ sentinel failover-timeout main 5000
   )
   const server = new ServerProcess('redis-server', [file, '--sentinel'])
   server.start()
-  await eventually('the Sentinel knows the replica', 300_000, async () => {
+  await eventually('the Sentinel knows the replica', waitTimeoutMs, async () => {
     const client = new Redis({ port, lazyConnect: true, retryStrategy: () => null, maxRetriesPerRequest: 0 })
     client.on('error', () => undefined)
     try {
@@ -80,7 +81,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
       await watch.next()
       const revision = await put(store, 'k', '1')
       await watch.next()
-      await eventually('the replica has it', 300_000, async () => {
+      await eventually('the replica has it', waitTimeoutMs, async () => {
         expect(await replica.command('hget', '{althing}:meta', 'revision')).toBe(String(revision))
       })
       await primary.kill()
@@ -102,7 +103,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
       'cluster-announce-ip': '127.0.0.1',
     })
     await server.command('cluster', 'addslotsrange', '0', '16383')
-    await eventually('the cluster is up', 300_000, async () => {
+    await eventually('the cluster is up', waitTimeoutMs, async () => {
       expect(String(await server.command('cluster', 'info'))).toContain('cluster_state:ok')
     })
     const client = new Cluster([placeOf(server.address)])
@@ -143,7 +144,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
     await primary.command('cluster', 'addslotsrange', '0', '16383')
     await replica.command('cluster', 'meet', ...primary.address.split(':'))
     const id = String(await primary.command('cluster', 'myid'))
-    await eventually('the replica knows its primary', 300_000, () =>
+    await eventually('the replica knows its primary', waitTimeoutMs, () =>
       replica.command('cluster', 'replicate', id),
     )
     const client = new Cluster([placeOf(primary.address), placeOf(replica.address)])
@@ -154,7 +155,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
       const revision = await put(store, 'k', '1')
       const watch = store.watch({ key: 'k', fromRevision: revision + 1 })[Symbol.asyncIterator]()
       await watch.next()
-      await eventually('the replica has it', 300_000, async () => {
+      await eventually('the replica has it', waitTimeoutMs, async () => {
         const info = String(await replica.command('info', 'replication'))
         const sent = String(await primary.command('info', 'replication'))
         const offset = /master_repl_offset:(\d+)/

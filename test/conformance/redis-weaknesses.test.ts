@@ -6,7 +6,8 @@ import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, urlAt } from '../engines/servers/redis-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 
 // The servers lose data here, and the clients say so: that is what is tested.
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
@@ -52,7 +53,7 @@ class FailoverPair {
 
   /** The replica has all that was written so far. */
   async caughtUp(): Promise<void> {
-    await eventually('the replica has everything', 300_000, async () => {
+    await eventually('the replica has everything', waitTimeoutMs, async () => {
       const [, offset] = (await this.primary.command('role')) as [string, number]
       const role = (await this.replica.command('role')) as unknown[]
       if (role[4] !== offset) throw new Error(`it is at ${String(role[4])}, not ${offset}`)
@@ -181,7 +182,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with a replica', () =
     const store = await client(pair.url)
     const watch = store.watch({ key: 'k' })[Symbol.asyncIterator]()
     await next(watch)
-    const grant = await store.grantLease({ ttlMs: 4_000 * slowness() })
+    const grant = await store.grantLease({ ttlMs: 4_000 * slack })
     const revision = await put(store, 'k', '1')
     expect(await next(watch)).toMatchObject({ kind: 'events', revision })
     await pair.caughtUp()
@@ -209,7 +210,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with a replica', () =
       code: 'unavailable',
     })
     await pair.primary.command('replicaof', 'no', 'one')
-    await eventually('it serves again', 300_000, async () => expect(await get(store, 'k')).toBe('1'))
+    await eventually('it serves again', waitTimeoutMs, async () => expect(await get(store, 'k')).toBe('1'))
   })
 })
 

@@ -1,8 +1,9 @@
 import { expect } from 'vitest'
 import { isAlthingError } from '../../src/contracts/errors.ts'
 import type { CallOptions, LeaseId, Store, TxnReply, WatchBatch } from '../../src/contracts/store.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 import { eventually } from './servers/server-process.ts'
-import { slowness } from './slowness.ts'
+import { slack } from './slack.ts'
 
 /** What a call may take past its time. */
 const slackMs = 1_500
@@ -19,7 +20,7 @@ export function within<T>(ms: number, call: Promise<T>): Promise<T> {
 
 /** The server ends a lease by itself that nobody renews. Then it cannot be renewed any more. */
 export async function expectToEnd(store: Store, lease: LeaseId): Promise<void> {
-  await eventually(`lease ${lease} ends`, 300_000, async () => {
+  await eventually(`lease ${lease} ends`, waitTimeoutMs, async () => {
     const leases = await store.leases()
     if (leases.some((status) => status.lease === lease)) throw new Error('it is there')
   })
@@ -44,7 +45,7 @@ export class Writer {
   #next = 0
   readonly #done: Promise<void>
 
-  constructor(store: Store, prefix: string, timeoutMs = 1_000 * slowness()) {
+  constructor(store: Store, prefix: string, timeoutMs = 1_000 * slack) {
     this.#store = store
     this.#prefix = prefix
     this.#timeoutMs = timeoutMs
@@ -59,7 +60,7 @@ export class Writer {
   /** Until so many more are acknowledged. */
   async progress(count: number): Promise<void> {
     const wanted = this.acknowledged.length + count
-    const endMs = performance.now() + 300_000
+    const endMs = performance.now() + waitTimeoutMs
     while (this.acknowledged.length < wanted) {
       if (performance.now() > endMs) throw new Error(`only ${this.acknowledged.length} of ${wanted} puts`)
       await new Promise((resolve) => setTimeout(resolve, 10))
@@ -121,7 +122,7 @@ export class Follower {
   }
 
   async reaches(revision: number): Promise<void> {
-    const endMs = performance.now() + 300_000
+    const endMs = performance.now() + waitTimeoutMs
     while (this.#revision < revision) {
       if (performance.now() > endMs) throw new Error(`the watch stands at ${this.#revision}, not ${revision}`)
       await new Promise((resolve) => setTimeout(resolve, 10))

@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { isAlthingError } from '../../src/contracts/errors.ts'
 import type { Operation, Store, WatchBatch } from '../../src/contracts/store.ts'
-import { slowness } from './slowness.ts'
+import { slack } from './slack.ts'
 import type { TcpProxy } from './servers/tcp-proxy.ts'
 
 const mebibyte = 1024 * 1024
@@ -31,7 +31,7 @@ export async function expectUnreadWatchToBeBounded(
     const then = Array.from({ length: keysOfTxn }, (_, i): Operation => {
       return { op: 'put', key: `${prefix}${n}/${i}`, value: new Uint8Array(valueBytes) }
     })
-    revisions.push((await other.txn({ then }, { timeoutMs: 20_000 * slowness() })).revision)
+    revisions.push((await other.txn({ then }, { timeoutMs: 20_000 * slack })).revision)
   }
   await quiet(proxy)
   const taken = proxy.bytesToClients - before
@@ -69,7 +69,7 @@ export async function expectFullWritesToBeRefused(
   for (let n = 0; n < putsMax + 1_000; n++) {
     const put = store.txn(
       { then: [{ op: 'put', key: `${prefix}${n}`, value: new Uint8Array(1) }] },
-      { timeoutMs: 60_000 * slowness() },
+      { timeoutMs: 60_000 * slack },
     )
     outcomes.push(
       put.then(
@@ -90,7 +90,7 @@ export async function expectFullWritesToBeRefused(
   const ended = await Promise.all(outcomes)
   const there = new Set<string>()
   for (let key = prefix; ; ) {
-    const { kvs, more } = await store.range({ key, end: `${prefix}~` }, { timeoutMs: 20_000 * slowness() })
+    const { kvs, more } = await store.range({ key, end: `${prefix}~` }, { timeoutMs: 20_000 * slack })
     for (const kv of kvs) there.add(kv.key)
     if (!more) break
     key = `${kvs.at(-1)?.key}\u0000`

@@ -3,7 +3,7 @@ import type { Store } from '../../src/contracts/store.ts'
 import { expectTruth, Follower, putNumber, within, Writer } from './fault-traffic.ts'
 import { expectFullWritesToBeRefused, expectUnreadWatchToBeBounded } from './full-stream.ts'
 import { TcpProxy } from './servers/tcp-proxy.ts'
-import { slowness } from './slowness.ts'
+import { slack } from './slack.ts'
 
 /** A real server of an outside engine. */
 export interface HarmableServer {
@@ -79,7 +79,7 @@ export function testServerInTrouble<Server extends HarmableServer>(
   beforeEach(async () => {
     const prefix = `fault-${++tests}/`
     const proxy = await TcpProxy.start(scene.server.address)
-    const store = await engine.open(proxy.address, { timeoutMs: 3_000 * slowness() })
+    const store = await engine.open(proxy.address, { timeoutMs: 3_000 * slack })
     const follower = await Follower.start(store, prefix)
     const writer = new Writer(store, prefix)
     Object.assign(scene, { prefix, proxy, store, follower, writer })

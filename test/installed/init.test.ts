@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest'
+import { waitTimeoutMs } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { env, run } from './user-folder.ts'
 
@@ -84,7 +85,7 @@ async function serves(folder: string): Promise<void> {
   const body = JSON.stringify({ id: 'a', item: 'Äpfel/梨', quantity: 3 })
   const headers = { 'content-type': 'application/json' }
   expect((await fetch(`${byNpm.url}/orders`, { method: 'POST', headers, body })).status).toBe(202)
-  await vi.waitUntil(async () => (await sold(byNpm.url)) === 3, { timeout: 300_000 })
+  await vi.waitUntil(async () => (await sold(byNpm.url)) === 3, { timeout: waitTimeoutMs })
   process.kill(byNpm.group, 'SIGINT')
   expect((await byNpm.ended).errors).toBe('')
 

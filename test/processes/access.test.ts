@@ -7,7 +7,7 @@ import { clientSecretOf, createNodeWorld, NodeLogger } from 'althing/world'
 import { afterAll, describe, expect, test } from 'vitest'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { type ClusterMember, clusterName, NodeCluster, type Reach, timeout } from './support/node-cluster.ts'
@@ -291,16 +291,14 @@ describe('a cluster with a secret', () => {
     const oldClient = await open(cluster.url, { secret: clientSecretOf(oldSecret), timeout })
     await oldClient.store.put('a', 'old')
     const connect = (secret: string): Promise<string> =>
-      outcomeOf(
-        open(cluster.url, { secret, timeout: `${2 * slowness()}s` }).then((althing) => althing.close()),
-      )
+      outcomeOf(open(cluster.url, { secret, timeout: `${2 * slack}s` }).then((althing) => althing.close()))
     expect(await connect(clientSecretOf(newSecret))).toBe('unavailable')
     await expectNoAdmission(cluster, folder)
 
     // As the documentation says: all accept both, all use the new one, all forget the old one.
     for (const secrets of [[oldSecret, newSecret], [newSecret, oldSecret], [newSecret]]) {
       writeSecrets(...secrets)
-      await pause(1_000 * slowness())
+      await pause(1_000 * slack)
       await oldClient.store.put('a', secrets.length)
     }
     const stopped = await cluster.follower()
@@ -335,7 +333,7 @@ async function expectNoAdmission(cluster: NodeCluster, folder: string): Promise<
       process.log.some(({ msg }) => msg === 'a connection was refused before its greeting'),
     ),
   )
-  await pause(1_500 * slowness())
+  await pause(1_500 * slack)
   expect(stranger.isRunning).toBe(true)
   const { members } = (await done(cluster, env, 'member', 'list')) as unknown as {
     members: readonly { id: number; state: string }[]

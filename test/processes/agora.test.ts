@@ -86,4 +86,4 @@ test('no acknowledged write is lost or doubled while the leader, a worker and a 
   const { audit } = figures.whole
   expect(audit, output).toMatchObject({ lost: 0, doubled: 0 })
   for (const checked of ['posts', 'follows']) expect(audit[checked], output).toBeGreaterThan(0)
-}, 240_000)
+})

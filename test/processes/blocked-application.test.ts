@@ -3,15 +3,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { NodeCluster, timeout, world } from './support/node-cluster.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
 const patient = { waitTimeout: '10m' } as const
-/** On a busy machine all times here are so many times longer. */
-const slow = slowness()
 
 let cluster: NodeCluster
 let other: Althing
@@ -51,8 +49,8 @@ describe.concurrent('the holder of a lock', () => {
     { ttlMs: 10_000 },
     { ttlMs: 2_000 },
   ])('with a ttl of $ttlMs ms keeps it while its event loop is blocked for 8 s', async ({ ttlMs }) => {
-    const { child } = await holder(`blocked-${ttlMs}`, ttlMs * slow)
-    child.say(`block ${8_000 * slow}`)
+    const { child } = await holder(`blocked-${ttlMs}`, ttlMs * slack)
+    child.say(`block ${8_000 * slack}`)
     await child.event({ event: 'blocking' })
     let refusals = 0
     const unblocked = await eventually('the loop runs again', async () => {
@@ -67,15 +65,15 @@ describe.concurrent('the holder of a lock', () => {
   })
 
   test('gives it up when its loop hangs for longer than the maximum stall', async () => {
-    const maxStallMs = 3_000 * slow
-    const { child, token } = await holder('hung', 2_000 * slow, maxStallMs)
+    const maxStallMs = 3_000 * slack
+    const { child, token } = await holder('hung', 2_000 * slack, maxStallMs)
     const wake = join(folder, 'wake')
     child.say(`hang ${wake}`)
     await child.event({ event: 'hanging' })
     const hangingMs = performance.now()
     const next = await other.locks.acquire('hung', patient)
     expect(performance.now() - hangingMs, 'not before the stall allowed is over').toBeGreaterThan(
-      maxStallMs - 1_000 * slow,
+      maxStallMs - 1_000 * slack,
     )
     expect(next.token).toBeGreaterThan(token)
     writeFileSync(wake, '')

@@ -6,6 +6,7 @@ import { open } from 'althing'
 import { afterAll, expect, test } from 'vitest'
 import type { Blobs } from '../../src/contracts/blobs.ts'
 import type { BlockAdmin } from '../../src/contracts/block-admin.ts'
+import { waitTimeoutMs } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { becomesVoter, invite } from './support/joining.ts'
@@ -20,7 +21,7 @@ afterAll(async () => {
 })
 
 const mebibyte = 1024 * 1024
-const patient = { timeoutMs: 300_000 }
+const patient = { timeoutMs: waitTimeoutMs }
 
 function flipBits({ storeFolder }: ClusterMember): number {
   const folder = join(storeFolder, 'blocks')

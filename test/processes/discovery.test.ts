@@ -2,14 +2,11 @@
 import { type Althing, open } from 'althing'
 import type { LiveSet } from 'althing/coordination'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster, timeout, world } from './support/node-cluster.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
-
-/** On a busy machine all times here are so many times longer. */
-const slow = slowness()
 
 let cluster: NodeCluster
 let other: Althing
@@ -29,7 +26,7 @@ afterAll(async () => {
 })
 
 async function instance(id: string): Promise<Child> {
-  const child = Child.script(fixture('service-instance'), [cluster.url, id, String(slow)])
+  const child = Child.script(fixture('service-instance'), [cluster.url, id, String(slack)])
   await child.event({ event: 'registered' })
   await eventually(`${id} is healthy`, () => stateOf(id) === 'healthy' || undefined)
   return child
@@ -62,9 +59,9 @@ describe.concurrent('an instance', () => {
 
   test('whose loop is blocked for longer than its ttl stays, and is unhealthy for as long', async () => {
     const child = await instance('blocked')
-    child.say(`block ${9_000 * slow}`)
+    child.say(`block ${9_000 * slack}`)
     await eventually('the nodes find out', () => stateOf('blocked') === 'unhealthy' || undefined)
-    await pause(4_000 * slow)
+    await pause(4_000 * slack)
     expect(stateOf('blocked')).toBeDefined()
     await eventually('it is well again', () => stateOf('blocked') === 'healthy' || undefined)
     child.signal('SIGKILL')

@@ -5,7 +5,7 @@ import { Etcd3 } from 'etcd3'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { prefixRange } from '../../src/base/bytes.ts'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { eventually, Hopeless, pause, within } from './support/eventually.ts'
 import { NodeCluster, type Reach, world } from './support/node-cluster.ts'
@@ -13,7 +13,7 @@ import { removeScratchFolders } from './support/scratch-folder.ts'
 
 const hasEtcdctl = spawnSync('etcdctl', ['version']).error === undefined
 const password = 'open sesame'
-const ttl = 9 * slowness()
+const ttl = 9 * slack
 const reach: Reach = { world }
 
 let cluster: NodeCluster
@@ -136,7 +136,7 @@ beforeAll(async () => {
   await restartAndKill().finally(() => stop.abort())
   await within('the writer ends', writing)
   changes = await changesInStore()
-}, 600_000)
+})
 
 afterAll(async () => {
   client?.close()

@@ -1,13 +1,13 @@
 // Every kind of right, held by a real process that is held up, stopped or killed; the others and the cluster of three are real too.
 import { type Althing, open, textCodec } from 'althing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster, timeout, world } from './support/node-cluster.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
 
-const ttlMs = 3_000 * slowness()
+const ttlMs = 3_000 * slack
 /** Longer than the ttl: it can be kept only by renewing it meanwhile. */
 const blockedMs = ttlMs * 2.5
 /** Longer than the ttl, and than what the fixture takes for a stop. */

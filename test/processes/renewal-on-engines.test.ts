@@ -6,13 +6,10 @@ import { EtcdServers, etcdUnavailable, quickElections } from '../engines/servers
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 import { Child, fixture } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { timeout, world } from './support/node-cluster.ts'
-
-/** On a busy machine all times here are so many times longer. */
-const slow = slowness()
 
 interface Servers {
   readonly url: string
@@ -98,7 +95,7 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
     })
 
     function hold(name: string, ttlOfLockMs: number): Child {
-      const args = ['lock', servers.url, name, String(ttlOfLockMs * slow), '10m', ...accept]
+      const args = ['lock', servers.url, name, String(ttlOfLockMs * slack), '10m', ...accept]
       const child = Child.script(fixture('right-holder'), args)
       children.push(child)
       return child
@@ -107,7 +104,7 @@ for (const { engine, unavailable, accept = [], ttlMs, blockedMs, start } of case
     test.sequential('keeps it by the thread that renews it while its event loop is blocked, though the leader dies', async () => {
       const child = hold('blocked', ttlMs)
       await child.event({ event: 'held' })
-      child.say(`block ${blockedMs * slow}`)
+      child.say(`block ${blockedMs * slack}`)
       await child.event({ event: 'blocking' })
       await servers.killLeader?.()
       let refusals = 0

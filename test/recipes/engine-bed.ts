@@ -5,7 +5,7 @@ import type { App, Bed } from '../../src/coordination/test-bed.test-support.ts'
 import { MortalWorld } from './mortal-world.ts'
 import type { Link, Place } from './place.ts'
 import { SlowTime } from './slow-time.ts'
-import { slowness } from '../engines/slowness.ts'
+import { slack } from '../engines/slack.ts'
 
 /** Real servers and real connections are late by so much, whatever the engine. */
 const latenessMs = 5_000
@@ -32,7 +32,7 @@ export class EngineBed implements Bed {
 
   constructor(world: World, place: Place, accept: readonly Guarantee[]) {
     this.#world = world
-    this.#time = new SlowTime(world, slowness())
+    this.#time = new SlowTime(world, slack)
     this.#place = place
     this.#accept = accept
   }

@@ -7,6 +7,7 @@ import {
 } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { waitFor } from '../../../test/levels/wait-for.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { createHttpCache, type HttpCache, type HttpCacheOptions } from './http-cache.ts'
@@ -108,7 +109,7 @@ describe.each([
       return new Response('page', { headers: { 'cache-control': 'max-age=60' } })
     })
     const answers = Array.from({ length: 100 }, () => textOf(ask('/')))
-    await vi.waitFor(() => expect(called).toHaveBeenCalled())
+    await waitFor(() => expect(called).toHaveBeenCalled())
     go.resolve()
     expect(new Set(await Promise.all(answers))).toEqual(new Set(['page']))
     expect(called).toHaveBeenCalledTimes(1)
@@ -195,7 +196,7 @@ describe.each([
     await textOf(ask('/?a=1'))
     pass(11)
     expect(await textOf(ask('/?a=1'))).toBe('1')
-    await vi.waitFor(async () => expect(await textOf(ask('/?a=1'))).toBe('2'))
+    await waitFor(async () => expect(await textOf(ask('/?a=1'))).toBe('2'))
     expect(called).toHaveBeenCalledTimes(2)
     expect(called.mock.calls[1]?.[0].url).toMatch(/\/\?a=1$/)
     pass(41)
@@ -234,7 +235,7 @@ describe.each([
       return answer
     })
     const before = textOf(ask('/'))
-    await vi.waitFor(() => expect(called).toHaveBeenCalled())
+    await waitFor(() => expect(called).toHaveBeenCalled())
     await textOf(ask('/', { method: 'PUT' }))
     slow.resolve()
     expect(await before).toBe('old')
@@ -255,7 +256,7 @@ describe.each([
     await textOf(ask('/'))
     pass(61)
     const renewing = textOf(ask('/'))
-    await vi.waitFor(() => expect(called).toHaveBeenCalledTimes(2))
+    await waitFor(() => expect(called).toHaveBeenCalledTimes(2))
     await textOf(ask('/', { method: 'PUT' }))
     expect(await textOf(ask('/'))).toBe('4')
     slow.resolve()
@@ -271,7 +272,7 @@ describe.each([
       return new Response(text, { headers: { 'cache-control': 'max-age=60' } })
     })
     const posting = textOf(ask('/', { method: 'POST' }))
-    await vi.waitFor(() => expect(called).toHaveBeenCalled())
+    await waitFor(() => expect(called).toHaveBeenCalled())
     await textOf(ask('/', { method: 'PUT' }))
     expect(await textOf(ask('/'))).toBe('PUT')
     slow.resolve()
@@ -362,7 +363,7 @@ test('a client that leaves does not keep the others waiting', async () => {
   )
   const leaving = new AbortController()
   const left = ask('/', { signal: leaving.signal }).catch(() => 'left')
-  await vi.waitFor(() => expect(calls).toBe(1))
+  await waitFor(() => expect(calls).toBe(1))
   const other = ask('/')
   leaving.abort()
   expect(await left).toBe('left')
@@ -470,7 +471,7 @@ describe('a handler that takes a Request', () => {
     const ask = askOf([() => page('old', control), () => broken({}), () => page('new', control)])
     await ask()
     pass(61)
-    await vi.waitFor(async () => expect(await ask()).toBe('new'))
+    await waitFor(async () => expect(await ask()).toBe('new'))
   })
 
   test('whose error breaks off keeps nobody waiting', async () => {
@@ -493,6 +494,6 @@ describe('a handler that takes a Request', () => {
     void ask()
     expect(await ask()).toBe('old')
     pass(61)
-    await vi.waitFor(async () => expect(await ask()).toBe('new'))
+    await waitFor(async () => expect(await ask()).toBe('new'))
   })
 })

@@ -1,5 +1,6 @@
 import { open } from 'althing'
 import { expect, test, vi } from 'vitest'
+import { waitFor } from '../../../test/levels/wait-for.ts'
 import { createHttpCache } from './http-cache.ts'
 import type { SharedPage } from './page-storage.ts'
 
@@ -19,7 +20,7 @@ test('a page that one process has loaded is served by another, with all its byte
     const answer = await ask(new Request('http://localhost/logo.png'))
     expect(new Uint8Array(await answer.arrayBuffer())).toEqual(bytes)
     expect(answer.headers.get('content-type')).toBe('image/png')
-    await vi.waitFor(async () => expect(await cache.get('http://localhost/logo.png')).toBeDefined())
+    await waitFor(async () => expect(await cache.get('http://localhost/logo.png')).toBeDefined())
   }
   expect(calls).toBe(1)
 })

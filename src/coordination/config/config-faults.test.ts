@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { Random } from '../../contracts/world.ts'
 import {
@@ -173,7 +174,7 @@ testInSimulator(
   'under kills, power cuts, stops, stalls, partitions and drift no reader sees a version that was not written whole, older than one it saw, or bad; healed, all run what is theirs',
   async () => {
     const first = Number(process.env['CONFIG_SEED'] ?? 1)
-    const count = Number(process.env['CONFIG_SEEDS'] ?? 4)
+    const count = Number(process.env['CONFIG_SEEDS'] ?? effort(1, 4))
     for (let seed = first; seed < first + count; seed++) await runSeed(seed)
   },
 )

@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import { answerHttp } from '../../testing/world/probe-port.ts'
 import { type App, sleep, TestBed, testInSimulator } from '../test-bed.test-support.ts'
@@ -38,7 +39,7 @@ testInSimulator(
   'faults of all kinds at chosen moments',
   'the dead are gone from every live set within their ttl, and nobody else is, whatever becomes of a watcher',
   async () => {
-    for (let seed = 1; seed <= Number(process.env['DISCOVERY_SEEDS'] ?? 3); seed++) {
+    for (let seed = 1; seed <= Number(process.env['DISCOVERY_SEEDS'] ?? effort(1, 3)); seed++) {
       const bed = new TestBed(seed)
       const { simulation } = bed
       const live = new Map<string, LiveSet>()
@@ -148,7 +149,7 @@ testInSimulator(
   'who checks at each moment, under faults',
   'at no moment two have the duty to check, and when faults are over one has',
   async () => {
-    for (let seed = 1; seed <= Number(process.env['DISCOVERY_SEEDS'] ?? 3); seed++) {
+    for (let seed = 1; seed <= Number(process.env['DISCOVERY_SEEDS'] ?? effort(1, 3)); seed++) {
       const bed = new TestBed(seed)
       const duties = new Map<string, CheckDuty>()
       const names = ['n1', 'n2', 'n3']

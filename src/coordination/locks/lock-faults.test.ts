@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { playFaults } from '../fault-game.test-support.ts'
 import { sleep, testInSimulator } from '../test-bed.test-support.ts'
 import { LockService } from './lock.ts'
@@ -8,7 +9,7 @@ testInSimulator(
   'faults of all kinds at chosen moments',
   'under stops, stalls, partitions, drift and kills no two hold the lock at one time, and tokens only grow',
   async () => {
-    for (let seed = 1; seed <= 3; seed++) {
+    for (let seed = 1; seed <= effort(1, 3); seed++) {
       const latest = new Map<string, Lock>()
       const tokens: number[] = []
       const left = await playFaults(

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { concurrentRun } from '../../testing/conformance/concurrent-run.ts'
 import { differentialRun } from '../../testing/conformance/differential/differential-run.ts'
 import { manyFaults, put, simulateSeed } from './nats-store.test-support.ts'
 import type { NatsStore } from './nats-store.ts'
 
-const seeds = Array.from({ length: 8 }, (_, index) => index + 1)
+const seeds = Array.from({ length: effort(2, 8) }, (_, index) => index + 1)
 
 describe('a store on a log that loses, doubles and delays messages', () => {
   test.each(seeds)('is linearizable, and all copies are the same in the end (seed %i)', async (seed) => {

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import { SwimGroup } from './swim-group.ts'
 
 /** More by hand: ALTHING_SWIM_SEEDS=500 npx vitest run --project unit src/testing/swim-simulation/namesakes.test.ts */
-const seeds = Number(process.env['ALTHING_SWIM_SEEDS'] ?? 8)
+const seeds = Number(process.env['ALTHING_SWIM_SEEDS'] ?? effort(2, 8))
 
 const size = 10
 /** The process at `m10` goes by the name `m1`. */

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
+import { waitFor } from '../../../test/levels/wait-for.ts'
 import { SessionSocket } from '../../client/session-socket.ts'
 import { operationsChannel, type TracedOperation } from '../../contracts/tracing.ts'
 import { type Althing, open } from '../../node/althing.ts'
@@ -190,7 +191,7 @@ describe('sessions', () => {
       ).not.toContain(secret)
       socket.close(1000)
       await closed
-      await vi.waitFor(async () => expect(await keys()).toEqual([]), { timeout: 20_000 })
+      await waitFor(async () => expect(await keys()).toEqual([]))
     }
   })
 
@@ -461,8 +462,8 @@ test('a message begins a trace of its own, with a link to the request that opene
   const { socket, heard } = entrance.connect(headers)
   socket.send('bad')
   socket.send('good')
-  await vi.waitFor(() => expect(heard).toEqual(['good']))
-  await vi.waitFor(() => expect(told.map(({ outcome }) => outcome)).toEqual(['failed', 'succeeded']))
+  await waitFor(() => expect(heard).toEqual(['good']))
+  await waitFor(() => expect(told.map(({ outcome }) => outcome)).toEqual(['failed', 'succeeded']))
   for (const { cause, remote, links } of told) {
     expect([cause, remote]).toEqual([undefined, undefined])
     expect(links).toMatchObject([{ traceId, spanId }])

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import type { ProxyHandler } from '../../contracts/http.ts'
-import { cleanups, proxyTo, ScriptedHandler, upstream } from './test-bed.test-support.ts'
+import { cleanUp, proxyTo, ScriptedHandler, upstream } from './test-bed.test-support.ts'
 
 test('requests do not keep new connections waiting', async () => {
   const address = await upstream((_, response) => response.end())
@@ -24,7 +24,7 @@ test('requests do not keep new connections waiting', async () => {
   const proxy = await proxyTo(handler)
   const clients = Array.from({ length: 40 }, () => {
     const socket = connect(Number(proxy.address.split(':')[1]), '127.0.0.1')
-    cleanups.push(() => socket.destroy())
+    cleanUp(() => socket.destroy())
     socket.write('GET / HTTP/1.1\r\nHost: shop\r\n\r\n')
     return once(socket, 'data')
   })

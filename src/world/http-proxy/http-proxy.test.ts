@@ -7,7 +7,7 @@ import { WebSocket, WebSocketServer } from 'ws'
 import { createDeferred } from '../../base/deferred.ts'
 import type { HttpProxyServer } from '../../contracts/http.ts'
 import {
-  cleanups,
+  cleanUp,
   deadAddress,
   echo,
   exchangeBytes,
@@ -301,7 +301,7 @@ describe('WebSocket', () => {
 
   async function opened(proxy: HttpProxyServer, path = '/'): Promise<WebSocket> {
     const socket = new WebSocket(`ws://${proxy.address}${path}`)
-    cleanups.push(() => socket.terminate())
+    cleanUp(() => socket.terminate())
     await once(socket, 'open')
     return socket
   }
@@ -464,7 +464,7 @@ describe('drain and close', () => {
   test('a request on a kept connection is answered, and told to be the last there', async () => {
     const proxy = await proxyTo(new ScriptedHandler(await upstream(echo), await upstream(echo)))
     const dispatcher = new Agent({ connections: 1 })
-    cleanups.push(() => dispatcher.destroy())
+    cleanUp(() => dispatcher.destroy())
     const first = await send(`http://${proxy.address}/`, { dispatcher })
     await first.body.dump()
     expect(first.headers.connection).toBe('keep-alive')
@@ -506,7 +506,7 @@ describe('drain and close', () => {
   test('what does not end in time is cut, tunnels too', async () => {
     const server = createServer()
     const sockets = new WebSocketServer({ server })
-    cleanups.push(() => sockets.close())
+    cleanUp(() => sockets.close())
     const handler = new ScriptedHandler(await listening(server))
     const proxy = await proxyTo(handler)
     const socket = new WebSocket(`ws://${proxy.address}/`)

@@ -14,7 +14,7 @@ import { createDeferred } from '../../base/deferred.ts'
 import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../../contracts/http.ts'
 import { hasOpenssl, testTls } from '../certificates.test-support.ts'
 import {
-  cleanups,
+  cleanUp,
   deadAddress,
   echo,
   listening,
@@ -33,7 +33,7 @@ async function connected(handler: ProxyHandler, options: Partial<HttpProxyOption
   const proxy = await proxyTo(handler, { ...options, tls: testTls().tls })
   const session = connect(`https://${proxy.address}`, { ca: testTls().ca })
   session.on('error', () => {})
-  cleanups.push(() => session.destroy())
+  cleanUp(() => session.destroy())
   await once(session, 'remoteSettings')
   return { proxy, session }
 }
@@ -64,7 +64,7 @@ class FrameClient {
   static async connect({ address }: HttpProxyServer): Promise<FrameClient> {
     const port = Number(address.split(':')[1])
     const socket = connectTls({ port, host: '127.0.0.1', ca: testTls().ca, ALPNProtocols: ['h2'] })
-    cleanups.push(() => socket.destroy())
+    cleanUp(() => socket.destroy())
     socket.on('error', () => {})
     await once(socket, 'secureConnect')
     socket.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')

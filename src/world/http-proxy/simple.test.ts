@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { compareRequest, requestSeeds } from '../../../test/fuzz/targets/request-target.ts'
 import type { ProxyHandler, ProxyRequest } from '../../contracts/http.ts'
 import {
-  cleanups,
+  cleanUp,
   echo,
   exchangeBytes,
   proxyTo,
@@ -70,7 +70,7 @@ describe('a connection', () => {
     const port = Number(proxy.address.split(':')[1])
     const bodies = async (cut: number): Promise<string> => {
       const socket = connect({ port, host: '127.0.0.1', noDelay: true })
-      cleanups.push(() => socket.destroy())
+      cleanUp(() => socket.destroy())
       await new Promise<void>((resolve) => socket.write(text.slice(0, cut), () => resolve()))
       // The proxy has read the first part when it has answered another client.
       await exchangeBytes(proxy.address, 'GET /other HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')

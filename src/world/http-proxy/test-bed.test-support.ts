@@ -7,7 +7,7 @@ import {
   type Server as TcpServer,
   type Socket,
 } from 'node:net'
-import { afterEach } from 'vitest'
+import { onTestFinished } from 'vitest'
 import { createDeferred } from '../../base/deferred.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type {
@@ -21,11 +21,10 @@ import type {
 } from '../../contracts/http.ts'
 import { NodeHttpProxyHost } from './http-proxy.ts'
 
-/** Run after each test, the last first. */
-export const cleanups: (() => unknown)[] = []
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
-})
+/** Runs when the current test has ended, the last first. */
+export function cleanUp(action: () => unknown): void {
+  onTestFinished(async () => void (await action()))
+}
 
 /** Tries the given addresses in turn, then refuses; writes down all that it is told. */
 export class ScriptedHandler implements ProxyHandler {
@@ -69,7 +68,7 @@ export class ScriptedHandler implements ProxyHandler {
 export async function listening(server: Server | TcpServer): Promise<string> {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
-  cleanups.push(() => {
+  cleanUp(() => {
     if ('closeAllConnections' in server) server.closeAllConnections()
     server.close()
   })
@@ -85,7 +84,7 @@ export async function upstream(
 /** Answers each connection as told, without knowing HTTP. */
 export async function rawUpstream(onConnection: (socket: Socket) => void): Promise<string> {
   const sockets = new Set<Socket>()
-  cleanups.push(() => sockets.forEach((socket) => socket.destroy()))
+  cleanUp(() => sockets.forEach((socket) => socket.destroy()))
   return listening(
     createTcpServer((socket) => {
       sockets.add(socket)
@@ -100,7 +99,7 @@ export async function proxyTo(
   options: Partial<HttpProxyOptions> = {},
 ): Promise<HttpProxyServer> {
   const proxy = await new NodeHttpProxyHost().listen({ address: '127.0.0.1:0', ...options }, handler)
-  cleanups.push(() => proxy.close())
+  cleanUp(() => proxy.close())
   return proxy
 }
 
@@ -111,7 +110,7 @@ export async function deadAddress(): Promise<string> {
   await once(server, 'listening')
   const held = connect((server.address() as AddressInfo).port, '127.0.0.1')
   const [far] = (await once(server, 'connection')) as [Socket]
-  cleanups.push(() => {
+  cleanUp(() => {
     held.destroy()
     far.destroy()
     server.close()
@@ -122,7 +121,7 @@ export async function deadAddress(): Promise<string> {
 /** Sends bytes as they are; resolves with all that comes back until the other side closes. */
 export async function exchangeBytes(address: string, ...parts: (string | Buffer)[]): Promise<string> {
   const socket = connect(Number(address.split(':')[1]), '127.0.0.1')
-  cleanups.push(() => socket.destroy())
+  cleanUp(() => socket.destroy())
   let received = ''
   socket.on('data', (chunk) => {
     received += chunk.toString('latin1')

@@ -7,7 +7,7 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import type { HttpProxyServer, ServerTls } from '../../contracts/http.ts'
 import type { Logger } from '../../contracts/world.ts'
 import { type CertificateFiles, hasOpenssl, TestAuthority } from '../certificates.test-support.ts'
-import { cleanups, echo, ScriptedHandler, upstream } from './test-bed.test-support.ts'
+import { cleanUp, echo, ScriptedHandler, upstream } from './test-bed.test-support.ts'
 import { NodeHttpProxyHost } from './http-proxy.ts'
 
 describe.skipIf(!hasOpenssl)('certificates', () => {
@@ -18,7 +18,7 @@ describe.skipIf(!hasOpenssl)('certificates', () => {
 
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), 'althing-tls-'))
-    cleanups.push(() => rmSync(folder, { recursive: true }))
+    cleanUp(() => rmSync(folder, { recursive: true }))
     authority = new TestAuthority(folder)
     logged.length = 0
   })
@@ -28,14 +28,14 @@ describe.skipIf(!hasOpenssl)('certificates', () => {
     const address = await upstream(echo)
     const handler = new ScriptedHandler(...Array.from({ length: 9 }, () => address))
     const proxy = await host.listen({ address: '127.0.0.1:0', tls: { certificates } }, handler)
-    cleanups.push(() => proxy.close())
+    cleanUp(() => proxy.close())
     return proxy
   }
 
   async function dial({ address }: HttpProxyServer, servername = ''): Promise<TLSSocket> {
     const port = Number(address.split(':')[1])
     const socket = connect({ port, host: '127.0.0.1', servername, rejectUnauthorized: false })
-    cleanups.push(() => socket.destroy())
+    cleanUp(() => socket.destroy())
     await once(socket, 'secureConnect')
     return socket
   }

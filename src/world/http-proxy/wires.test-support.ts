@@ -4,7 +4,7 @@ import { connect as connectTls } from 'node:tls'
 import { Agent, type Dispatcher, request } from 'undici'
 import type { HttpProxyOptions, HttpProxyServer, ProxyHandler } from '../../contracts/http.ts'
 import { hasOpenssl, testTls } from '../certificates.test-support.ts'
-import { cleanups, proxyTo } from './test-bed.test-support.ts'
+import { cleanUp, proxyTo } from './test-bed.test-support.ts'
 
 type SendOptions = Omit<Parameters<typeof request>[1] & object, 'dispatcher'>
 
@@ -40,7 +40,7 @@ export class Wire {
   ): Promise<Dispatcher.ResponseData<unknown>> {
     const connectOptions = this.isSecure ? { connect: { ca: testTls().ca } } : {}
     const dispatcher = new Agent({ allowH2: this.isHttp2, ...connectOptions })
-    cleanups.push(() => dispatcher.destroy())
+    cleanUp(() => dispatcher.destroy())
     return request(`${this.isSecure ? 'https' : 'http'}://${proxy.address}${path}`, {
       ...options,
       headers: { ...options.headers, ...this.#extra } as Record<string, string>,
@@ -54,7 +54,7 @@ export class Wire {
     const socket = this.isSecure
       ? connectTls({ port, host: '127.0.0.1', ca: testTls().ca })
       : connect(port, '127.0.0.1')
-    cleanups.push(() => socket.destroy())
+    cleanUp(() => socket.destroy())
     let received = ''
     socket.on('data', (chunk: Buffer) => {
       received += chunk.toString('latin1')

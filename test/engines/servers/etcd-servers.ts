@@ -1,16 +1,17 @@
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { TcpProxy } from './tcp-proxy.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 
 /** `undefined` where a real etcd can be started. */
 export function etcdUnavailable(): string | undefined {
   if (isOnPath('etcd')) return undefined
-  return 'etcd is not on PATH (Debian package etcd-server; npm test installs it as root)'
+  return 'etcd is not on PATH (Debian package etcd-server; npm run servers installs it as root)'
 }
 
 /** Of the etcd on PATH; `0.0.0` where there is none. */

@@ -1,3 +1,4 @@
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess } from './server-process.ts'
 
@@ -5,7 +6,7 @@ import { eventually, ServerProcess } from './server-process.ts'
 export function kafkaMockUnavailable(): string | undefined {
   return isOnPath('kcat')
     ? undefined
-    : 'kcat is not on PATH (Debian package kcat; npm test installs it as root)'
+    : 'kcat is not on PATH (Debian package kcat; npm run servers installs it as root)'
 }
 
 /**
@@ -34,7 +35,7 @@ export class KafkaMock {
       `test.mock.num.brokers=${brokerCount}`,
     ])
     kcat.start()
-    const brokers = await eventually('the mock of Kafka starts', 300_000, async () => {
+    const brokers = await eventually('the mock of Kafka starts', waitTimeoutMs, async () => {
       const found = /replaced with (\S+)\s/.exec(kcat.log)?.[1]
       if (found === undefined) throw new Error(kcat.log)
       return found

@@ -2,6 +2,7 @@ import { mkdirSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { createPool, type Pool } from 'mysql2/promise'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
@@ -26,7 +27,7 @@ export async function startMariadb(): Promise<{ readonly pool: Pool; stop(): Pro
   ])
   server.start()
   const pool = createPool({ host: '127.0.0.1', port, database: 'shop' })
-  await eventually('MariaDB answers', 300_000, () => pool.query('select 1'))
+  await eventually('MariaDB answers', waitTimeoutMs, () => pool.query('select 1'))
   return {
     pool,
     async stop() {

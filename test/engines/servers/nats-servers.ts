@@ -2,17 +2,18 @@ import { jetstreamManager } from '@nats-io/jetstream'
 import { connect, type NatsConnection } from '@nats-io/transport-node'
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 const inMemoryFolder = '/dev/shm'
 
 /** `undefined` where a real NATS server can be started. */
 export function natsUnavailable(): string | undefined {
   if (isOnPath('nats-server')) return undefined
-  return 'nats-server is not on PATH (Debian package nats-server; npm test installs it as root)'
+  return 'nats-server is not on PATH (Debian package nats-server; npm run servers installs it as root)'
 }
 
 export interface NatsServersOptions {

@@ -1,5 +1,6 @@
 import { chmodSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { type PostgresServer, query, urlAt } from './postgres-server.ts'
@@ -9,7 +10,7 @@ import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 export function bouncerUnavailable(): string | undefined {
   return isOnPath('pgbouncer')
     ? undefined
-    : 'pgbouncer is not on PATH (Debian package pgbouncer; npm test installs it as root)'
+    : 'pgbouncer is not on PATH (Debian package pgbouncer; npm run servers installs it as root)'
 }
 
 /** A real PgBouncer before a server, with its own defaults. */
@@ -50,7 +51,7 @@ ${settings}
     const bouncer = new ServerProcess('pgbouncer', [...asRoot, file])
     bouncer.start()
     const url = urlAt(`127.0.0.1:${port}`)
-    await eventually('PgBouncer serves', 300_000, () => query(url, 'select 1'))
+    await eventually('PgBouncer serves', waitTimeoutMs, () => query(url, 'select 1'))
     return new PgBouncer(url, bouncer, folder.remove)
   }
 

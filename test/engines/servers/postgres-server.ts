@@ -2,17 +2,18 @@ import { execFileSync } from 'node:child_process'
 import { chmodSync, chownSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import pg from 'pg'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, type RunAs, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 const debianFolder = '/usr/lib/postgresql'
 
 /** `undefined` where a real PostgreSQL can be started. */
 export function postgresUnavailable(): string | undefined {
   if (binaryFolder() === undefined)
-    return 'PostgreSQL is neither on PATH nor where Debian has it (package postgresql-15; npm test installs it as root)'
+    return 'PostgreSQL is neither on PATH nor where Debian has it (package postgresql-15; npm run servers installs it as root)'
   if (process.getuid?.() === 0 && accountOf('postgres') === undefined)
     return 'PostgreSQL refuses to run as root, and there is no account postgres to run it as'
   return undefined

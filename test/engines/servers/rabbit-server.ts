@@ -1,10 +1,11 @@
 import { type ChannelModel, connect } from 'amqplib'
 import { chmodSync, existsSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 /** The program on PATH changes the user and the folder. */
 const program = '/usr/lib/rabbitmq/bin/rabbitmq-server'
 
@@ -12,7 +13,7 @@ const program = '/usr/lib/rabbitmq/bin/rabbitmq-server'
 export function rabbitUnavailable(): string | undefined {
   return existsSync(program)
     ? undefined
-    : 'RabbitMQ is not where Debian has it (package rabbitmq-server; npm test installs it as root)'
+    : 'RabbitMQ is not where Debian has it (package rabbitmq-server; npm run servers installs it as root)'
 }
 
 /** A real RabbitMQ on a free port of 127.0.0.1, with its data in a folder of its own. It takes seconds to start: share one. */

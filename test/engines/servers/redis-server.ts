@@ -1,16 +1,17 @@
 import { Redis } from 'ioredis'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 const commands = ['redis-server', 'valkey-server']
 
 /** `undefined` where a real Redis, or Valkey, can be started. */
 export function redisUnavailable(): string | undefined {
   return commands.some(isOnPath)
     ? undefined
-    : 'neither redis-server nor valkey-server is on PATH (package redis-server; npm test installs it as root)'
+    : 'neither redis-server nor valkey-server is on PATH (package redis-server; npm run servers installs it as root)'
 }
 
 /** Every write is on the disk before it is acknowledged. */

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { S3 } from '@aws-sdk/client-s3'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
@@ -19,7 +20,7 @@ export const s3Bucket = 'althing'
 /** `undefined` where the server can be started. */
 export function s3Unavailable(): string | undefined {
   if (isOnPath('weed') || existsSync(installed)) return undefined
-  return 'weed is not on PATH (package seaweedfs of conda-forge; npm test installs it where micromamba is)'
+  return 'weed is not on PATH (package seaweedfs of conda-forge; npm run servers installs it where micromamba is)'
 }
 
 const weedCommand = (): string => (isOnPath('weed') ? 'weed' : installed)
@@ -83,13 +84,13 @@ export class S3Server {
         rmSync(`/tmp/seaweedfs-${part}-grpc-${ports[2 * i + 1]}.sock`, { force: true })
     })
     weed.start()
-    await eventually('SeaweedFS starts', 300_000, async () => {
+    await eventually('SeaweedFS starts', waitTimeoutMs, async () => {
       if (weed.isRunning) await server.sdk.createBucket({ Bucket: s3Bucket })
     })
     if (!weed.isRunning) throw new Error(weed.log)
     // Its master takes no write in its first 15 seconds, and no option shortens that.
     const first = { Bucket: s3Bucket, Key: 'first', Body: 'first' }
-    await eventually('SeaweedFS takes a write', 300_000, () => server.sdk.putObject(first))
+    await eventually('SeaweedFS takes a write', waitTimeoutMs, () => server.sdk.putObject(first))
     return server
   }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
+import { waitTimeoutMs } from '../../levels/level.ts'
 
 const logBytesMax = 16 * 1024
 
@@ -65,7 +66,7 @@ export class ServerProcess {
     const { pid } = this
     if (pid === undefined) return
     this.#child?.kill('SIGSTOP')
-    await eventually(`process ${pid} stands still`, 300_000, async () => {
+    await eventually(`process ${pid} stands still`, waitTimeoutMs, async () => {
       if (!isStopped(pid)) throw new Error('one of its threads runs')
     })
   }

@@ -2,11 +2,12 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import path from 'node:path'
 import { text } from 'node:stream/consumers'
+import { waitTimeoutMs } from '../../levels/level.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, ServerProcess, temporaryFolder } from './server-process.ts'
 
-const readyWithinMs = 300_000
+const readyWithinMs = waitTimeoutMs
 const jars = '/usr/share/java'
 
 /** Debian's jar names the libraries that it needs, but no logger, and not the part of Netty that TLS needs. */
@@ -15,7 +16,7 @@ export const zooKeeperClassPath = `${jars}/zookeeper.jar:${jars}/slf4j-simple.ja
 /** `undefined` where a real ZooKeeper can be started. */
 export function zooKeeperUnavailable(): string | undefined {
   if (isOnPath('java') && existsSync(`${jars}/zookeeper.jar`)) return undefined
-  return 'ZooKeeper is not installed (Debian package zookeeper; npm test installs it as root)'
+  return 'ZooKeeper is not installed (Debian package zookeeper; npm run servers installs it as root)'
 }
 
 /** For tests: the JVM starts with the least work, and its code never gets fast. */

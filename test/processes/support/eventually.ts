@@ -1,8 +1,10 @@
+import { waitTimeoutMs } from '../../levels/level.ts'
+
 /** Waits between two looks. Short against everything that is waited for, long against the cost of a look. */
 const lookEveryMs = 50
 
 /** Time for what must happen, on a machine that does much else meanwhile. Not a measure of anything. */
-export const patienceMs = 300_000
+export const patienceMs = waitTimeoutMs
 
 /** Thrown by an attempt that sees that waiting is of no use any more. */
 export class Hopeless extends Error {}

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { NodeClient, type NodeStatus } from 'althing/engines'
 import { createNodeWorld, NodeLogger } from 'althing/world'
 import { reservePorts } from '../../engines/servers/reserve-ports.ts'
-import { slowness } from '../../engines/slowness.ts'
+import { slack } from '../../engines/slack.ts'
 import { Child, type ChildOptions, command } from './child.ts'
 import { eventually, Hopeless } from './eventually.ts'
 import { scratchFolder } from './scratch-folder.ts'
@@ -13,7 +13,7 @@ export const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('
 export const clusterName = 'proof'
 
 /** For clients: how long a call waits that does not say itself. */
-export const timeout = `${5 * slowness()}s`
+export const timeout = `${5 * slack}s`
 
 /** How the test itself reaches the nodes. It may be changed while they run. */
 export interface Reach {

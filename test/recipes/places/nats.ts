@@ -1,7 +1,7 @@
 import { openNatsStore } from '../../../src/engines/nats/open-nats-store.ts'
 import { NatsServers } from '../../engines/servers/nats-servers.ts'
 import type { Engine } from '../place.ts'
-import { slowness } from '../../engines/slowness.ts'
+import { slack } from '../../engines/slack.ts'
 import { proxiedLink } from '../proxied-link.ts'
 
 /** Each store has streams of its own on one server, which does not sync always. */
@@ -15,7 +15,7 @@ export async function startNats(): Promise<Engine> {
           proxiedLink(servers.addresses[0] as string, (world, address) =>
             openNatsStore(world, {
               url: `nats://${address}/recipes-${number}`,
-              timeoutMs: 5_000 * slowness(),
+              timeoutMs: 5_000 * slack,
               // Else the client would find the server behind the proxy.
               connect: { ignoreClusterUpdates: true },
             }),

@@ -1,7 +1,7 @@
 import { openPostgresStore } from '../../../src/engines/postgres/open-postgres-store.ts'
 import { PostgresServer, urlAt } from '../../engines/servers/postgres-server.ts'
 import type { Engine } from '../place.ts'
-import { slowness } from '../../engines/slowness.ts'
+import { slack } from '../../engines/slack.ts'
 import { proxiedLink } from '../proxied-link.ts'
 
 /** Each store is a schema of one database. */
@@ -16,7 +16,7 @@ export async function startPostgres(): Promise<Engine> {
             openPostgresStore(world, {
               url: urlAt(address),
               schema: `recipes_${number}`,
-              timeoutMs: 5_000 * slowness(),
+              timeoutMs: 5_000 * slack,
             }),
           ),
       }),

@@ -2,7 +2,7 @@ import type { Guarantee } from '../../../src/coordination/guarantees.ts'
 import { openRedisStore } from '../../../src/engines/redis/open-redis-store.ts'
 import { RedisServer, urlAt } from '../../engines/servers/redis-server.ts'
 import type { Engine } from '../place.ts'
-import { slowness } from '../../engines/slowness.ts'
+import { slack } from '../../engines/slack.ts'
 import { proxiedLink } from '../proxied-link.ts'
 
 export interface RedisSetUp {
@@ -23,7 +23,7 @@ export async function startRedis({ settings, accept }: RedisSetUp): Promise<Engi
             openRedisStore(world, {
               url: urlAt(address),
               prefix: `recipes_${number}`,
-              timeoutMs: 5_000 * slowness(),
+              timeoutMs: 5_000 * slack,
             }),
           ),
       }),

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import { isAlthingError } from '../../../contracts/errors.ts'
 import { eventually, sleep } from '../growing-cluster.test-support.ts'
 import { type BlockScene, blockBytes, withBlocks } from './block-cluster.test-support.ts'
 
-const seeds = Array.from({ length: Number(process.env['BLOCK_SEEDS'] ?? 2) }, (_, i) => i + 1)
+const seeds = Array.from({ length: Number(process.env['BLOCK_SEEDS'] ?? effort(1, 2)) }, (_, i) => i + 1)
 
 /** Replaces, deletes and reads one key. A read must find the last acknowledged content, or one whose write has an unknown outcome. */
 class Owner {

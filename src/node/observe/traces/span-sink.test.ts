@@ -5,6 +5,7 @@ import path from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, expect, test, vi } from 'vitest'
+import { waitFor } from '../../../../test/levels/wait-for.ts'
 import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import type { Span } from '../../../observe/tracing/span.ts'
 import { openHttpTestBed } from '../../http/http-test-bed.test-support.ts'
@@ -67,7 +68,7 @@ test("spans go to the cluster's nodes and to a back end, which may be busy", asy
   const sink = new SpanSink({ store, world, to: `${url}/otlp/` })
   vi.unstubAllEnvs()
   sink.add(Array.from({ length: 100 }, (_, i) => span(i + 1)))
-  await vi.waitFor(() => expect(got).toEqual([{ url: '/otlp/v1/traces', key: 'a b', spans: 100 }]), 20_000)
+  await waitFor(() => expect(got).toEqual([{ url: '/otlp/v1/traces', key: 'a b', spans: 100 }]))
   await sink.close()
   expect(sink.stats).toEqual([
     { sent: 100, dropped: 0, waiting: 0 },
@@ -84,10 +85,10 @@ test('programs hear from each other which traces to keep', async () => {
   const teller = new SpanSink({ store, world, onChosen: (id) => own.push(id) })
   let n = 0
   // Only what is chosen after its first question reaches a program.
-  await vi.waitFor(() => {
+  await waitFor(() => {
     teller.choose((++n).toString(16).padStart(32, 'a'))
     expect(heard.length).toBeGreaterThan(0)
-  }, 20_000)
+  })
   expect(own).toEqual([])
   await Promise.all([listener.close(), teller.close()])
 })
@@ -97,10 +98,10 @@ test('a program tells of as many traces as it may choose between two exchanges',
   const listener = new SpanSink({ store, world, onChosen: (id) => heard.add(id) })
   const teller = new SpanSink({ store, world })
   let n = 0
-  await vi.waitFor(() => {
+  await waitFor(() => {
     for (let i = 0; i < 1_000; i++) teller.choose((++n).toString(16).padStart(32, 'b'))
     expect(heard.size).toBeGreaterThanOrEqual(1_000)
-  }, 20_000)
+  })
   await Promise.all([listener.close(), teller.close()])
 })
 
@@ -125,7 +126,7 @@ test('a batch that is too large for its receiver is sent in parts', async () => 
   const sink = new SpanSink({ store, world, to: url })
   const sizes = [800_000, 1_500_000, 800_000, 10]
   sink.add(sizes.map((size, i) => ({ ...span(500 + i), attributes: { query: 'x'.repeat(size) } })))
-  await vi.waitFor(() => expect(sink.stats.map(({ waiting }) => waiting)).toEqual([0, 0]), 20_000)
+  await waitFor(() => expect(sink.stats.map(({ waiting }) => waiting)).toEqual([0, 0]))
   await sink.close()
   server.close()
   expect(sink.stats).toMatchObject([

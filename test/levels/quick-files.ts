@@ -1,0 +1,1 @@
+export const quickFiles: readonly string[] = []

@@ -1,0 +1,59 @@
+// Which test file belongs to which suite and level.
+import { fileURLToPath } from 'node:url'
+import { globSync } from 'tinyglobby'
+import { type Level, levels } from './level.ts'
+import { longFiles } from './long-files.ts'
+import { quickFiles } from './quick-files.ts'
+
+/** The test files that match these patterns, as paths from the root of the checkout. */
+export function testFiles(patterns: readonly string[]): string[] {
+  const cwd = fileURLToPath(new URL('../..', import.meta.url))
+  return globSync(patterns, { cwd, ignore: ['**/node_modules'] })
+    .filter((file) => file.endsWith('.test.ts'))
+    .toSorted()
+}
+
+const suiteFolders = ['conformance', 'recipes', 'simulation', 'processes', 'installed', 'browser'] as const
+
+export type Suite = 'static' | 'unit' | 'unit-isolated' | (typeof suiteFolders)[number]
+
+/** These only read the sources and the docs. They run with the static checks, before the build. */
+const statics = new Set(
+  testFiles([
+    'test/{architecture,documented-links,errors,exports,mutations,translations}.test.ts',
+    'test/levels/levels.test.ts',
+  ]),
+)
+
+/** Unit tests share their workers. These cannot: they mock a module, register a global, or measure the heap. */
+const isolated = new Set([
+  'src/cli/typed-input.test.ts',
+  'src/node/observe/kept-memory.test.ts',
+  'src/observe/peer-reports.test.ts',
+  'src/observe/tracing/open-telemetry.test.ts',
+  'test/fuzz.test.ts',
+])
+
+const all = testFiles(['{apps,bench,console,docs,scripts,src,test}/**/*.test.ts'])
+const quick = new Set(testFiles(quickFiles))
+const long = new Set(testFiles(longFiles))
+
+function suiteOf(file: string): Suite {
+  if (file.endsWith('.processes.test.ts')) return 'processes'
+  if (statics.has(file)) return 'static'
+  if (isolated.has(file)) return 'unit-isolated'
+  return suiteFolders.find((folder) => file.startsWith(`test/${folder}/`)) ?? 'unit'
+}
+
+/** The first level that runs the file. A file that no list names runs from CI on. */
+export function levelOfFile(file: string): Level {
+  if (quick.has(file) || statics.has(file)) return 'quick'
+  return long.has(file) ? 'long' : 'ci'
+}
+
+/** The files of a suite that run at this level. */
+export function filesOf(suite: Suite, level: Level): string[] {
+  return all.filter(
+    (file) => suiteOf(file) === suite && levels.indexOf(levelOfFile(file)) <= levels.indexOf(level),
+  )
+}

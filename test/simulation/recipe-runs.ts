@@ -1,0 +1,19 @@
+import {
+  type RecipeEngine,
+  type RecipeName,
+  type RecipeReport,
+  simulateRecipe,
+} from '../../src/testing/recipe-simulation/index.ts'
+import { faultClasses } from '../../src/testing/world/fault-classes.ts'
+
+/** One run under all faults. Rejects with the broken invariant, if there is one. */
+export async function soundRun(
+  recipe: RecipeName,
+  engine: RecipeEngine,
+  seed: number,
+): Promise<RecipeReport> {
+  const report = await simulateRecipe({ recipe, engine, seed, faults: faultClasses })
+  const { violation } = report
+  if (violation !== undefined) throw new Error(`seed ${seed}: ${violation.message}\n${violation.explanation}`)
+  return report
+}
