@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { recipeNames } from '../src/testing/recipe-simulation/recipe-names.ts'
 import { mutations } from './mutations/mutations.ts'
+import { sample } from './mutations/sample.ts'
 
 const sourceUrl = (file: string): URL => new URL(`../src/${file}`, import.meta.url)
 
@@ -17,6 +18,10 @@ describe('the known mistakes', () => {
     expect(
       [...recipeNames, 'shards'].filter((name) => !mutations.some(({ recipe }) => recipe === name)),
     ).toEqual([])
+  })
+
+  test('include the sample for CI, each with a test that hunts it', () => {
+    expect(sample.filter((mutation) => mutation.test !== undefined)).toHaveLength(30)
   })
 
   test.each(mutations)('$name changes one place of the sources', ({ file, find, replace }) => {

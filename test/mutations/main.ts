@@ -2,24 +2,29 @@
 import { parseArgs } from 'node:util'
 import { killAllChildren } from '../processes/support/child.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
-import { type Hunt, hunt } from './hunt.ts'
+import { type Hunt, Hunter } from './hunt.ts'
 import type { Mutation } from './mutation.ts'
 import { mutations } from './mutations.ts'
+import { SourceCopy } from './plant.ts'
+import { sample } from './sample.ts'
 import { isFound, verdictOf } from './verdict.ts'
 
 const usage = `npm run mutations [-- OPTIONS]
 
   --quick          only those that the simulator finds soon
+  --sample         only a sample from all blocks, hunted by the tests that CI runs
   --only NAMES     only those whose name contains one of these (with commas)
   --seeds N        of the simulator, for each (default 2000)
   --jobs N         so many at a time (default 2)
 
 Exit code 1 when a mistake was not found within the seeds, or by none of the invariants or tests named.
+A test or seed that fails without the mistake has not found it.
 `
 
 const { values: options } = parseArgs({
   options: {
     quick: { type: 'boolean', default: false },
+    sample: { type: 'boolean', default: false },
     only: { type: 'string', default: '' },
     seeds: { type: 'string', default: '2000' },
     jobs: { type: 'string', default: '2' },
@@ -35,7 +40,9 @@ function countFrom(name: string, text: string): number {
 
 function chosen(): readonly Mutation[] {
   const parts = options.only.split(',')
-  const named = mutations.filter(({ name }) => parts.some((part) => name.includes(part)))
+  const named = (options.sample ? sample : mutations).filter(({ name }) =>
+    parts.some((part) => name.includes(part)),
+  )
   const found = options.quick ? named.filter(({ quick }) => quick === true) : named
   if (found.length === 0) throw new Error(`no mistake is chosen by --only ${options.only}`)
   return found
@@ -46,9 +53,10 @@ async function huntAll(all: readonly Mutation[], seedsMax: number, jobs: number)
   const hunts: Hunt[] = []
   const rest = all.values()
   const work = async (): Promise<void> => {
+    const hunter = new Hunter(new SourceCopy(), { seedsMax, level: options.sample ? 'ci' : 'long' })
     for (const mutation of rest) {
       try {
-        const each = await hunt(mutation, seedsMax)
+        const each = await hunter.hunt(mutation)
         hunts.push(each)
         const found = `${mutation.name.padEnd(41)} ${verdictOf(each).padEnd(27)} `
         process.stdout.write(`${found}${each.seeds} seeds, ${each.seconds.toFixed(1)} s\n`)
@@ -66,7 +74,8 @@ async function main(): Promise<number> {
   const all = chosen()
   const hunts = await huntAll(all, seedsMax, countFrom('jobs', options.jobs))
   const found = hunts.filter(isFound).length
-  process.stdout.write(`${found} of ${all.length} mistakes found within ${seedsMax} seeds\n`)
+  const how = options.sample ? 'by the tests of CI' : `within ${seedsMax} seeds`
+  process.stdout.write(`${found} of ${all.length} mistakes found ${how}\n`)
   return found === all.length ? 0 : 1
 }
 

@@ -25,6 +25,8 @@ export interface Mutation {
   readonly clusterProtocol?: ConsensusProtocol
   /** Only what clients saw may find it. */
   readonly judge?: 'clients'
+  /** Of `test`, only those whose title matches run. */
+  readonly title?: string
   /** Tests, below `src`, that fail: where the simulator cannot see the mistake, or would take long to. */
   readonly test?: string
   /** The short run tries it. */

@@ -14,21 +14,35 @@ export function mutated({ name, file, find, replace }: Mutation, source: string)
   return source.replace(find, () => replace)
 }
 
-/** A folder with a copy of the sources in which the one file has the mistake. */
-export function plant(mutation: Mutation): string {
-  const folder = scratchFolder('mutation')
-  const parts = [
-    'src',
-    'test',
-    'scripts',
-    'apps/agora/page/client.ts',
-    'package.json',
-    'vitest.config.ts',
-    'tsconfig.json',
-  ]
-  for (const part of parts) cpSync(inPackage(part), join(folder, part), { recursive: true })
-  symlinkSync(inPackage('node_modules'), join(folder, 'node_modules'))
-  const source = readFileSync(inPackage('src', mutation.file), 'utf8')
-  writeFileSync(join(folder, 'src', mutation.file), mutated(mutation, source))
-  return folder
+const copied = [
+  'src',
+  'test',
+  'scripts',
+  'docs',
+  'apps/agora/page/client.ts',
+  'package.json',
+  'vitest.config.ts',
+  'tsconfig.json',
+]
+
+/** A copy of the sources, into which mutants are planted one at a time. Reusing it keeps vitest's compiled modules. */
+export class SourceCopy {
+  readonly folder = scratchFolder('mutation')
+
+  constructor() {
+    for (const part of copied) cpSync(inPackage(part), join(this.folder, part), { recursive: true })
+    symlinkSync(inPackage('node_modules'), join(this.folder, 'node_modules'))
+  }
+
+  /** Runs `work` while the copy has the mutant. */
+  async withMutant<T>(mutation: Mutation, work: () => Promise<T>): Promise<T> {
+    const file = join(this.folder, 'src', mutation.file)
+    const source = readFileSync(file, 'utf8')
+    writeFileSync(file, mutated(mutation, source))
+    try {
+      return await work()
+    } finally {
+      writeFileSync(file, source)
+    }
+  }
 }

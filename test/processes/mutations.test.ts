@@ -1,8 +1,10 @@
 // The tests of the tests: a few known mistakes, planted in a copy of the build and of the sources. `npm run mutations` plants them all.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { hunt } from '../mutations/hunt.ts'
+import { Hunter } from '../mutations/hunt.ts'
 import type { Mutation } from '../mutations/mutation.ts'
-import { mutated } from '../mutations/plant.ts'
+import { mutated, SourceCopy } from '../mutations/plant.ts'
 import { isFound, verdictOf } from '../mutations/verdict.ts'
 import { built, Child, killAllChildren } from './support/child.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
@@ -11,6 +13,9 @@ afterAll(async () => {
   await killAllChildren()
   removeScratchFolders()
 })
+
+const copy = new SourceCopy()
+const hunter = new Hunter(copy, { seedsMax: 1, level: 'ci' })
 
 /** Changes a text that nobody reads. */
 const harmless: Mutation = {
@@ -58,10 +63,20 @@ describe('a mistake that is not found', () => {
   })
 
   test('is what a change without effect is, for the simulator and for the tests', async () => {
-    const simulated = await hunt({ ...harmless, expected: ['access-is-refused'] }, 1)
+    const simulated = await hunter.hunt({ ...harmless, expected: ['access-is-refused'] })
     expect([simulated.seeds, verdictOf(simulated), isFound(simulated)]).toEqual([1, 'NOT FOUND', false])
-    const tested = await hunt({ ...harmless, test: 'access/login-guard.test.ts' }, 1)
+    const tested = await hunter.hunt({ ...harmless, test: 'access/login-guard.test.ts' })
     expect([tested.failedTests, verdictOf(tested), isFound(tested)]).toEqual([0, 'NOT FOUND', false])
+  })
+
+  test('is one whose test fails without it, too', async () => {
+    writeFileSync(
+      join(copy.folder, 'src/broken.test.ts'),
+      "import { assert, test } from 'vitest'\ntest('fails', () => assert.fail())",
+    )
+    await expect(hunter.hunt({ ...harmless, test: 'broken.test.ts' })).rejects.toThrow(
+      'src/broken.test.ts fails without the mutant',
+    )
   })
 
   test('is one that breaks another invariant than those expected', () => {
@@ -73,7 +88,7 @@ describe('a mistake that is not found', () => {
   test('is not what a mistake is that could not be planted: that is an error', async () => {
     expect(() => mutated(harmless, 'another source')).toThrow('occurs 0 times in src/access/login-guard.ts')
     const syntax = { ...harmless, replace: "'", test: 'access/login-guard.test.ts' }
-    await expect(hunt(syntax, 1)).rejects.toThrow('harmless: the tests gave no answer')
+    await expect(hunter.hunt(syntax)).rejects.toThrow('harmless: the tests gave no answer')
     const { code, output } = await runMutations('--only', 'no-such-mistake')
     expect(output).toContain('no mistake is chosen by --only no-such-mistake')
     expect(code).toBe(1)
