@@ -37,5 +37,5 @@ export function eventText(event: WatchEvent, prefix: ByteString): string {
 
 /** One byte for each character. */
 export function bytesOf(text: ByteString): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0))
+  return new Uint8Array(Buffer.from(text, 'latin1'))
 }
