@@ -1,6 +1,11 @@
 // Runs before each test file. Files may share a worker, so each leaves it as it found it.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { afterAll, vi } from 'vitest'
+import { afterAll, beforeEach, expect, vi } from 'vitest'
+import { testTimeoutMs } from './levels/level.ts'
+import { watchForHangs } from './levels/watchdog.ts'
+
+watchForHangs(expect.getState().testPath ?? 'A test file', testTimeoutMs)
+beforeEach(({ task }) => watchForHangs(task.fullName, testTimeoutMs))
 
 /** Listeners that pile up on an emitter are a leak, and fail the run. So does an unknown option. */
 function failOnLeak(warning: Error): void {
