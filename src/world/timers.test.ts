@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { NodeTimers } from './timers.ts'
 
 /** A clock that shows these times one after the other, and then goes on showing the last. */
@@ -10,7 +10,7 @@ function clockShowing(...times: number[]) {
   }
 }
 
-const quiet = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 30))
+beforeEach(() => void vi.useFakeTimers())
 
 describe('a timer whose native one fires a fraction too early', () => {
   test('waits for the rest of its time, and is not overtaken by one that was set after it', async () => {
@@ -19,7 +19,7 @@ describe('a timer whose native one fires a fraction too early', () => {
     const timers = new NodeTimers(clockShowing(0, 0.1, 0.95, 1.2))
     timers.after(1, () => calls.push('first'))
     timers.after(1, () => calls.push('second'))
-    await quiet()
+    await vi.runAllTimersAsync()
     expect(calls).toEqual(['first', 'second'])
   })
 
@@ -31,14 +31,14 @@ describe('a timer whose native one fires a fraction too early', () => {
       second.cancel()
     })
     const second = timers.after(1, () => calls.push('second'))
-    await quiet()
+    await vi.runAllTimersAsync()
     expect(calls).toEqual(['first'])
 
     const others = new NodeTimers(clockShowing(0, 0.1, 0.2, 0.95, 0.96, 1.3))
     const cancelled = others.after(1, () => calls.push('cancelled'))
     others.after(0.85, () => cancelled.cancel())
     others.after(1, () => calls.push('third'))
-    await quiet()
+    await vi.runAllTimersAsync()
     expect(calls).toEqual(['first', 'third'])
   })
 })

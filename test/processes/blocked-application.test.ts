@@ -68,9 +68,10 @@ describe.concurrent('the holder of a lock', () => {
     const maxStallMs = 3_000 * slack
     const { child, token } = await holder('hung', 2_000 * slack, maxStallMs)
     const wake = join(folder, 'wake')
+    // Read before the hang begins: a slow machine can only lengthen what is measured.
+    const hangingMs = performance.now()
     child.say(`hang ${wake}`)
     await child.event({ event: 'hanging' })
-    const hangingMs = performance.now()
     const next = await other.locks.acquire('hung', patient)
     expect(performance.now() - hangingMs, 'not before the stall allowed is over').toBeGreaterThan(
       maxStallMs - 1_000 * slack,

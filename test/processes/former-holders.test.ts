@@ -129,7 +129,7 @@ describe.concurrent.each(kinds)('the holder of a $kind', ({ kind, isStanding, su
     const name = `${kind}-stopped`
     const { child, token } = await holder(kind, name)
     child.say('spin')
-    await pause(500)
+    await child.event({ event: 'spinning' })
     child.signal('SIGSTOP')
     const [next] = await Promise.all([succeed(name), pause(stoppedMs)])
     const text = other.store.as(textCodec)

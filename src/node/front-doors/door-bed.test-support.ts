@@ -2,13 +2,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import type { Grant } from '../../access/grants.ts'
 import type { Store } from '../../contracts/store.ts'
 import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { Plain } from '../../engines/cluster/operating/operator-calls.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { freePorts } from '../free-ports.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../node-server.ts'
 import type { DoorName } from './front-doors.ts'
 
@@ -39,7 +39,7 @@ export class DoorBed implements AsyncDisposable {
   static async open(options: DoorBedOptions = {}): Promise<DoorBed> {
     const { nodes = 1 } = options
     const folder = await mkdtemp(join(tmpdir(), 'althing-doors-'))
-    const bed = new DoorBed(folder, nodesOf(options, folder, await freePorts(3 * nodes)))
+    const bed = new DoorBed(folder, nodesOf(options, folder, await reservePorts(3 * nodes)))
     try {
       await Promise.all(bed.#options.map((_, index) => bed.start(index)))
       if (options.hasAccessControl === true) await bed.enableAccessControl()

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
-import { freePorts } from '../free-ports.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../node-server.ts'
 
 /** A node with its HTTP face, on free ports of this machine, in a folder of its own. */
@@ -21,7 +21,7 @@ export async function openHttpTestBed(
 ): Promise<HttpTestBed> {
   const { silentMembers = 0, isReady = silentMembers === 0, ...server } = options
   const folder = await mkdtemp(join(tmpdir(), 'althing-http-'))
-  const ports = await freePorts(2 + silentMembers)
+  const ports = await reservePorts(2 + silentMembers)
   const members = [ports[0], ...ports.slice(2)].map((port, i) => ({
     id: i + 1,
     address: `127.0.0.1:${port}`,

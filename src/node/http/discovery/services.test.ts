@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Resolver } from 'node:dns/promises'
+import { reservePorts } from '../../../../test/engines/servers/reserve-ports.ts'
 import type { ServiceInstance } from '../../../coordination/discovery/discovery-types.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
-import { freePorts } from '../../free-ports.ts'
 import { type NodeServer, startNodeServer } from '../../node-server.ts'
 import type { LiveSnapshot } from '../live/live-snapshot.ts'
 import { type HttpTestBed, openHttpTestBed, serverEvents } from '../http-test-bed.test-support.ts'
@@ -137,7 +137,7 @@ describe('services over HTTP', () => {
 /** Two members, of which both are needed. */
 async function openPair() {
   const folder = await mkdtemp(join(tmpdir(), 'althing-services-'))
-  const ports = await freePorts(4)
+  const ports = await reservePorts(4)
   const members = [1, 2].map((id) => ({ id, address: `127.0.0.1:${ports[id - 1]}` }))
   const servers: NodeServer[] = []
   for (const { id } of members) {
