@@ -30,7 +30,7 @@ test('the goodbye leaves a real socket before it closes', async () => {
   await expect.poll(() => a.member('b'), { timeout: 30_000 }).toBeDefined()
   await b.leave()
   await expect.poll(() => a.member('b')?.state, { timeout: 30_000 }).toBe('left')
-}, 120_000)
+})
 
 // memberlist#217
 test('a member may exit right after leaving, and its id can join again from another address', () =>

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Store } from '../../src/contracts/store.ts'
 import { differentialRun } from '../../src/testing/conformance/differential/differential-run.ts'
+import { effort } from '../levels/level.ts'
 import { openClusterBed } from './beds/cluster-bed.ts'
 import { openLocalBed } from './beds/local-bed.ts'
 import { openPostgresBed } from './beds/postgres-bed.ts'
@@ -29,7 +30,7 @@ describe.each(engines)('%s and the store model', (_, openBed, clients) => {
     await bed?.[Symbol.asyncDispose]()
   })
 
-  test.each([1, 2, 3])('answer random commands alike (seed %i)', async (seed) => {
+  test.each(effort([1], [1, 2, 3]))('answer random commands alike (seed %i)', async (seed) => {
     const { world } = bed as TestBed
     const { difference } = await differentialRun({ stores, world, seed, commands: 1_000 })
     expect(difference?.text).toBeUndefined()

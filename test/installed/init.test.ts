@@ -100,17 +100,21 @@ test.concurrent.each([
   ['express', 'shop', 'shop'],
   ['fastify', '商店', 'service'],
   ['nest', 'My Café & Co', 'my-cafe-co'],
-])('a service for %s in the folder %s passes its tests and serves', async (framework, folderName, name) => {
-  const written = await init(folderName, '--framework', framework)
-  expect(written).toMatchObject({ name, althing: expect.stringMatching(/^file:vendor\/althing-.*\.tgz$/) })
-  // It needs nothing of the place where it was made.
-  const folder = join(scratch, folderName)
-  renameSync(join(first, folderName), folder)
-  expect(await filesOf(folder, written)).toEqual(await filesIn(inject('archive')))
-  await installAndTest(folder)
-  await serves(folder)
-  rmSync(folder, { recursive: true })
-})
+])(
+  'a service for %s in the folder %s passes its tests and serves',
+  { tags: 'long' },
+  async (framework, folderName, name) => {
+    const written = await init(folderName, '--framework', framework)
+    expect(written).toMatchObject({ name, althing: expect.stringMatching(/^file:vendor\/althing-.*\.tgz$/) })
+    // It needs nothing of the place where it was made.
+    const folder = join(scratch, folderName)
+    renameSync(join(first, folderName), folder)
+    expect(await filesOf(folder, written)).toEqual(await filesIn(inject('archive')))
+    await installAndTest(folder)
+    await serves(folder)
+    rmSync(folder, { recursive: true })
+  },
+)
 
 // The clone is built only if the archive was packed in it.
 test.runIf(process.env.ALTHING_TEST_ARCHIVE === undefined)(

@@ -21,7 +21,7 @@ async function keepsAValue(folder: string): Promise<void> {
   }
 }
 
-test('installed from a git address, it runs a cluster', async () => {
+test('installed from a git address, it runs a cluster', { tags: 'long' }, async () => {
   await keepsAValue(await userFolder(join(scratch, 'from-git'), `git+file://${inject('clone')}`))
 })
 

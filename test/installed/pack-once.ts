@@ -1,9 +1,11 @@
-// The global setup of this suite: one fresh clone and one archive for all its files, which get them with `inject`.
+// The global setup of this suite: one checkout and one archive for all its files, which get them with `inject`.
 // `ALTHING_TEST_ARCHIVE=althing-0.1.0.tgz` uses an archive that is already packed, and saves the install and the build.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { TestProject } from 'vitest/node'
+import { level } from '../levels/level.ts'
+import { packageFolder } from '../processes/support/package-folder.ts'
 import { freshClone, run, userFolder } from './user-folder.ts'
 
 declare module 'vitest' {
@@ -26,7 +28,8 @@ export async function setup(project: TestProject): Promise<() => void> {
   const scratch = mkdtempSync(join(tmpdir(), 'althing-packed-'))
   const remove = () => rmSync(scratch, { recursive: true, force: true })
   try {
-    const clone = await freshClone(join(scratch, 'clone'))
+    // A fresh clone must install and build before it packs. CI's own checkout has just done both.
+    const clone = level === 'long' ? await freshClone(join(scratch, 'clone')) : packageFolder
     const given = process.env.ALTHING_TEST_ARCHIVE
     const archive = given === undefined ? await pack(clone, scratch) : resolve(given)
     project.provide('clone', clone)

@@ -1,1 +1,22 @@
-export const longFiles: readonly string[] = []
+/** Only `npm run test:long` runs these. A single slow test in another file takes `{ tags: 'long' }` instead. */
+export const longFiles: readonly string[] = [
+  // The full matrix of engines. CI has each contract on one set-up of each server, and the recipes on Redis.
+  'test/conformance/{etcd,nats}-differential.test.ts',
+  'test/conformance/{etcd,nats,postgres,redis}-faults.test.ts',
+  'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards}.test.ts',
+  'test/conformance/{differential,zookeeper-differential}.test.ts',
+  'test/recipes/{cluster,etcd,nats,postgres,redis-in-memory,shards}.test.ts',
+  'test/processes/{agora-engines,renewal-on-engines}.test.ts',
+  // Soaks and rolling restarts under load. CI kills processes under each block in shorter tests.
+  'test/processes/{agora,all-blocks,frameworks,gateway-restart,growth,long-line,membership}.test.ts',
+  'test/processes/{etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
+  'test/processes/deploy/lifecycle.test.ts',
+  'test/simulation/resilience.test.ts',
+  // The protocols other than Raft on real processes. CI has them in the simulator.
+  'test/processes/{convergent-shards,protocols,sync-groups}.test.ts',
+  // Mutants, fuzzing and the benchmarks' own tests.
+  'test/processes/{hostile-input,mutations}.test.ts',
+  'bench/**/*.processes.test.ts',
+  // The pages other than the console.
+  'test/browser/{agora,lab,site}.test.ts',
+]

@@ -7,6 +7,7 @@ import { open, textCodec, TypedStore } from 'althing'
 import { checkLinearizability, versionedKvModel } from 'althing/testing/checkers'
 import { formatHistory, HistoryRecorder } from 'althing/testing/history'
 import { afterAll, describe, expect, test } from 'vitest'
+import { effort } from '../levels/level.ts'
 import { Killer } from './fire/killer.ts'
 import { OutageMeter, type OutageReport } from './fire/outages.ts'
 import { FireClient, ledgerPrefix, readShared, sharedKeys } from './fire/recorded-client.ts'
@@ -34,17 +35,18 @@ interface Aftermath {
   readonly outages: OutageReport
 }
 
-describe.each([
-  { size: 3, fireMs: 36_000 },
-  { size: 5, fireMs: 30_000 },
-])('$size nodes under fire', ({ size, fireMs }) => {
-  test(
-    'lose no acknowledged write, stay linearizable, and serve again after the death of each leader',
-    async () => {
-      await judgedRun(size, fireMs)
-    },
-    fireMs + 2 * judgeWithinMs,
-  )
+describe.each(
+  effort(
+    [{ size: 3, fireMs: 20_000 }],
+    [
+      { size: 3, fireMs: 36_000 },
+      { size: 5, fireMs: 30_000 },
+    ],
+  ),
+)('$size nodes under fire', ({ size, fireMs }) => {
+  test('lose no acknowledged write, stay linearizable, and serve again after the death of each leader', async () => {
+    await judgedRun(size, fireMs)
+  })
 })
 
 async function judgedRun(size: number, fireMs: number): Promise<void> {

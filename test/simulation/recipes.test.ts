@@ -5,7 +5,7 @@ import {
   recipeNames,
   type RecipeReport,
 } from '../../src/testing/recipe-simulation/index.ts'
-import { effort } from '../levels/level.ts'
+import { effort, level } from '../levels/level.ts'
 import { soundRun } from './recipe-runs.ts'
 
 /** A few seeds of each here; `althing sim RECIPE --seeds 1..1000` runs many. */
@@ -15,7 +15,7 @@ const fewerSeeds: Partial<Record<RecipeName, Record<RecipeEngine, readonly numbe
   files: { local: [1], cluster: [1] },
   streams: { local: [5, 7], cluster: [1] },
 }
-const engines: readonly RecipeEngine[] = ['local', 'cluster']
+const engines: readonly RecipeEngine[] = level === 'quick' ? ['local'] : ['local', 'cluster']
 
 const reports = new Map<string, RecipeReport>()
 

@@ -9,6 +9,7 @@ import {
 import { clusterSizes } from '../../src/testing/store-simulation/configuration.ts'
 import { type FaultClass, faultClasses } from '../../src/testing/world/fault-classes.ts'
 import { NodeClock } from '../../src/world/clock.ts'
+import { effort } from '../levels/level.ts'
 
 const clock = new NodeClock()
 
@@ -50,6 +51,15 @@ function problems({ failed, unknown }: ReturnType<Sweep['summary']>): string[] {
 
 describe('the store in the simulator', () => {
   test('keeps what it promises under all faults, and serves again when they heal', async () => {
+    const all = await sweep(1, 6, faultClasses)
+    await sweep(1, 1, ['crash', 'bit-flip', 'slow-disk', 'delay'], { seconds: 10, shape: busy }, all)
+    expect(problems(all.summary())).toEqual([])
+    expect(all.summary().calls).toBeGreaterThan(100)
+  })
+
+  test('keeps it over enough seeds to meet every fault and reach every rare path', {
+    tags: 'long',
+  }, async () => {
     const all = await sweep(1, 24, faultClasses)
     await sweep(1, 6, ['crash', 'bit-flip', 'slow-disk', 'delay'], { seconds: 20, shape: busy }, all)
     await sweep(1, 2, ['disk-full', 'disk-stall', 'break'], { seconds: 15, shape: busy }, all)
@@ -65,23 +75,26 @@ describe('the store in the simulator', () => {
   })
 
   test.each(syncProtocols)('keeps it in a group on %s', async (protocol) => {
-    const summary = (await sweep(1, 5, faultClasses, { protocol, seconds: 10 })).summary()
+    const seeds = effort(1, 5)
+    const summary = (await sweep(1, seeds, faultClasses, { protocol, seconds: 10 })).summary()
     expect(problems(summary)).toEqual([])
     for (const name of ['groupCalls', 'epochs', 'leftSync', 'joinedSync'])
-      expect(summary.reached[name], name).toBeGreaterThan(5)
+      expect(summary.reached[name], name).toBeGreaterThan(seeds)
   })
 
   test.each(['paxos', 'zab', 'pbft'] as const)('keeps it in a cluster on %s', async (clusterProtocol) => {
     const shape = { snapshotEntries: 20, keepEntries: 0, backupMsMean: 3_000 }
     const [nodes] = clusterSizes(clusterProtocol)
-    const summary = (await sweep(1, 3, faultClasses, { clusterProtocol, nodes, seconds: 8, shape })).summary()
+    const summary = (
+      await sweep(1, effort(2, 3), faultClasses, { clusterProtocol, nodes, seconds: 8, shape })
+    ).summary()
     expect(problems(summary)).toEqual([])
     for (const name of ['restarts', 'snapshotsInstalled', 'restores'])
       expect(summary.reached[name], name).toBeGreaterThan(0)
   })
 
   test.each([3, 5] as const)('needs no fault to be checked: %i nodes at rest', async (nodes) => {
-    const summary = (await sweep(1, 6, [], { nodes })).summary()
+    const summary = (await sweep(1, effort(1, 6), [], { nodes })).summary()
     expect(problems(summary)).toEqual([])
     expect(Object.values(summary.faults).filter((count) => count > 0)).toEqual([])
     expect(summary.calls).toBeGreaterThan(100)
@@ -91,13 +104,14 @@ describe('the store in the simulator', () => {
     const run = (seed: number): Promise<SeedReport> =>
       simulateStore({ seed, faults: faultClasses }, { clock })
     const hashes = new Set<string>()
-    for (const seed of [3, 14, 15, 92]) {
+    const seeds = effort([3, 14], [3, 14, 15, 92])
+    for (const seed of seeds) {
       const first = await run(seed)
       const second = await run(seed)
       expect(second).toEqual(first)
       hashes.add(first.logHash)
     }
-    expect(hashes.size).toBe(4)
+    expect(hashes.size).toBe(seeds.length)
   })
 })
 

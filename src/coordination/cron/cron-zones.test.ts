@@ -167,7 +167,7 @@ describe('where clocks are set forward or back, every schedule comes when a look
     expect(changes.flatMap(differences)).toEqual([])
   })
 
-  test('in every zone, in 2027', () => {
+  test('in every zone, in 2027', { tags: 'long' }, () => {
     const changes = changesIn([2027, 2027], Intl.supportedValuesOf('timeZone'))
     expect(changes.length).toBeGreaterThan(30)
     expect(changes.flatMap(differences)).toEqual([])

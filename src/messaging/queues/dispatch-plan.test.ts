@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { DispatchPlan, type JobFacts, type Limits } from './dispatch-plan.ts'
 
 const job = (id: string, facts: Partial<JobFacts> = {}): JobFacts => ({
@@ -111,7 +112,7 @@ describe('the plan of a dispatcher', () => {
   })
 
   test('never has more at work than allowed, and takes each job once, whatever comes in whatever order', () => {
-    for (let seed = 1; seed <= 200; seed++) {
+    for (let seed = 1; seed <= effort(40, 200); seed++) {
       let state = seed
       const draw = (below: number) => (state = (state * 48_271) % 2_147_483_647) % below
       const plan = planOf({ concurrency: 5, perKey: { concurrency: 2 } }, [], 3)

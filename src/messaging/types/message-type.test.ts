@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
+import { effort } from '../../../test/levels/level.ts'
 import { simulate } from '../../coordination/test-bed.test-support.ts'
 import type { Desk } from '../../coordination/operation.ts'
 import { QueueService } from '../queues/queue-service.ts'
@@ -214,7 +215,7 @@ test('two forms that are accepted together read the data of each other', () => {
       expect(one.schema.safeParse(other.data).error).toBeUndefined()
       expect(other.schema.safeParse(one.data).error).toBeUndefined()
     }),
-    { numRuns: 20_000 },
+    { numRuns: effort(2_000, 20_000) },
   )
   expect(accepted).toBeGreaterThan(500)
 })

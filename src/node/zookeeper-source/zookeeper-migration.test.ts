@@ -131,7 +131,7 @@ describe.skipIf(unavailable !== undefined)(
       old = await ZooKeeperSession.open({ world, address: servers.addresses[0] as string, digest })
       next = await ZooKeeperSession.open({ world, address: bed.address('zookeeper'), digest })
       await old.create('/tests', 'above')
-    }, 120_000)
+    })
 
     beforeEach(async () => {
       top = await old.create(`/tests/${++tests}`)

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { bytesFromText } from '../../base/bytes.ts'
 import { loadFigures, lookupFigures } from '../../testing/machines/chord-figures.ts'
 import { ChordRing, isIdeal, peer } from '../../testing/machines/chord-ring.ts'
@@ -61,14 +62,15 @@ describe('Chord (Stoica et al. 2003)', () => {
     expect(twenty.first).toBeGreaterThan(0.4)
   })
 
-  test('Zave: while nodes join, leave and crash the invariants hold; afterwards all places are right, and every acknowledged key has its last value (24 seeds)', () => {
+  test('Zave: while nodes join, leave and crash the invariants hold; afterwards all places are right, and every acknowledged key has its last value', () => {
     let crashes = 0
-    for (let seed = 1; seed <= 24; seed++) {
+    const seeds = effort(4, 24)
+    for (let seed = 1; seed <= seeds; seed++) {
       const report = simulateChord({ seed, hash, faults: ['join', 'leave', 'crash'] })
       expect(report.violation, `seed ${seed}`).toBeUndefined()
       crashes += report.crashes
     }
-    expect(crashes).toBeGreaterThan(50)
+    expect(crashes).toBeGreaterThan((50 * seeds) / 24)
   })
 
   test('the newest value stays where a node comes into a range by a crash before it has the copies: seeds 40 and 98', () => {
@@ -79,9 +81,9 @@ describe('Chord (Stoica et al. 2003)', () => {
   })
 
   test.each([
-    ['loss', 4],
-    ['delay', 6],
-    ['partition', 6],
+    ['loss', effort(1, 4)],
+    ['delay', effort(1, 6)],
+    ['partition', effort(1, 6)],
   ] as const)(
     'after %s the ring is one and in order again, and no acknowledged key is gone (%d seeds)',
     (fault, seeds) => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { bytesFromText } from '../../base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createRaftInvariants } from '../../testing/invariants/raft-invariants.ts'
@@ -355,7 +356,7 @@ function playAll(play: Play, seeds: number, steps: number): Tally {
 }
 
 describe('a cluster under random faults', () => {
-  const seeds = 100
+  const seeds = effort(10, 100)
   for (const voters of [1, 2, 3, 5]) {
     test(`${voters} voters: elections, logs, commits and reads stay safe, and it recovers, for ${seeds} seeds`, () => {
       const { committed, reads, snapshots } = playAll({ voters }, seeds, 1_200)
@@ -363,7 +364,7 @@ describe('a cluster under random faults', () => {
       expect(committed).toBeGreaterThan(seeds * 10)
       expect(reads).toBeGreaterThan(seeds)
       // Two voters commit only together, so neither falls behind a snapshot.
-      if (voters > 2) expect(snapshots).toBeGreaterThan(5)
+      if (voters > 2) expect(snapshots).toBeGreaterThan(seeds / 20)
     })
   }
 
@@ -374,7 +375,7 @@ describe('a cluster under random faults', () => {
       expect(committed).toBeGreaterThan(seeds * 10)
       expect(changes).toBeGreaterThan(seeds)
       expect(joints).toBeGreaterThan(seeds / 4)
-      expect(snapshots).toBeGreaterThan(10)
+      expect(snapshots).toBeGreaterThan(seeds / 10)
     })
   }
 

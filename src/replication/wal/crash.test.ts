@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import type { Entry, HardState, LogPosition, SnapshotMeta } from '../../protocols/raft/types.ts'
 import { type GroupId, type NodeStorage, openNodeStorage } from '../storage/node-storage.ts'
 import type { RaftStorage } from '../storage/storage.ts'
@@ -364,7 +365,7 @@ describe('a crash at any point', () => {
           disk = new FaultDisk(disk.files())
         }
       }),
-      { numRuns: 700 },
+      { numRuns: effort(200, 700) },
     )
   })
 })

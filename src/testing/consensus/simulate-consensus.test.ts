@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { consensusProtocols, protocolCapabilities } from '../../protocols/consensus.ts'
 import { Sweep } from '../store-simulation/sweep.ts'
 import { consensusFaults } from './consensus-faults.ts'
@@ -7,13 +8,14 @@ import { simulateConsensus } from './simulate-consensus.ts'
 describe.for(consensusProtocols)('the machines of %s', (protocol) => {
   test('keep every invariant under all faults', () => {
     const sweep = new Sweep()
-    for (let seed = 1; seed <= 80; seed++) sweep.add(simulateConsensus({ protocol, seed }))
+    const seeds = effort(20, 80)
+    for (let seed = 1; seed <= seeds; seed++) sweep.add(simulateConsensus({ protocol, seed }))
     const { failed, faults, reached, entries } = sweep.summary()
     expect(failed.map(({ seed, violation }) => [seed, violation?.message])).toEqual([])
     const absent = protocolCapabilities[protocol].toleratesLiars ? 'reconfigure' : 'liars'
     expect(Object.keys(faults).sort()).toEqual(consensusFaults.filter((name) => name !== absent).sort())
-    expect(reached['snapshotsInstalled']).toBeGreaterThan(10)
-    expect(entries).toBeGreaterThan(2_000)
+    expect(reached['snapshotsInstalled']).toBeGreaterThan(seeds / 8)
+    expect(entries).toBeGreaterThan(seeds * 25)
   })
 
   test('take the same course for the same seed, and another for the next', () => {

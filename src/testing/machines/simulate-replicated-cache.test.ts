@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { cacheFaults, simulateReplicatedCache } from './simulate-replicated-cache.ts'
 
 /** More by hand: npx althing sim replicated-cache --seeds 1..1000 */
-const seeds = Array.from({ length: 25 }, (_, i) => i + 1)
+const seeds = Array.from({ length: effort(5, 25) }, (_, i) => i + 1)
 
 describe('a replicated cache under faults', () => {
   test('agrees after healing, loses no write without a decision, and never reads back in time', () => {

@@ -1,5 +1,6 @@
 /** Three doors plan on their own copies, which faults keep behind, beside a program with `althing.tree`. */
 import { expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import { anonymous } from '../../../access/principal.ts'
 import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
 import { isAlthingError } from '../../../contracts/errors.ts'
@@ -210,7 +211,7 @@ function checkHistory(history: readonly (readonly WatchEvent[])[], wrong: string
   return queue
 }
 
-test.each([1, 2])(
+test.each(effort([1], [1, 2]))(
   'no number twice, no orphan, no ephemeral node past its session, no lost update, no stale refusal (seed %i)',
   async (seed) => {
     const told = new Told()
