@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
 import { format } from 'node:util'
+import { processStorageKey } from '../../base/async-context.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { simulatedPlaceKey } from '../../world/simulated-place.ts'
 import { refuseEscapes } from './escapes.ts'
@@ -35,6 +36,7 @@ function install(): void {
   replaceChance()
   replaceSurroundings()
   replacements.put(globalThis, simulatedPlaceKey, () => lives.getStore())
+  replacements.put(globalThis, processStorageKey, lives)
   refuseEscapes(replacements)
   syncBuiltinESMExports()
 }
