@@ -1,0 +1,28 @@
+import { failureText } from '../base/failure-text.ts'
+import type { LogLevel, World } from './world.ts'
+
+const maxCauses = 3
+const maxStackLength = 8_000
+
+/**
+ * Logs what a user's function threw, as the fields `error` and `stack`. `subject` names what the function was working
+ * on: the queue and the job's id, never the payload.
+ */
+export function logUserError(
+  world: Pick<World, 'logger' | 'isSimulated'>,
+  level: LogLevel,
+  message: string,
+  thrown: unknown,
+  subject: Readonly<Record<string, unknown>>,
+): void {
+  // Stacks hold paths, and a seed must print the same report in every folder.
+  const stack = world.isSimulated === true ? '' : stacksOf(thrown).join('\ncaused by: ')
+  world.logger.log(level, message, { ...subject, error: failureText(thrown), ...(stack !== '' && { stack }) })
+}
+
+/** Not by `instanceof`: errors from another realm, such as Jest's, have stacks too. */
+function stacksOf(thrown: unknown, depth = 0): string[] {
+  const { stack, cause } = Object(thrown) as Partial<Error>
+  if (typeof stack !== 'string' || depth > maxCauses) return []
+  return [stack.slice(0, maxStackLength), ...stacksOf(cause, depth + 1)]
+}
