@@ -1,8 +1,9 @@
+import { detached } from '../base/async-context.ts'
 import { lateModule } from '../base/late-module.ts'
 import { refusal } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { CallOptions } from '../contracts/store.ts'
-import { currentOperation, isTraced, traceMethods, traceOperation, untraced } from '../contracts/tracing.ts'
+import { currentOperation, isTraced, traceMethods, traceOperation } from '../contracts/tracing.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
 import { Service, type ServiceOptions } from '../coordination/service.ts'
 import { ActorKind, type AnyOptions } from './actor-kind.ts'
@@ -105,7 +106,7 @@ class OpenActors {
     }
     const starting = this.#load().then(async (caller) => {
       const { Host } = await lateModule(() => import('./hosting/host.ts'))
-      return await untraced(() => Host.start(this.#parts, caller, options, forget))
+      return await detached(() => Host.start(this.#parts, caller, options, forget))
     })
     this.#host = starting
     starting.catch(forget)

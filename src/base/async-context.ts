@@ -1,6 +1,6 @@
 // Node.js hands every `AsyncLocalStorage` on to whatever a call starts: our deadline and trace, and the user's own.
 // That is wrong for work that serves other callers too, or outlives the call. Nothing here enables async hooks.
-import { type AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 
 /** A property of `globalThis` while `simulate` runs: the storage that names the process. Detached work keeps it. */
 export const processStorageKey = Symbol.for('althing.process-storage')
@@ -10,13 +10,24 @@ export type AsyncContext = <T>(work: () => T) => T
 
 const resourceOptions = { requireManualDestroy: true }
 const empty = emptyResource()
+const kept: AsyncLocalStorage<unknown>[] = []
+
+/** A storage that detached work keeps. For a server that gives each request services of its own. Call it once per module. */
+export function keptStorage<Value>(): AsyncLocalStorage<Value> {
+  const storage = new AsyncLocalStorage<Value>()
+  kept.push(storage)
+  return storage
+}
 
 /** Runs shared, batched or background work in no caller's context: no deadline, signal, trace or `AsyncLocalStorage`. */
 export function detached<T>(work: () => T): T {
   const storage = Reflect.get(globalThis, processStorageKey) as AsyncLocalStorage<unknown> | undefined
-  if (storage === undefined) return runIn(empty, work)
-  const current = storage.getStore()
-  return runIn(empty, () => storage.run(current, work))
+  return runIn(empty, kept.reduce(keeping<T>, keeping(work, storage)))
+}
+
+function keeping<T>(work: () => T, storage: AsyncLocalStorage<unknown> | undefined): () => T {
+  const value = storage?.getStore()
+  return storage === undefined || value === undefined ? work : () => storage.run(value, work)
 }
 
 /** The caller's context, for its own work that waits in a queue and is started by another caller. */

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { pause } from '../contracts/waiting.ts'
 import { type QueueEvent, queueEvents } from '../messaging/queues/queue-events.ts'
 import { lacking, refuseUnknown } from './lacking.ts'
@@ -37,7 +38,7 @@ export class QueueEvents extends QueueBase {
   /** Resolves when it is closed. */
   run(): Promise<void> {
     if (this.#running !== undefined) return Promise.reject(new Error('Queue events is already running.'))
-    this.#running = this.#run()
+    this.#running = detached(() => this.#run())
     this.#running.catch((error: unknown) => this.#watching.reject(error))
     return this.#running
   }

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { errorText } from '../base/error-text.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -80,7 +81,7 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
     this.opts = options
     this.on('newListener', (event: string) => {
       if (event === 'stalled' && this.listenerCount(event) === 0)
-        this.#followStalled().catch((error: unknown) => this.report(error))
+        detached(() => this.#followStalled()).catch((error: unknown) => this.report(error))
     })
     this.#processor = processor ?? undefined
     this.#concurrency = wholeNumber('concurrency', concurrency, 1, 10_000)
@@ -102,7 +103,7 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
   run(): Promise<void> {
     if (this.#processor === undefined) return Promise.reject(new Error('No process function is defined.'))
     if (this.#running !== undefined) return Promise.reject(new Error('Worker is already running.'))
-    this.#running = this.#run()
+    this.#running = detached(() => this.#run())
     return this.#running
   }
 

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Store, Watch, WatchBatch } from '../contracts/store.ts'
@@ -33,7 +34,7 @@ export class ChangeFeed {
 
   constructor(options: ChangeFeedOptions) {
     this.#options = options
-    void this.#follow()
+    void detached(() => this.#follow())
   }
 
   /** From now on {@link completeAtMs} is to be at most so old while the feed is used. */
@@ -44,7 +45,7 @@ export class ChangeFeed {
   /** Something that is followed was served, or could have been. */
   used(): void {
     this.#isUsed = true
-    if (!this.#isAsking) void this.#ask()
+    if (!this.#isAsking) void detached(() => this.#ask())
   }
 
   async #ask(): Promise<void> {

@@ -1,4 +1,5 @@
 import { isAlthingError } from '../contracts/errors.ts'
+import { withoutDeadline } from '../resilience/call-scope.ts'
 import { keptAs } from './cache-settings.ts'
 import type { KeepOptions, Load } from './cache-types.ts'
 import { Flight, type FlightParts, type FlightRequest } from './flight.ts'
@@ -39,7 +40,7 @@ export class Flights<Value> {
 
   #start(request: FlightRequest<Value>): Flight<Value> {
     const { key } = request
-    const flight = new Flight(this.#parts, request)
+    const flight = withoutDeadline(() => new Flight(this.#parts, request))
     const flights = this.#byKey.get(key) ?? new Set()
     this.#byKey.set(key, flights.add(flight))
     const leave = (): void => {

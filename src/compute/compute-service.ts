@@ -1,7 +1,7 @@
+import { detached } from '../base/async-context.ts'
 import { lateModule } from '../base/late-module.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallOptions, Operation } from '../contracts/store.ts'
-import { untraced } from '../contracts/tracing.ts'
 import { untilAborted } from '../contracts/waiting.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
 import {
@@ -110,7 +110,7 @@ export class ComputeService extends Service {
     try {
       this.assertOpen()
       const { store, world, keeper } = this
-      const made = untraced(
+      const made = detached(
         () =>
           new ComputeWorker(
             { store, world, keeper, machine, program: this.#program, files: this.#files },

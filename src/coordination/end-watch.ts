@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { type ByteString, prefixRange } from '../base/bytes.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -48,8 +49,9 @@ export class EndWatch {
     this.#waiting.set(id, known)
     if (this.#following === undefined) {
       this.#following = new AbortController()
-      for (const prefix of this.#places.ended) void this.#follow(prefix, this.#following.signal)
-    } else void this.#read([id])
+      const over = this.#following.signal
+      for (const prefix of this.#places.ended) void detached(() => this.#follow(prefix, over))
+    } else void detached(() => this.#read([id]))
     try {
       return await untilAborted(known.end.promise, signal)
     } finally {

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { bytesFromText } from '../base/bytes.ts'
 import { LazySignal } from '../base/lazy-signal.ts'
 import { AlthingError, isAlthingError, withOutcome } from '../contracts/errors.ts'
@@ -239,7 +240,7 @@ export class ExclusiveHold {
       cause: error,
       details,
     })
-    this.#lost.abort(reason)
+    detached(() => this.#lost.abort(reason))
   }
 
   #stop(): void {

@@ -1,4 +1,5 @@
 import { withAnySignal } from '../base/any-signal.ts'
+import { detached } from '../base/async-context.ts'
 import { jsonBytes } from '../base/json-bytes.ts'
 import type { Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -48,7 +49,7 @@ export class ProcessReporter {
         }
       })
     }
-    this.#running = run()
+    this.#running = detached(run)
   }
 
   /** There is something to tell that should not wait. */

@@ -1,4 +1,5 @@
 import { anySignal } from '../base/any-signal.ts'
+import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { type ByteString, type KeySpan } from '../base/bytes.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -36,7 +37,11 @@ const pauses = { minMs: 100, maxMs: 2_000 }
  *
  * Resolves when the signal fires. Rejects with `closed` when the store is closed, and with what trying again cannot mend.
  */
-export async function followRange(options: RangeFollowerOptions): Promise<void> {
+export function followRange(options: RangeFollowerOptions): Promise<void> {
+  return detached(() => follow(options))
+}
+
+async function follow(options: RangeFollowerOptions): Promise<void> {
   const backoff = new Backoff(options.world.random, pauses)
   while (!options.signal.aborted) {
     try {

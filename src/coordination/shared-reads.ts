@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'
@@ -23,7 +24,7 @@ export class SharedReads {
   async read(wanted: readonly ByteString[]): Promise<Found> {
     if (this.#next === undefined || this.#next.keys.length + wanted.length > keysMax) {
       const keys: ByteString[] = []
-      this.#next = { keys, found: this.#send(keys) }
+      this.#next = { keys, found: detached(() => this.#send(keys)) }
     }
     const { keys, found } = this.#next
     const end = keys.push(...wanted)

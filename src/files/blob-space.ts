@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
 import type { BlobBody, Blobs, PutBlobOptions } from '../contracts/blobs.ts'
 import { AlthingError } from '../contracts/errors.ts'
@@ -67,7 +68,7 @@ export class BlobSpace {
   async begin(signal: AbortSignal): Promise<Upload> {
     const bucket = await untilAborted(this.bucket(), signal)
     while (this.#current === undefined || this.#current.isRetired || !this.#current.lease.isValid) {
-      this.#starting ??= this.#startSession().finally(() => (this.#starting = undefined))
+      this.#starting ??= detached(() => this.#startSession()).finally(() => (this.#starting = undefined))
       await untilAborted(this.#starting, signal)
     }
     const session = this.#current

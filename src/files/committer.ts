@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { AlthingError, asAlthingError, refusal, withOutcome } from '../contracts/errors.ts'
@@ -115,7 +116,8 @@ export class Committer {
     this.#isDue = true
     this.#parts.world.timers.immediate(() => {
       this.#isDue = false
-      while (this.#flights < flightsMax && this.#queue.length > 0) void this.#fly(this.#take())
+      while (this.#flights < flightsMax && this.#queue.length > 0)
+        void detached(() => this.#fly(this.#take()))
     })
   }
 

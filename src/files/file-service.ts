@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { eachWithAnySignal } from '../base/any-signal.ts'
+import { detached } from '../base/async-context.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { decodeText } from '../base/decode-text.ts'
 import type { Duration } from '../base/duration.ts'
@@ -9,7 +10,7 @@ import { byteCount, type ByteSize } from '../contracts/byte-size.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
-import { beginOperation, bytesAttribute, untraced } from '../contracts/tracing.ts'
+import { beginOperation, bytesAttribute } from '../contracts/tracing.ts'
 import { closedOr, pause, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import type { Requirements } from '../coordination/guarantees.ts'
@@ -399,7 +400,7 @@ export class FileService extends Service {
   }
 
   #change<T>({ signal }: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    this.#collecting ??= untraced(() => this.#keepCollecting())
+    this.#collecting ??= detached(() => this.#keepCollecting())
     return this.whileOpen(signal, work)
   }
 

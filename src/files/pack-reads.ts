@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Pack, Span } from './records.ts'
@@ -31,7 +32,7 @@ export class PackReads {
   read(upload: string, slot: number, span: Span): Promise<Uint8Array | undefined> {
     const wanted: Wanted = { ...span, slot, done: createDeferred() }
     const others = this.#gathering.get(upload)
-    if (others === undefined) void this.#serve(upload, [wanted])
+    if (others === undefined) void detached(() => this.#serve(upload, [wanted]))
     else others.push(wanted)
     return wanted.done.promise
   }

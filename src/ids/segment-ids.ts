@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
@@ -150,7 +151,7 @@ export class SegmentIds {
 
   /** One at a time. Never rejects: the failure is kept for who asks next. */
   #fetch(): Promise<void> {
-    this.#fetching ??= this.#fill().finally(() => {
+    this.#fetching ??= detached(() => this.#fill()).finally(() => {
       this.#fetching = undefined
     })
     return this.#fetching

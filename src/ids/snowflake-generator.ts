@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { Backoff } from '../base/backoff.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
@@ -299,7 +300,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   /** Asks for a worker id until there is one. */
   async #recover(): Promise<void> {
     if (this.#claiming !== undefined || this.#tenure?.isHeld === true) return
-    this.#claiming = this.#claimUntilDone()
+    this.#claiming = detached(() => this.#claimUntilDone())
     await this.#claiming
     this.#claiming = undefined
   }
@@ -327,7 +328,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
 
   /** Moves the high-water mark when less than half of what is reserved is left. One at a time. */
   #keepAhead(): Promise<void> {
-    this.#extending ??= this.#extend().finally(() => {
+    this.#extending ??= detached(() => this.#extend()).finally(() => {
       this.#extending = undefined
     })
     return this.#extending

@@ -1,7 +1,7 @@
 import { LinkedSignal } from '../base/any-signal.ts'
+import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { failureText } from '../base/failure-text.ts'
-import { untraced } from '../contracts/tracing.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
 
@@ -23,7 +23,7 @@ export class Runner {
     this.#parts = parts
     this.#stop = new LinkedSignal([signal, parts.closing])
     parts.held.set(this, () => this.close())
-    this.#ended = untraced(() => this.#run(what, work)).finally(() => parts.held.delete(this))
+    this.#ended = detached(() => this.#run(what, work)).finally(() => parts.held.delete(this))
   }
 
   /** Why its last step failed; `undefined` once it gets on again. */

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { detached } from '../base/async-context.ts'
 import type { Duration } from '../base/duration.ts'
 import { lateModule } from '../base/late-module.ts'
 import type { Blobs } from '../contracts/blobs.ts'
@@ -84,7 +85,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   let pairedBlobs: PairedBlobs | undefined
   try {
     pairedBlobs = await pairedBlobsOf(options)
-    const { store, world } = await kind.open(url, options)
+    const { store, world } = await detached(() => kind.open(url, options))
     return new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs })
   } catch (error) {
     await Promise.all([pairedLog?.close(), pairedBlobs?.close()])
@@ -217,10 +218,10 @@ export class Althing {
     assertGuarantees(this.raw, needs, this.#parts)
     const missing = missingGuarantees(this.raw.capabilities, needs)
     if (missing.length > 0 && this.#closing === undefined) {
-      this.#notices ??= new AcceptanceNotices(this.#parts)
-      this.#notices.publish(needs.recipe, missing)
+      this.#notices ??= detached(() => new AcceptanceNotices(this.#parts))
+      detached(() => this.#notices?.publish(needs.recipe, missing))
     }
-    const made = create(this.#parts)
+    const made = detached(() => create(this.#parts))
     if (this.#closing !== undefined) void made.close()
     return made
   }

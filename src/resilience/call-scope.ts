@@ -24,3 +24,9 @@ export function withinScope<T>(scope: CallScope | undefined, work: () => T): T {
   // Before Node.js 24 every promise of the process costs more once a scope was entered.
   return scope === scopes.getStore() ? work() : scopes.run(scope as CallScope, work)
 }
+
+/** For a caller's own function whose result others wait for. Like Go's `context.WithoutCancel`, it keeps values and the trace. */
+export function withoutDeadline<T>(work: () => T): T {
+  const trace = scopes.getStore()?.trace
+  return withinScope(trace && { deadlineMs: Infinity, retriesLeft: Infinity, trace }, work)
+}

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import type { ByteString } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
 import type { ShardSettings } from '../contracts/shards.ts'
@@ -40,7 +41,9 @@ export class ShardRouter {
 
   /** Fetches a newer map, if there is one. All who ask meanwhile share the one request. Rejects with `not-found` when the store was removed. */
   async refresh({ signal }: CallOptions = {}): Promise<void> {
-    this.#refreshing ??= this.#fetch(this.map.version + 1).finally(() => (this.#refreshing = undefined))
+    this.#refreshing ??= detached(() => this.#fetch(this.map.version + 1)).finally(
+      () => (this.#refreshing = undefined),
+    )
     await untilAborted(this.#refreshing, signal)
   }
 

@@ -1,9 +1,9 @@
+import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { errorText } from '../base/error-text.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { isAlthingError, refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
-import { untraced } from '../contracts/tracing.ts'
 import { pause } from '../contracts/waiting.ts'
 import { isOutage, outagePauses } from '../messaging/topics/outages.ts'
 import type { Graph } from './graph.ts'
@@ -39,7 +39,7 @@ export class StreamJob implements AsyncDisposable {
     this.name = job.keys.name
     const { signal } = job.settings
     const leave = (): void => void this.close()
-    this.done = untraced(() => this.#run(parts, job)).finally(() =>
+    this.done = detached(() => this.#run(parts, job)).finally(() =>
       signal?.removeEventListener('abort', leave),
     )
     this.done.catch((error: unknown) =>

@@ -1,3 +1,4 @@
+import { type AsyncContext, captureContext } from '../base/async-context.ts'
 import type { Clock, Timer, Timers } from '../contracts/world.ts'
 
 /** Node.js takes a longer delay for 1 ms. */
@@ -34,6 +35,7 @@ export class NodeTimers implements Timers {
     const leftMs = timer.dueMs - this.#clock.monotonicMs()
     this.#forget(timer)
     if (leftMs > 0) {
+      timer.inContext = captureContext()
       this.#early.push(timer)
       timer.arm(leftMs)
       return
@@ -48,7 +50,7 @@ export class NodeTimers implements Timers {
       // One before it may have cancelled it.
       if (!timer.isArmed) continue
       this.#forget(timer)
-      timer.run()
+      timer.inContext?.(() => timer.run())
     }
   }
 
@@ -64,6 +66,8 @@ interface NodeTimerCalls {
 
 class NodeTimer implements Timer {
   readonly dueMs: number
+  /** Set once it has fired early: another caller's timer may then run it. */
+  inContext: AsyncContext | undefined
   readonly #callback: () => void
   readonly #keepsAlive: boolean
   readonly #calls: NodeTimerCalls

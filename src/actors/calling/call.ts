@@ -1,3 +1,4 @@
+import { captureContext } from '../../base/async-context.ts'
 import { isAlthingError, withOutcome } from '../../contracts/errors.ts'
 import { currentOperation } from '../../contracts/tracing.ts'
 import type { Request } from '../actor-parts.ts'
@@ -16,6 +17,8 @@ export class Call implements Request {
   readonly input: unknown
   readonly key: string | undefined
   readonly operation = currentOperation()
+  /** The method runs in its own caller's context, whichever call came before it. */
+  readonly around = captureContext()
   isRepeat = false
   deadlineMs = Infinity
   /** A host has it now. */
@@ -57,10 +60,6 @@ export class Call implements Request {
 
   serial(): string {
     return `${this.#owner.name}.${this.number}`
-  }
-
-  around(work: () => unknown): unknown {
-    return this.operation === undefined ? work() : this.operation.run(work)
   }
 
   succeed(result: unknown): void {

@@ -1,7 +1,7 @@
+import { detached } from '../../base/async-context.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import { abortedError } from '../../contracts/waiting.ts'
 import type { Timer } from '../../contracts/world.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
@@ -71,7 +71,7 @@ export class Caller implements CallOwner {
   follow(): void {
     if (this.#isFollowing || this.#isClosed) return
     this.#isFollowing = true
-    untraced(() => followViews(this.#parts, this.#closing.signal, (view) => this.#onView(view))).catch(
+    detached(() => followViews(this.#parts, this.#closing.signal, (view) => this.#onView(view))).catch(
       (error: unknown) => {
         this.#isFollowing = false
         this.view = undefined

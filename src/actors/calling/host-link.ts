@@ -1,8 +1,8 @@
+import { detached } from '../../base/async-context.ts'
 import { bytesFromText } from '../../base/bytes.ts'
 import { errorText } from '../../base/error-text.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { formatTraceparent } from '../../contracts/trace-context.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import type { Connection, Timer, World } from '../../contracts/world.ts'
 import type { LiveHost } from '../directory.ts'
 import {
@@ -66,7 +66,7 @@ export class HostLink {
       this.#channel.send(json)
     } else {
       this.#unsent.push({ call, json })
-      if (this.#dial === undefined) untraced(() => void this.#connect())
+      if (this.#dial === undefined) detached(() => void this.#connect())
     }
   }
 

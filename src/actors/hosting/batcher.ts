@@ -1,4 +1,4 @@
-import { untraced } from '../../contracts/tracing.ts'
+import { detached } from '../../base/async-context.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 
 export interface BatcherOptions<Item> {
@@ -58,8 +58,8 @@ export class Batcher<Item> {
   #startSoon(): void {
     if (this.#isDue || !this.#mayStart) return
     this.#isDue = true
-    // A batch serves many calls, and belongs to the trace of none.
-    untraced(() =>
+    // A batch serves many calls, and belongs to none.
+    detached(() =>
       this.#options.world.timers.immediate(() => {
         this.#isDue = false
         while (this.#mayStart) void this.#run()

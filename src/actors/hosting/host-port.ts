@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { byteStringFromBytes } from '../../base/bytes.ts'
 import { parseTraceparent } from '../../contracts/trace-context.ts'
 import { beginOperation, type Operation } from '../../contracts/tracing.ts'
@@ -168,7 +169,8 @@ class RemoteRequest implements Request {
   }
 
   around(work: () => unknown): unknown {
-    return this.operation === undefined ? work() : this.operation.run(work)
+    const { operation } = this
+    return detached(operation === undefined ? work : () => operation.run(work))
   }
 
   succeed(result: unknown, json: string | undefined): void {

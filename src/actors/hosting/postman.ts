@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { errorText } from '../../base/error-text.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
@@ -161,9 +162,11 @@ export class Postman {
       mailKey: key,
       serial: () => key,
       around: (work) =>
-        isTraced()
-          ? traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer' }, work)
-          : work(),
+        detached(() =>
+          isTraced()
+            ? traceOperation({ name: 'althing.actors.tell', subject, kind: 'consumer' }, work)
+            : work(),
+        ),
       succeed: done,
       fail: (error) => {
         this.#log('warn', 'the method of a tell threw, and is not run again', {

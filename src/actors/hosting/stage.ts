@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { errorText } from '../../base/error-text.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
@@ -173,7 +174,7 @@ export class Stage {
     }
     let memory: unknown
     try {
-      memory = this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token })
+      memory = detached(() => this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token }))
     } catch (error) {
       return this.#drop(cell, error)
     }
@@ -271,11 +272,13 @@ export class Stage {
   #saySleep(cell: Cell): void {
     const warn = (error: unknown): void => this.#warn("an actor's sleep function failed", cell, error)
     try {
-      const result: unknown = this.#parts.kind.sleep?.({
-        id: cell.id,
-        state: cell.state,
-        memory: cell.memory,
-      })
+      const result: unknown = detached(() =>
+        this.#parts.kind.sleep?.({
+          id: cell.id,
+          state: cell.state,
+          memory: cell.memory,
+        }),
+      )
       if (isThenable(result)) result.then(undefined, warn)
     } catch (error) {
       warn(error)

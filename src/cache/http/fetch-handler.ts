@@ -1,4 +1,5 @@
 import type { HttpHeaders } from '../../contracts/http.ts'
+import { withoutDeadline } from '../../resilience/call-scope.ts'
 import type { HttpResponse } from './http-message.ts'
 import type { PageCache } from './page-cache.ts'
 import type { PageLoad } from './page-load.ts'
@@ -22,7 +23,7 @@ export function fetchHandler<Rest extends readonly unknown[]>(
         headers: listOf({ ...load.request.headers, ...load.changes }),
       })
       // Its failure is the next caller's to see.
-      loaded(load, () => handler(renewal, ...rest))
+      loaded(load, () => withoutDeadline(() => handler(renewal, ...rest)))
         .then((response) => response.arrayBuffer())
         .catch(() => {})
     }

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyValue, Store } from '../../contracts/store.ts'
@@ -71,9 +72,9 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     this.ready.catch(() => {})
     this.#silence = new Silence(options.world, options.staleAfterMs, (isSilent) => this.#mark(isSilent))
     this.#tell()
-    void this.#useLocalCopy()
+    void detached(() => this.#useLocalCopy())
     for (const scope of ['global', 'service'] as const) this.#follow(scope)
-    void this.#pullForever()
+    void detached(() => this.#pullForever())
   }
 
   get current(): ConfigState<Values> | undefined {
@@ -230,7 +231,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     // Before both are known, a view would have a layer missing.
     if (this.#heard.size < 2) return
     this.#isDirty = true
-    this.#evaluating ??= this.#evaluateNewest()
+    this.#evaluating ??= detached(() => this.#evaluateNewest())
   }
 
   async #evaluateNewest(): Promise<void> {

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { bytesFromText, type ByteString } from '../../base/bytes.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
@@ -41,7 +42,7 @@ export class InstanceReporter {
   constructor(options: ReporterOptions) {
     this.#options = options
     this.#key = instanceReportKey(options.service, options.instance, randomId(options.world))
-    this.#running = this.#run()
+    this.#running = detached(() => this.#run())
   }
 
   tell(report: ReportBody): void {

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { abortedError, untilAborted } from '../../contracts/waiting.ts'
@@ -58,7 +59,7 @@ export class CronService extends Service {
     if (signal?.aborted === true) throw abortedError(signal)
     this.assertOpen()
     if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
-    this.#start()
+    detached(() => this.#start())
     const participant = new CronParticipant({
       store: this.store,
       world: this.world,
@@ -72,7 +73,7 @@ export class CronService extends Service {
     })
     this.#participants.add(participant)
     this.held.set(participant, () => participant.close())
-    void participant.start().then(() => {
+    void detached(() => participant.start()).then(() => {
       this.held.delete(participant)
       this.#participants.delete(participant)
     })

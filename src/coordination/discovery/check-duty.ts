@@ -1,4 +1,5 @@
 import { LinkedSignal } from '../../base/any-signal.ts'
+import { detached } from '../../base/async-context.ts'
 import { type ByteString, prefixRange } from '../../base/bytes.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { KeyValue, Store } from '../../contracts/store.ts'
@@ -48,7 +49,7 @@ export class CheckDuty {
   constructor(options: CheckDutyOptions) {
     this.#options = options
     this.#elections = new ElectionService(options)
-    this.#running = this.#run()
+    this.#running = detached(() => this.#run())
   }
 
   /** Computed at each reading: true only if no other can have the duty now. */

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import { WaitLimit, pause, untilAborted } from '../../contracts/waiting.ts'
@@ -20,7 +21,11 @@ export interface HealthCheckerOptions {
 }
 
 /** Runs a check again and again until the signal fires. Never rejects: whatever the check does is a result. */
-export async function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
+export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
+  return detached(() => keepChecking(options))
+}
+
+async function keepChecking(options: HealthCheckerOptions): Promise<void> {
   const { world, timing, signal } = options
   while (!signal.aborted) {
     const endTurn = await options.takeTurn?.()

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import { type AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import type { CallOptions, Compare, LeaseId, Store } from '../../contracts/store.ts'
@@ -134,7 +135,7 @@ export class LeaseShare implements KeptLease {
 
   /** The lease was lost. */
   lose(reason: unknown): void {
-    this.#lost.abort(reason)
+    detached(() => this.#lost.abort(reason))
   }
 
   /** What `release` has to take away. */

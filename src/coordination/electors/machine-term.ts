@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import type { AlthingError } from '../../contracts/errors.ts'
 import type { ElectedTerm } from './elector-types.ts'
 
@@ -37,7 +38,7 @@ export class MachineTerm implements ElectedTerm {
   lose(reason: AlthingError): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#lost.abort(reason)
+    detached(() => this.#lost.abort(reason))
   }
 
   /** Without a word: by the one who leads. */

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import type { AlthingError } from '../../contracts/errors.ts'
 import type { CallOptions, LeaseId } from '../../contracts/store.ts'
@@ -132,7 +133,9 @@ export class KeptLeaseHandle implements KeptLease {
 
   #armDeadline(): void {
     const leftMs = this.validUntilMs() - this.#owner.world.clock.monotonicMs()
-    this.#deadline = this.#owner.world.timers.after(Math.max(0, leftMs), () => this.#onDeadline())
+    this.#deadline = detached(() =>
+      this.#owner.world.timers.after(Math.max(0, leftMs), () => this.#onDeadline()),
+    )
   }
 
   #onDeadline(): void {

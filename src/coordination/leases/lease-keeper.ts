@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, Store } from '../../contracts/store.ts'
@@ -211,7 +212,7 @@ export class LeaseKeeper {
 
   #startedRenewer(lease: LeaseId): Renewer {
     try {
-      this.#renewer ??= this.#startRenewer()
+      this.#renewer ??= detached(() => this.#startRenewer())
       return this.#renewer
     } catch (error) {
       void this.#revokeQuietly(lease)

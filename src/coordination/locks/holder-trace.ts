@@ -1,6 +1,7 @@
+import { detached } from '../../base/async-context.ts'
 import type { ByteString, KeySpan } from '../../base/bytes.ts'
 import type { Store } from '../../contracts/store.ts'
-import { currentOperation, untraced } from '../../contracts/tracing.ts'
+import { currentOperation } from '../../contracts/tracing.ts'
 import { decodeLockEntry } from './lock-entry.ts'
 
 /** Keys sort nearly by their coming: the first party is among so many. */
@@ -11,7 +12,7 @@ export function traceHolder(store: Store, line: KeySpan, ownKey: ByteString): vo
   const operation = currentOperation()
   // Whoever only listens changes nothing of what is done.
   if (operation?.context === undefined) return
-  const reading = untraced(() => store.range({ ...line, limit: readMax }, { consistency: 'serializable' }))
+  const reading = detached(() => store.range({ ...line, limit: readMax }, { consistency: 'serializable' }))
   reading.then(
     ({ kvs }) => {
       const [first] = kvs

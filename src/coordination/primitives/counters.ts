@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
@@ -115,7 +116,7 @@ export class Counters extends Service {
       throw refusal('overloaded', `${waitingMax} additions to ${key} wait already`)
     const done = createDeferred<bigint>()
     line.waiting.push({ delta, done })
-    if (!line.isUnderWay) void this.#makeAll(key, line)
+    if (!line.isUnderWay) void detached(() => this.#makeAll(key, line))
     return done.promise
   }
 

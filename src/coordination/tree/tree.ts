@@ -1,5 +1,6 @@
 import { types } from 'node:util'
 import { eachWithAnySignal } from '../../base/any-signal.ts'
+import { detached } from '../../base/async-context.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { type AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
@@ -231,7 +232,7 @@ export class Tree extends Service {
     this.#sweeping = this.world.timers.after(treeDefaults.sweepMs, () => {
       this.#sweeping = undefined
       if (this.held.size === 0) return
-      void this.sweep()
+      void detached(() => this.sweep())
         .catch((error: unknown) => {
           this.world.logger.log('debug', 'empty containers are left for now', { error: String(error) })
         })

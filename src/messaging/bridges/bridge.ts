@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { errorText } from '../../base/error-text.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
@@ -35,10 +36,12 @@ export class Bridge {
   constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
     this.#world = world
     this.#ends = [from, to]
-    this.#running = from.receive((message, lost) => this.#move(to, message, lost), {
-      concurrency,
-      signal: this.#closing.signal,
-    })
+    this.#running = detached(() =>
+      from.receive((message, lost) => detached(() => this.#move(to, message, lost)), {
+        concurrency,
+        signal: this.#closing.signal,
+      }),
+    )
   }
 
   /** Messages that have arrived since it was opened. */

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { Duration } from '../../base/duration.ts'
@@ -225,7 +226,7 @@ export class BusService extends Service {
 
   /** Once for all that subscribe here. */
   async #listen(signal: AbortSignal | undefined): Promise<void> {
-    this.#listening ??= this.#startListening().catch((error: unknown) => {
+    this.#listening ??= detached(() => this.#startListening()).catch((error: unknown) => {
       this.#listening = undefined
       throw error
     })

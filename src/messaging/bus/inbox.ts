@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
 import { Heap } from '../../base/heap.ts'
@@ -77,7 +78,7 @@ export class Inbox {
       const { header } = next.message
       if (this.#options.world.clock.monotonicMs() - next.atMs > worthMs(header)) continue
       this.#active++
-      void withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message))
+      void detached(() => withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message)))
     }
     if (this.#active > 0) return
     this.#idle.resolve()

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
@@ -63,7 +64,7 @@ export class Outbox {
       wait.throwIfEnded()
       this.#waiting.push(waiting)
       this.#bytes += message.length
-      if (!this.#isWriting) void this.#write()
+      if (!this.#isWriting) void detached(() => this.#write())
       await untilAborted(waiting.written.promise, wait.signal, ({ reason }) => reason)
     } finally {
       wait.dispose()

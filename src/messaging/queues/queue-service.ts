@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import type { Requirements } from '../../coordination/guarantees.ts'
@@ -101,7 +102,7 @@ export class QueueService extends Service {
     if (known !== undefined) return known
     const dispatcher = new Dispatcher(parts)
     this.#dispatchers.set(name, dispatcher)
-    const running = dispatcher.run(this.closing)
+    const running = detached(() => dispatcher.run(this.closing))
     this.held.set(dispatcher, () => running)
     return dispatcher
   }

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { flattened } from '../../base/flattened.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
@@ -43,7 +44,7 @@ export class SharedWrites {
     this.#due.push({ ...write, isWritten })
     if (!this.#isFlushing) {
       this.#isFlushing = true
-      queueMicrotask(() => this.#flush())
+      detached(() => queueMicrotask(() => this.#flush()))
     }
     return await isWritten.promise
   }

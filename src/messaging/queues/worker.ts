@@ -1,4 +1,5 @@
 import { withAnySignal } from '../../base/any-signal.ts'
+import { detached } from '../../base/async-context.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import {
@@ -86,7 +87,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     this.#handler = handler
     this.#concurrency = options.concurrency
     this.#options = options
-    this.#running = this.#run()
+    this.#running = detached(() => this.#run())
   }
 
   /** Resolves once it is closed. */
@@ -297,7 +298,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
       },
     )
     this.#deliveries.set(id, delivery)
-    this.#track(this.#work(id, delivery))
+    this.#track(detached(() => this.#work(id, delivery)))
   }
 
   async #work(id: string, delivery: ActiveDelivery<Payload>): Promise<void> {

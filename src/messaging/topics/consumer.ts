@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
@@ -6,7 +7,6 @@ import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Log, TopicSettings } from '../../contracts/log.ts'
 import { checkWhole } from '../../contracts/log-arguments.ts'
 import type { CallOptions, Store } from '../../contracts/store.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import { pause, untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
@@ -62,7 +62,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     const drain = (): void => this.#leave()
     if (signal?.aborted === true) drain()
     signal?.addEventListener('abort', drain)
-    this.closed = untraced(() => this.#run()).finally(() => signal?.removeEventListener('abort', drain))
+    this.closed = detached(() => this.#run()).finally(() => signal?.removeEventListener('abort', drain))
   }
 
   /** The topic. */

@@ -1,9 +1,10 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { formatDurationMs } from '../../base/duration.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
-import { beginOperation, isTraced, type Operation, untraced } from '../../contracts/tracing.ts'
+import { beginOperation, isTraced, type Operation } from '../../contracts/tracing.ts'
 import { pause, settledWithin } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
@@ -148,7 +149,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
 
   /** Frees the partition once the application has finished its work, or has had its time. Resolves with whether the position was committed. */
   leave(): Promise<boolean> {
-    this.#leaving ??= untraced(() => this.#leave())
+    this.#leaving ??= detached(() => this.#leave())
     return this.#leaving
   }
 
@@ -210,7 +211,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     const { world, settings } = this.#parts
     this.#commitTimer = world.timers.after(
       settings.commitEveryMs,
-      () => void untraced(() => this.#commitNow()),
+      () => void detached(() => this.#commitNow()),
     )
   }
 

@@ -1,9 +1,9 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
 import { type Log, logLimits, type LogRecord, type Partition, type ReadReply } from '../../contracts/log.ts'
 import type { Store } from '../../contracts/store.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { Source } from './feed.ts'
@@ -58,7 +58,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   constructor(parts: ReaderParts<Data>) {
     this.#parts = parts
     this.#next = parts.offset
-    untraced(() => this.#run()).catch((error: unknown) => {
+    detached(() => this.#run()).catch((error: unknown) => {
       if (this.#isStopped) return
       this.#failure = { error }
       parts.onChange()

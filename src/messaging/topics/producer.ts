@@ -1,8 +1,8 @@
+import { detached } from '../../base/async-context.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import { type Log, logLimits, type TopicSettings } from '../../contracts/log.ts'
 import type { Store } from '../../contracts/store.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import { putJson } from '../../coordination/key-operations.ts'
 import { keySegment, randomId } from '../../coordination/names.ts'
@@ -86,7 +86,7 @@ export class Producer {
     this.#bytes += bytes
     if (this.#line !== undefined) return void this.#line.push({ call, sender, messages, bytes })
     this.#line = [{ call, sender, messages, bytes }]
-    void untraced(() => this.#serveLine())
+    void detached(() => this.#serveLine())
   }
 
   /** Resolves when nothing waits any more. */
@@ -166,7 +166,7 @@ export class Producer {
     if (known !== undefined) return known
     const lane: Queued[] = []
     this.#lanes.set(partition, lane)
-    untraced(() => this.#sendSoon(partition, lane))
+    detached(() => this.#sendSoon(partition, lane))
     return lane
   }
 

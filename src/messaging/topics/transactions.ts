@@ -1,8 +1,8 @@
+import { detached } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../contracts/errors.ts'
 import type { Log, NativeTransactions, NativeWriter, Partition } from '../../contracts/log.ts'
 import type { CallOptions } from '../../contracts/store.ts'
-import { untraced } from '../../contracts/tracing.ts'
 import { abortedError, pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
@@ -136,7 +136,7 @@ export class Transactions {
     const nowMs = world.clock.monotonicMs()
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + sweepEveryMs
-    untraced(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
+    detached(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
       world.logger.log('debug', 'decisions of dead writers stay for now', { error: String(error) }),
     )
   }

@@ -1,11 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { detached } from '../../base/async-context.ts'
 import type { TraceContext } from '../../contracts/trace-context.ts'
-import {
-  type AttributeValue,
-  operationsChannel,
-  type TracedOperation,
-  untraced,
-} from '../../contracts/tracing.ts'
+import { type AttributeValue, operationsChannel, type TracedOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import { textOf } from '../plain-fields.ts'
 import { waitAttributes } from '../analysis/bottleneck.ts'
@@ -134,7 +130,7 @@ export class Tracer implements TraceHome {
     trace.underWay -= 1
     if (!trace.isKept && this.#isRemarkable(operation, place)) {
       trace.isKept = true
-      if (trace.isKnown) untraced(() => this.#options.chosen(trace.id))
+      if (trace.isKnown) detached(() => this.#options.chosen(trace.id))
     }
     if (trace.isKept || trace.isKnown || trace.underWay > 0) {
       const isAdded = trace.add(operation, place)
@@ -160,7 +156,7 @@ export class Tracer implements TraceHome {
     if (ended.length === 0) return
     this.#followWallClock()
     const spans = ended.map((operation) => this.#spanOf(operation))
-    untraced(() => this.#options.keep(spans))
+    detached(() => this.#options.keep(spans))
   }
 
   /** The monotonic clock stands still while the machine sleeps, and the wall clock can be set. */

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { settledWithin } from '../../contracts/waiting.ts'
@@ -253,7 +254,7 @@ export class LiveSession<State> implements Session<State> {
     const { number, data } = message
     try {
       const place = { name, session: this.id, number, opener: this.#link?.opener }
-      await receiveTraced(place, () => this.#keeper.receive(this, data))
+      await detached(() => receiveTraced(place, () => this.#keeper.receive(this, data)))
     } catch (error) {
       world.logger.log('error', 'a message of a session failed', {
         name,

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { refusal } from '../../contracts/errors.ts'
@@ -87,7 +88,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       keepMs: this.#settings.keepMs,
     })
     void this.#hearRequests()
-    this.#keepUp()
+    detached(() => this.#keepUp())
   }
 
   get size(): number {
@@ -278,7 +279,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       if (!session.isHere || session.ownership !== ownership) return
       if (this.isDurable) return this.lost(session)
       this.#lapsed.add(session)
-      if (this.#lapsed.size === 1) void this.#regainLapsed()
+      if (this.#lapsed.size === 1) void detached(() => this.#regainLapsed())
     })
   }
 

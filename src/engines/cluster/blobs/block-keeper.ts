@@ -1,3 +1,4 @@
+import { detached } from '../../../base/async-context.ts'
 import { textFromByteString } from '../../../base/bytes.ts'
 import { errorText } from '../../../base/error-text.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
@@ -7,7 +8,7 @@ import type {
   BlockSettings,
   BlocksStatus,
 } from '../../../contracts/block-admin.ts'
-import { bytesAttribute, traceOperation, untraced } from '../../../contracts/tracing.ts'
+import { bytesAttribute, traceOperation } from '../../../contracts/tracing.ts'
 import type { World } from '../../../contracts/world.ts'
 import { Jobs } from '../jobs.ts'
 import { contended } from '../operating/call-fields.ts'
@@ -270,7 +271,7 @@ export class BlockKeeper {
       }
       this.#jobs.run(
         record.id,
-        () => untraced(() => traceOperation(details, () => this.#run(planned))),
+        () => detached(() => traceOperation(details, () => this.#run(planned))),
         () => this.#work(),
       )
     }

@@ -1,6 +1,6 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import type { PrincipalRef } from '../../../access/principal.ts'
 import { assert } from '../../../base/assert.ts'
+import { keptStorage } from '../../../base/async-context.ts'
 import type { Blobs } from '../../../contracts/blobs.ts'
 import { AlthingError } from '../../../contracts/errors.ts'
 import type { Log } from '../../../contracts/log.ts'
@@ -31,7 +31,7 @@ export interface HttpCaller {
   hold(): () => void
 }
 
-const callers = new AsyncLocalStorage<HttpCaller>()
+const callers = keptStorage<HttpCaller>()
 
 /** Whatever `work` does, and starts, is done for this caller. */
 export function runFor<T>(caller: HttpCaller, work: () => T): T {
