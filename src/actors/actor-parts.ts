@@ -15,6 +15,8 @@ export interface ActorParts {
 
 /** A call or a tell on its way through a host. It gets exactly one of the four answers. */
 export interface Request {
+  /** A caller in this process still waits, and gets what the method throws with its stack. */
+  readonly isAwaitedHere?: boolean
   readonly id: string
   readonly method: string
   readonly input: unknown

@@ -1,5 +1,6 @@
 import { errorText } from '../base/error-text.ts'
 import { invalidArgument } from '../contracts/errors.ts'
+import { logUserError } from '../contracts/log-user-error.ts'
 import type { Delivery } from '../messaging/queues/delivery.ts'
 import { dataText } from '../messaging/message.ts'
 import type { Any } from './any.ts'
@@ -111,6 +112,10 @@ export class Attempt implements JobAtWork {
       const delayMs = isLast ? -1 : await this.#pauseMs(attempt, error)
       if (delayMs >= 0) return { next: 'retry', delayMs }
     } catch (wrong) {
+      logUserError(this.#data.world, 'error', 'the backoff strategy failed', wrong, {
+        queue: this.#place.queue,
+        job: job.id,
+      })
       // Without a pause there can be no next attempt.
       job.failedReason = `${error.message}; ${errorText(wrong)}`
     }

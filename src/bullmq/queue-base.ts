@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { isAlthingError } from '../contracts/errors.ts'
+import { logUserError } from '../contracts/log-user-error.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import type { Any } from './any.ts'
@@ -121,8 +122,7 @@ export class QueueBase extends EventEmitter<Events> {
     if (this.listenerCount('error') > 0) this.emit('error', error)
     else
       void this.#data?.then(
-        ({ world }) =>
-          world.logger.log('warn', 'a queue has failed', { queue: this.name, error: String(error) }),
+        ({ world }) => logUserError(world, 'warn', 'a queue has failed', error, { queue: this.name }),
         () => {},
       )
   }

@@ -2,6 +2,7 @@ import { Backoff } from '../base/backoff.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { isAlthingError } from '../contracts/errors.ts'
+import { isAbortOf, logUserError } from '../contracts/log-user-error.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
@@ -21,6 +22,7 @@ export interface Fetched<Value> {
 }
 
 export interface FlightParts<Value> {
+  readonly name: string
   readonly world: World
   readonly settings: CacheSettings<Value>
   readonly feed: ChangeFeed
@@ -190,7 +192,7 @@ export class Flight<Value> {
   }
 
   async #load({ claim, former }: Loading<Value>): Promise<Fetched<Value>> {
-    const { shared, counts } = this.#parts
+    const { name, world, shared, counts } = this.#parts
     const { key, load, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
     let keep = this.#request.keep
@@ -221,6 +223,9 @@ export class Flight<Value> {
       counts.loadsFailed++
       const spared = this.#spared(former, claim)
       if (claim !== undefined) await shared.giveUp(claim)
+      const isUnseen = spared !== undefined || (this.#waiting === 0 && !isRefresh)
+      if (isUnseen && !isAbortOf(signal, error))
+        logUserError(world, 'warn', 'the loader of a cache failed', error, { cache: name, key })
       if (spared !== undefined) return spared
       throw error
     }

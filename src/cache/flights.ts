@@ -1,4 +1,5 @@
 import { isAlthingError } from '../contracts/errors.ts'
+import { logUserError } from '../contracts/log-user-error.ts'
 import { withoutDeadline } from '../resilience/call-scope.ts'
 import { keptAs } from './cache-settings.ts'
 import type { KeepOptions, Load } from './cache-types.ts'
@@ -31,10 +32,10 @@ export class Flights<Value> {
   refresh(key: string, load: Load<Value | undefined> | undefined, options: KeepOptions): void {
     if (load === undefined) return
     for (const { isRefresh } of this.of(key)) if (isRefresh) return
-    const { logger } = this.#parts.world
+    const { name, world } = this.#parts
     this.#start({ key, load, keep: keptAs({}, options), isRefresh: true }).result.catch((error: unknown) => {
       if (isAlthingError(error, 'closed')) return
-      logger.log('warn', 'a cached value could not be loaded anew', { key, error: String(error) })
+      logUserError(world, 'warn', 'a cached value could not be loaded anew', error, { cache: name, key })
     })
   }
 

@@ -65,7 +65,15 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#settings = settings
     this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)
-    this.#flights = new Flights({ world, feed, shared, local: this.#local, settings, counts: this.#counts })
+    this.#flights = new Flights({
+      name,
+      world,
+      feed,
+      shared,
+      local: this.#local,
+      settings,
+      counts: this.#counts,
+    })
     this.#behind = parts.openBehind()
     feed.keepWithin(this.#settings.maxStaleMs)
   }

@@ -1,3 +1,4 @@
+import { detached } from '../base/async-context.ts'
 import { failureText } from '../base/failure-text.ts'
 import type { LogLevel, World } from './world.ts'
 
@@ -18,6 +19,21 @@ export function logUserError(
   // Stacks hold paths, and a seed must print the same report in every folder.
   const stack = world.isSimulated === true ? '' : stacksOf(thrown).join('\ncaused by: ')
   world.logger.log(level, message, { ...subject, error: failureText(thrown), ...(stack !== '' && { stack }) })
+}
+
+/** Calls a user's listener in no caller's context. `failed` gets what it throws or rejects with. */
+export function callListener(listener: () => unknown, failed: (thrown: unknown) => void): void {
+  try {
+    const result = detached(listener)
+    if (result instanceof Promise) result.catch(failed)
+  } catch (thrown) {
+    failed(thrown)
+  }
+}
+
+/** The function only obeyed its signal, which is no error of its own. */
+export function isAbortOf(signal: AbortSignal, thrown: unknown): boolean {
+  return signal.aborted && [thrown, (Object(thrown) as Partial<Error>).cause].includes(signal.reason)
 }
 
 /** Not by `instanceof`: errors from another realm, such as Jest's, have stacks too. */

@@ -2,11 +2,15 @@ import { LinkedSignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
 import { failureText } from '../base/failure-text.ts'
+import { logUserError } from '../contracts/log-user-error.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
 
+/** Work that fails notes here what it was working on, for the log. */
+export type Subject = Record<string, unknown>
+
 /** Goes on until `signal` fires. Calls `progressed` after each step that succeeded. */
-type Work = (signal: AbortSignal, progressed: () => void) => Promise<void>
+type Work = (signal: AbortSignal, progressed: () => void, subject: Subject) => Promise<void>
 
 const pauses = { minMs: 100, maxMs: 5_000 }
 
@@ -50,13 +54,14 @@ export class Runner {
       backoff.reset()
     }
     while (!signal.aborted) {
+      const subject: Subject = {}
       try {
-        await work(signal, progressed)
+        await work(signal, progressed, subject)
       } catch (error) {
         if (signal.aborted) return
         const text = failureText(error)
         const isRepeated = this.#failure !== undefined && failureText(this.#failure) === text
-        if (!isRepeated) world.logger.log('warn', `${what} failed, and tries again`, { error: text })
+        if (!isRepeated) logUserError(world, 'warn', `${what} failed, and tries again`, error, subject)
         this.#failure = error
       }
       await pause(world, backoff.nextMs(), signal)

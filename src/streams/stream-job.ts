@@ -3,6 +3,7 @@ import { Backoff } from '../base/backoff.ts'
 import { errorText } from '../base/error-text.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { isAlthingError, refusal } from '../contracts/errors.ts'
+import { logUserError } from '../contracts/log-user-error.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
 import { isOutage, outagePauses } from '../messaging/topics/outages.ts'
@@ -43,10 +44,7 @@ export class StreamJob implements AsyncDisposable {
       signal?.removeEventListener('abort', leave),
     )
     this.done.catch((error: unknown) =>
-      parts.world.logger.log('error', 'a stream job has ended in this process', {
-        job: this.name,
-        error: errorText(error),
-      }),
+      logUserError(parts.world, 'error', 'a stream job has ended in this process', error, { job: this.name }),
     )
     if (signal?.aborted === true) leave()
     signal?.addEventListener('abort', leave)

@@ -58,6 +58,10 @@ export class Call implements Request {
     )
   }
 
+  get isAwaitedHere(): boolean {
+    return !this.isOver
+  }
+
   serial(): string {
     return `${this.#owner.name}.${this.number}`
   }

@@ -2,6 +2,7 @@ import { detached } from '../../base/async-context.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { errorText } from '../../base/error-text.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { type KeyValue, limitsOf } from '../../contracts/store.ts'
 import { isTraced, traceOperation } from '../../contracts/tracing.ts'
 import { pause } from '../../contracts/waiting.ts'
@@ -169,10 +170,10 @@ export class Postman {
         ),
       succeed: done,
       fail: (error) => {
-        this.#log('warn', 'the method of a tell threw, and is not run again', {
+        logUserError(this.#parts.world, 'warn', 'the method of a tell threw, and is not run again', error, {
+          actors: subject,
           id,
           method,
-          error: errorText(error),
         })
         done()
       },

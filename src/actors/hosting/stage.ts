@@ -1,6 +1,6 @@
 import { detached } from '../../base/async-context.ts'
-import { errorText } from '../../base/error-text.ts'
 import { refusal } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
@@ -172,17 +172,21 @@ export class Stage {
       cell.phase = 'idle'
       this.#runQueued(cell)
     }
+    const failed = (error: unknown): void => {
+      this.#warn("an actor's wake function failed", cell, error)
+      this.#drop(cell, error)
+    }
     let memory: unknown
     try {
       memory = detached(() => this.#parts.kind.wake?.({ id: cell.id, state, token: cell.partition.token }))
     } catch (error) {
-      return this.#drop(cell, error)
+      return failed(error)
     }
     if (!isThenable(memory)) return awoke(memory)
     const running = this.#note(cell)
     Promise.resolve(memory)
       .finally(() => this.running.delete(running))
-      .then(awoke, (error: unknown) => this.#drop(cell, error))
+      .then(awoke, failed)
   }
 
   #note(cell: Cell, request?: Request, turn?: Turn): Running {
@@ -237,6 +241,9 @@ export class Stage {
 
   #finish(cell: Cell, request: Request, turn: Turn, isThrown: boolean, value: unknown): void {
     const write = Turn.end(turn)
+    // The postman logs for tells.
+    if (isThrown && request.isAwaitedHere !== true && request.mailKey === undefined)
+      this.#warn('a method of an actor threw', cell, value, request.method)
     if (cell.phase === 'gone') return request.again(false)
     let answer: Answer = { request, isThrown, value, json: undefined, receipt: undefined }
     if (!isThrown && (write ?? request.key ?? request.mailKey) !== undefined) {
@@ -285,12 +292,8 @@ export class Stage {
     }
   }
 
-  #warn(message: string, { id }: Cell, error: unknown): void {
-    this.#parts.world.logger.log('warn', message, {
-      actors: this.#parts.kind.name,
-      id,
-      error: errorText(error),
-    })
+  #warn(message: string, { id }: Cell, error: unknown, method?: string): void {
+    logUserError(this.#parts.world, 'warn', message, error, { actors: this.#parts.kind.name, id, method })
   }
 }
 

@@ -17,29 +17,33 @@ export function fetchHandler<Rest extends readonly unknown[]>(
   return async (request, ...rest) => {
     const asked = { method: request.method, url: request.url, headers: headersOf(request.headers) }
     const { reply, load } = await cache.answer(asked, true)
-    if (reply === undefined) return await loaded(load, () => handler(changed(request, load), ...rest))
+    if (reply === undefined) return await loaded(cache, load, () => handler(changed(request, load), ...rest))
     if (load !== undefined) {
       const renewal = new Request(request.url, {
         headers: listOf({ ...load.request.headers, ...load.changes }),
       })
-      // Its failure is the next caller's to see.
-      loaded(load, () => withoutDeadline(() => handler(renewal, ...rest)))
+      loaded(cache, load, () => withoutDeadline(() => handler(renewal, ...rest)))
         .then((response) => response.arrayBuffer())
-        .catch(() => {})
+        .catch((error: unknown) => cache.handlerFailed(request.url, error))
     }
     return responseOf(reply)
   }
 }
 
 /** Tells `load` what the handler answers, and returns what its client gets. */
-async function loaded(load: PageLoad, call: () => Response | Promise<Response>): Promise<Response> {
+async function loaded(
+  cache: PageCache,
+  load: PageLoad,
+  call: () => Response | Promise<Response>,
+): Promise<Response> {
   let response: Response
   try {
     response = await call()
   } catch (error) {
     const reply = load.fail()
-    if (reply !== undefined) return responseOf(reply)
-    throw error
+    if (reply === undefined) throw error
+    cache.handlerFailed(load.request.url, error)
+    return responseOf(reply)
   }
   const isHeld = load.answered({ status: response.status, headers: headersOf(response.headers) }) === 'hold'
   if (load.isOver) return response

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { settledWithin } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { replyFrom } from './conditions.ts'
@@ -209,6 +210,11 @@ export class PageCache {
       this.#report(url, error)
       return []
     }
+  }
+
+  /** For an error that no client sees, because a stored response stands in. */
+  handlerFailed(url: string, error: unknown): void {
+    logUserError(this.#world, 'warn', 'a handler behind the HTTP cache failed', error, { url })
   }
 
   #report(url: string, error: unknown): void {

@@ -2,6 +2,7 @@ import { createDeferred } from '../../base/deferred.ts'
 import type { Duration } from '../../base/duration.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { callListener, logUserError } from '../../contracts/log-user-error.ts'
 import { abortedError, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import { keySegment, randomId, wholeNumber } from '../../coordination/names.ts'
@@ -343,11 +344,11 @@ export class ReplicatedCache<V, Read = V> {
     if (onConflict === undefined) return
     const valuesOf = (versions: readonly Version[]): (V | undefined)[] =>
       versions.map((version) => valueOf(version) as V | undefined)
-    try {
-      onConflict({ key, kept: valuesOf(kept), lost: valuesOf(lost) })
-    } catch (error) {
-      this.#world.logger.log('error', 'onConflict of a replicated cache failed', { key, error })
-    }
+    callListener(
+      () => onConflict({ key, kept: valuesOf(kept), lost: valuesOf(lost) }),
+      (error) =>
+        logUserError(this.#world, 'error', 'onConflict of a replicated cache failed', error, { key }),
+    )
   }
 
   #assertOpen(): void {

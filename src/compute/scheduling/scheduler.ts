@@ -2,6 +2,7 @@ import { anySignal } from '../../base/any-signal.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { Store } from '../../contracts/store.ts'
 import { pause, settledWithin } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
@@ -146,7 +147,7 @@ class SchedulerTerm {
         return score(needs, candidate)
       } catch (error) {
         if (!this.#hasScoreFailed)
-          world.logger.log('error', 'the fit score failed; spread is used', { error: errorText(error) })
+          logUserError(world, 'error', 'the fit score failed; spread is used', error, { needs })
         this.#hasScoreFailed = true
         return spread(needs, candidate)
       }

@@ -1,6 +1,7 @@
 import { formatDurationMs } from '../../base/duration.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { Compare, KeyValue, Operation, Store } from '../../contracts/store.ts'
 import { currentOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
@@ -83,6 +84,8 @@ export class Attempt {
       const waitedMs = Math.max(0, this.#run.atMs - (task.retry ?? task).atMs)
       const traced = { id, header: task, destination: task.name, waitedMs }
       const outcome = await handleTraced(traced, () => this.#execute(call, isSame))
+      if (outcome !== undefined && 'failure' in outcome)
+        logUserError(world, 'warn', 'a task has failed', outcome.failure, { task: task.name, id })
       if (outcome !== undefined && (await this.#report(task, outcome, isSame))) return
     }
     await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])

@@ -1,6 +1,7 @@
 import { detached } from '../../base/async-context.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { KeyValue, Store } from '../../contracts/store.ts'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
@@ -116,7 +117,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   subscribe(listener: (state: ConfigState<Values>) => void): () => void {
-    return this.#states.subscribe(isolatedListener(this.#options.world.logger, this.service, listener))
+    return this.#states.subscribe(isolatedListener(this.#options.world, this.service, listener))
   }
 
   async pull(): Promise<void> {
@@ -242,7 +243,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
         service: this.#heard.get('service')?.record,
       }
       await this.#evaluate(records, false).catch((error: unknown) => {
-        this.#refuse({ kind: 'schema', message: asAlthingError(error).message })
+        this.#refuse({ kind: 'schema', message: asAlthingError(error).message }, error)
       })
     }
     this.#evaluating = undefined
@@ -309,10 +310,10 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     return undefined
   }
 
-  #refuse(problem: ConfigProblem): void {
+  #refuse(problem: ConfigProblem, thrown: unknown = problem.message): void {
     if (this.#problem?.message === problem.message) return
     this.#problem = problem
-    this.#options.world.logger.log('error', 'a version of a configuration is not used', {
+    logUserError(this.#options.world, 'error', 'a version of a configuration is not used', thrown, {
       service: this.service,
       ...problem,
     })

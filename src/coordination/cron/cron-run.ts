@@ -1,6 +1,7 @@
 import { anySignal } from '../../base/any-signal.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { isAbortOf, logUserError } from '../../contracts/log-user-error.ts'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
@@ -73,7 +74,7 @@ export async function perform(options: PerformOptions): Promise<CronEnd> {
       ? undefined
       : world.timers.after(timeoutMs, () => stop(timedOut(name, active.id, timeoutMs)))
   const handle = new CronRunHandle(name, active, hold, stopping.signal)
-  const settled = settle(options.run, handle)
+  const settled = settle(options, handle)
   try {
     const end = await Promise.race([settled, givenUp(world, stopping.signal, hold.lost, ended.signal)])
     const durationMs = Math.round(world.clock.monotonicMs() - startMs)
@@ -84,11 +85,17 @@ export async function perform(options: PerformOptions): Promise<CronEnd> {
   }
 }
 
-async function settle(run: (run: CronRun) => unknown, handle: CronRun): Promise<CronEnd> {
+async function settle({ world, name, run }: PerformOptions, handle: CronRun): Promise<CronEnd> {
   try {
     const text = resultText(await run(handle))
     return { outcome: 'succeeded', result: text }
   } catch (error) {
+    if (!isAbortOf(handle.signal, error))
+      logUserError(world, 'warn', 'a run of a schedule has failed', error, {
+        name,
+        run: handle.id,
+        outcome: 'failed',
+      })
     return { outcome: 'failed', error: shortText(error) }
   }
 }

@@ -96,7 +96,7 @@ export class CronRunner {
     const closing = this.#closing.signal
     try {
       const end = await perform({ world, name, active, hold, timeoutMs, closing, run })
-      if (end.outcome === 'failed' || end.outcome === 'timed-out') {
+      if (end.outcome === 'timed-out') {
         const { outcome, error = '' } = end
         world.logger.log('warn', 'a run of a schedule has failed', { name, run: active.id, outcome, error })
       }

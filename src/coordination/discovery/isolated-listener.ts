@@ -1,16 +1,13 @@
-import type { Logger } from '../../contracts/world.ts'
+import { callListener, logUserError } from '../../contracts/log-user-error.ts'
+import type { World } from '../../contracts/world.ts'
 
 /** Logs what a program's listener throws, so that it disturbs neither other listeners nor the watch that calls them. */
 export function isolatedListener<T>(
-  logger: Logger,
+  world: Pick<World, 'logger' | 'isSimulated'>,
   service: string,
   listener: (state: T) => void,
 ): (state: T) => void {
-  return (state) => {
-    try {
-      listener(state)
-    } catch (error) {
-      logger.log('error', 'a listener has thrown', { service, error: String(error) })
-    }
-  }
+  const failed = (error: unknown): void =>
+    logUserError(world, 'error', 'a listener has thrown', error, { service })
+  return (state) => callListener(() => listener(state), failed)
 }

@@ -82,7 +82,7 @@ export class WatchedLiveSet implements LiveSet {
   }
 
   subscribe(listener: (state: LiveSetState) => void): () => void {
-    return this.#states.subscribe(isolatedListener(this.#options.world.logger, this.service, listener))
+    return this.#states.subscribe(isolatedListener(this.#options.world, this.service, listener))
   }
 
   close(): void {

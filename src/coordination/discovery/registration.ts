@@ -1,8 +1,10 @@
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { Backoff } from '../../base/backoff.ts'
+import { failureText } from '../../base/failure-text.ts'
 import type { Duration } from '../../base/duration.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { abortedError, pause } from '../../contracts/waiting.ts'
 import { runActiveCheck } from './active-check.ts'
 import { checkTiming } from './check-plan.ts'
@@ -76,12 +78,25 @@ export class RegistrationHandle implements Registration {
     const { check, world, tracker, entry } = this.#options
     const spec = entry.check?.by === 'self' ? entry.check : undefined
     if (check === undefined && spec === undefined) return
+    let logged: string | undefined
     void runHealthChecks({
       world,
       timing: spec ?? checkTiming(check ?? {}),
       run: async (signal) => {
         if (spec !== undefined) return await runActiveCheck(world, spec, signal)
-        return (await check?.run(signal)) !== false
+        try {
+          const isHealthy = (await check?.run(signal)) !== false
+          logged = undefined
+          return isHealthy
+        } catch (error) {
+          if (!signal.aborted && logged !== failureText(error))
+            logUserError(world, 'warn', 'a health check has thrown', error, {
+              service: this.service,
+              id: this.id,
+            })
+          logged = failureText(error)
+          throw error
+        }
       },
       signal: this.#ending.signal,
       hasVerdict: () => tracker.health.state !== 'unknown',

@@ -1,8 +1,8 @@
 import { detached } from '../../base/async-context.ts'
-import { errorText } from '../../base/error-text.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { retry, settledWithin } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { wholeNumber } from '../../coordination/names.ts'
@@ -63,8 +63,8 @@ export class Bridge {
     const mayRepeat = (error: unknown): boolean => {
       if (isRefused(error) || lost.aborted) return false
       if (!this.#isStuck)
-        this.#world.logger.log('warn', 'a bridge cannot deliver, and tries again', {
-          error: errorText(error),
+        logUserError(this.#world, 'warn', 'a bridge cannot deliver, and tries again', error, {
+          id: message.id,
         })
       this.#isStuck = true
       return true

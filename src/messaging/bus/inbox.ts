@@ -1,7 +1,7 @@
 import { detached } from '../../base/async-context.ts'
 import { createDeferred } from '../../base/deferred.ts'
-import { errorText } from '../../base/error-text.ts'
 import { Heap } from '../../base/heap.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { World } from '../../contracts/world.ts'
 import { withinScope } from '../../resilience/call-scope.ts'
 import { type BusMessage, scopeOf, worthMs } from './bus-message.ts'
@@ -91,8 +91,8 @@ export class Inbox {
       await handle(message)
     } catch (error) {
       this.failed++
-      const { subject } = message.header
-      world.logger.log('warn', 'a subscriber failed', { pattern, subject, error: errorText(error) })
+      const { subject, id } = message.header
+      logUserError(world, 'warn', 'a subscriber failed', error, { pattern, subject, id })
     }
     this.#active--
     this.#next()

@@ -7,6 +7,7 @@ import {
   isAlthingError,
   refusal,
 } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { currentScope } from '../../resilience/call-scope.ts'
@@ -113,6 +114,8 @@ export class Requests {
     try {
       await this.#answer(question, dataText(await reply()))
     } catch (error) {
+      const { subject, id } = question.header
+      logUserError(this.#parts.world, 'warn', 'a replier failed', error, { subject, id })
       await this.#answer(question, '', { error: sentError(error).toJSON() })
     }
   }

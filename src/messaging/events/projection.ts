@@ -8,7 +8,7 @@ import type { CallOptions } from '../../contracts/store.ts'
 import { abortedError, pause, pollUntil } from '../../contracts/waiting.ts'
 import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
 import { checkedName, leaseTtlMs, wholeNumber } from '../../coordination/names.ts'
-import { Runner } from '../runner.ts'
+import { Runner, type Subject } from '../runner.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { readGroup } from '../topics/group-view.ts'
 import type { Topic } from '../topics/topic.ts'
@@ -82,8 +82,8 @@ export class Projection<Types extends EventTypes = EventTypes> {
     assertKnownOptions(options, ['ttl', 'signal'])
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
     const what = `version ${this.version} of projection '${this.name}'`
-    return new Runner(this.#parts.access, what, options.signal, (signal, progressed) =>
-      this.#run(ttlMs, signal, progressed),
+    return new Runner(this.#parts.access, what, options.signal, (signal, progressed, subject) =>
+      this.#run(ttlMs, signal, progressed, subject),
     )
   }
 
@@ -133,7 +133,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
     return new GroupKeys(this.#parts.topic.name, this.group)
   }
 
-  async #run(ttl: number, signal: AbortSignal, progressed: () => void): Promise<void> {
+  async #run(ttl: number, signal: AbortSignal, progressed: () => void, subject: Subject): Promise<void> {
     const { access, topic, codec } = this.#parts
     const { live } = this.#keys
     await access.store.txn({ compare: [isAbsent(live)], then: [putJson(live, this.version)] }, { signal })
@@ -146,7 +146,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
         for (const { data } of messages) for (const event of await codec.decode(data, 0)) events.push(event)
         await withAnySignal([signal, lost], async (either) => {
           for (let at = 0; at < events.length; at += eventsPerTransaction)
-            await this.#commit(events.slice(at, at + eventsPerTransaction), either)
+            await this.#commit(events.slice(at, at + eventsPerTransaction), either, subject)
         })
         progressed()
       }
@@ -156,14 +156,14 @@ export class Projection<Types extends EventTypes = EventTypes> {
     }
   }
 
-  async #commit(events: readonly StreamEvent<Types>[], signal: AbortSignal): Promise<void> {
+  async #commit(events: readonly StreamEvent<Types>[], signal: AbortSignal, subject: Subject): Promise<void> {
     try {
-      await this.#parts.access.transaction((tx) => this.#apply(events, tx, signal), { signal })
+      await this.#parts.access.transaction((tx) => this.#apply(events, tx, signal, subject), { signal })
     } catch (error) {
       if (events.length === 1 || !isAlthingError(error, 'too-large')) throw error
       const half = events.length >> 1
-      await this.#commit(events.slice(0, half), signal)
-      await this.#commit(events.slice(half), signal)
+      await this.#commit(events.slice(0, half), signal, subject)
+      await this.#commit(events.slice(half), signal, subject)
     }
   }
 
@@ -171,6 +171,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
     events: readonly StreamEvent<Types>[],
     tx: TopicTransaction,
     signal: AbortSignal,
+    subject: Subject,
   ): Promise<void> {
     const keyOf = (key: string): string => this.#keys.state(this.version, key)
     const positionOf = ({ stream }: StreamEvent<Types>): string => this.#keys.position(this.version, stream)
@@ -186,7 +187,12 @@ export class Projection<Types extends EventTypes = EventTypes> {
       const position = (await tx.get<number>(positionOf(event))) ?? 0
       if (event.version <= position) continue
       if (event.version > position + 1) throw missingEvent(event.stream, position + 1)
-      await this.#options.apply(event, state)
+      try {
+        await this.#options.apply(event, state)
+      } catch (error) {
+        Object.assign(subject, { stream: event.stream, version: event.version })
+        throw error
+      }
       tx.put(positionOf(event), event.version)
     }
   }

@@ -2,6 +2,7 @@ import { withAnySignal } from '../../base/any-signal.ts'
 import { detached } from '../../base/async-context.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { isAbortOf, logUserError } from '../../contracts/log-user-error.ts'
 import {
   type CallOptions,
   type Compare,
@@ -310,8 +311,19 @@ export class JobWorker<Payload = unknown> implements NearWorker {
       operations = [...completion(keys, settings, ended, text), ...delivery.operations]
     } catch (error) {
       operations = this.#failure(id, delivery, error)
+      this.#logFailure(id, delivery, error, operations)
     }
     await this.#settle(id, delivery, operations)
+  }
+
+  #logFailure(id: string, delivery: Delivery, error: unknown, writes: readonly Operation[]): void {
+    const isStopped = isAbortOf(delivery.signal, error) && !isAlthingError(error, 'timeout')
+    if (isStopped || wishOf(error).isUncounted === true) return
+    const { world, keys } = this.#parts
+    const job = { queue: keys.name, job: delivery.id, attempt: delivery.attempt }
+    if (writes.some((write) => write.op === 'put' && write.key === keys.of('dead', id)))
+      logUserError(world, 'error', 'a job has failed, and is not tried again', error, job)
+    else logUserError(world, 'warn', 'an attempt of a job has failed', error, job)
   }
 
   /** The writes that end a failed attempt. The conditions of `atEnd` do not apply to them. */
@@ -348,6 +360,9 @@ export class JobWorker<Payload = unknown> implements NearWorker {
       outcome: 'none',
     })
     delivery.ended.abort(late)
+    work.catch((error: unknown) => {
+      if (!isAbortOf(delivery.signal, error)) this.#logFailure(delivery.id, delivery, error, [])
+    })
     throw late
   }
 

@@ -2,6 +2,7 @@ import { detached } from '../../base/async-context.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { type Log, logLimits, type LogRecord, type Partition, type ReadReply } from '../../contracts/log.ts'
 import type { Store } from '../../contracts/store.ts'
 import { pause } from '../../contracts/waiting.ts'
@@ -189,7 +190,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     const { world, of, unreadable } = this.#parts
     const details = { ...of, offset }
     if (unreadable === 'skip') {
-      world.logger.log('warn', 'an unreadable message is skipped', { ...details, error: errorText(cause) })
+      logUserError(world, 'warn', 'an unreadable message is skipped', cause, details)
       return undefined
     }
     const message =

@@ -1,4 +1,5 @@
 import { errorText } from '../../base/error-text.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { pause, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { Althing } from '../althing.ts'
 import type { ServerDrain } from './server-drain.ts'
@@ -119,14 +120,14 @@ export class ShutdownSteps {
     try {
       await run()
     } catch (error) {
-      this.#report(`${name} failed: ${errorText(error)}`)
+      this.#report(`${name} failed: ${errorText(error)}`, error)
     } finally {
       this.#underWay.delete(name)
     }
   }
 
-  #report(problem: string): void {
+  #report(problem: string, thrown: unknown = problem): void {
     this.#problems.push(problem)
-    this.#plan.althing.world.logger.log('error', 'the shutdown was not clean', { problem })
+    logUserError(this.#plan.althing.world, 'error', 'the shutdown was not clean', thrown, { problem })
   }
 }

@@ -3,6 +3,7 @@ import { Backoff } from '../../base/backoff.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import type { Log } from '../../contracts/log.ts'
 import { pause } from '../../contracts/waiting.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../coordination/key-operations.ts'
@@ -126,8 +127,8 @@ export class JobMember {
       } catch (error) {
         if (signal.aborted) return
         if (!mayPass(error)) return await this.#fail(id, error)
-        const fields = { job: keys.name, instance: instanceName(id), error: errorText(error) }
-        world.logger.log('warn', 'an instance of a stream job goes back to its checkpoint', fields)
+        const fields = { job: keys.name, instance: instanceName(id) }
+        logUserError(world, 'warn', 'an instance of a stream job goes back to its checkpoint', error, fields)
         await pause(world, backoff.nextMs(), signal, true)
       }
     }

@@ -1,6 +1,7 @@
 import { detached } from '../../base/async-context.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import { refusal } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { settledWithin } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { ClientLink } from './client-link.ts'
@@ -256,11 +257,7 @@ export class LiveSession<State> implements Session<State> {
       const place = { name, session: this.id, number, opener: this.#link?.opener }
       await detached(() => receiveTraced(place, () => this.#keeper.receive(this, data)))
     } catch (error) {
-      world.logger.log('error', 'a message of a session failed', {
-        name,
-        session: this.id,
-        error: String(error),
-      })
+      logUserError(world, 'error', 'a message of a session failed', error, { name, session: this.id, number })
     }
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters

@@ -2,6 +2,7 @@ import { detached } from '../../base/async-context.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { refusal } from '../../contracts/errors.ts'
+import { callListener, logUserError } from '../../contracts/log-user-error.ts'
 import { pause, pollUntil, WaitLimit } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import { SharedLeases } from '../../coordination/discovery/shared-leases.ts'
@@ -264,11 +265,10 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const session = new LiveSession<State>(this, secret, id, ownership, record)
     this.#live.set(id, session)
     this.#guard(session)
-    try {
-      this.#options.arrive?.(session)
-    } catch (error) {
-      this.#warn('`arrive` failed', error, id)
-    }
+    callListener(
+      () => this.#options.arrive?.(session),
+      (error) => this.#warn('`arrive` failed', error, id),
+    )
     return session
   }
 
@@ -395,7 +395,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   #warn(message: string, error: unknown, session?: string): void {
     const { name } = this
-    const reason = error === undefined ? {} : { error: String(error) }
-    this.world.logger.log('warn', message, { name, session, ...reason })
+    if (error === undefined) this.world.logger.log('warn', message, { name, session })
+    else logUserError(this.world, 'warn', message, error, { name, session })
   }
 }
