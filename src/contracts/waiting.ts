@@ -31,6 +31,12 @@ export async function untilAborted<T>(
   }
 }
 
+/** For a call that waits for background work, whose own timers keep no process alive on `memory:`. */
+export function keepingAlive<T>(world: Pick<World, 'timers'>, waiting: Promise<T>): Promise<T> {
+  const release = world.timers.hold?.()
+  return release === undefined ? waiting : waiting.finally(release)
+}
+
 /** Resolves when the signal fires. */
 export async function untilFired(signal: AbortSignal): Promise<void> {
   await untilAborted(new Promise<never>(() => {}), signal).catch(() => {})
@@ -53,14 +59,15 @@ export async function pause(
   signal?.removeEventListener('abort', onAbort)
 }
 
-/** Resolves once `promise` has settled in either way, or after `delayMs`. The promise goes on by itself. */
+/** Resolves once `promise` has settled in either way, or after `delayMs`. The promise goes on by itself. `isAwaited`: see `Timers.after`. */
 export async function settledWithin(
   world: Pick<World, 'timers'>,
   promise: Promise<unknown>,
   delayMs: number,
+  isAwaited = true,
 ): Promise<void> {
   const over = createDeferred<void>()
-  const timer = world.timers.after(delayMs, over.resolve)
+  const timer = world.timers.after(delayMs, over.resolve, isAwaited)
   promise.then(
     () => over.resolve(),
     () => over.resolve(),
@@ -85,7 +92,7 @@ export async function pollUntil(
   for (;;) {
     if (await isSo()) return true
     if (signal?.aborted === true || world.clock.monotonicMs() >= endMs) return false
-    await pause(world, everyMs, signal)
+    await pause(world, everyMs, signal, true)
   }
 }
 

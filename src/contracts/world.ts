@@ -35,6 +35,8 @@ export interface Timers {
   after(delayMs: number, callback: () => void, isAwaited?: boolean): Timer
   /** Calls `callback` once the input that is waiting now has been handled: the place to flush what was gathered. */
   immediate(callback: () => void): void
+  /** Keeps the process alive until the returned function is called, once. Only a world whose timers do not needs it. */
+  hold?(): () => void
 }
 
 export interface Timer {

@@ -3,7 +3,7 @@ import { sharedAbortController } from '../base/shared-abort.ts'
 import { refusal } from '../contracts/errors.ts'
 import { traceMethods } from '../contracts/tracing.ts'
 import type { KeyValue, Store } from '../contracts/store.ts'
-import { abortedError, closedOr } from '../contracts/waiting.ts'
+import { abortedError, closedOr, keepingAlive } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { Conflated } from './conflated.ts'
 import { assertGuarantees, type Guarantee, type Requirements } from './guarantees.ts'
@@ -74,7 +74,7 @@ export abstract class Service {
 
   /** Ends waits (`closed`) and gives up all that is held. Idempotent. */
   close(): Promise<void> {
-    this.#closed ??= this.#close()
+    this.#closed ??= keepingAlive(this.world, this.#close())
     return this.#closed
   }
 
@@ -102,17 +102,20 @@ export abstract class Service {
     if (this.closing.aborted) throw this.closing.reason
   }
 
-  /** Work that ends with the service (`closed`) or with `signal` (`aborted`). */
+  /** Work that ends with the service (`closed`) or with `signal` (`aborted`). It keeps the process alive. */
   protected async whileOpen<T>(
     signal: AbortSignal | undefined,
     work: (either: AbortSignal) => Promise<T>,
   ): Promise<T> {
     this.assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
+    const release = this.world.timers.hold?.()
     try {
       return await (signal === undefined ? work(this.closing) : withAnySignal([signal, this.closing], work))
     } catch (error) {
       throw closedOr(error, this.closing, signal)
+    } finally {
+      release?.()
     }
   }
 

@@ -5,6 +5,7 @@ import { lateModule } from '../base/late-module.ts'
 import type { Blobs } from '../contracts/blobs.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import type { Store } from '../contracts/store.ts'
+import { keepingAlive } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { Service } from '../coordination/service.ts'
 import { AcceptanceNotices } from '../coordination/accepted-weaknesses.ts'
@@ -247,12 +248,13 @@ export class Althing {
   }
 
   async #drain(block: object | undefined): Promise<void> {
-    if (block instanceof Service && this.#closing === undefined) await Service.drain(block)
+    if (block instanceof Service && this.#closing === undefined)
+      await keepingAlive(this.world, Service.drain(block))
   }
 
   /** Gives up what is held (locks, leaderships, registrations), then closes the engine. Idempotent. */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
+    this.#closing ??= keepingAlive(this.world, this.#close())
     return this.#closing
   }
 

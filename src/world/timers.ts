@@ -9,6 +9,8 @@ export class NodeTimers implements Timers {
   readonly #keepAlive: boolean
   /** Those that fired too early and wait for the rest of their time: hardly ever one. */
   #early: NodeTimer[] = []
+  #holds = 0
+  #holding: NodeJS.Timeout | undefined
 
   /** Without `keepAlive` the process ends when only timers are left that nobody waits for. */
   constructor(clock: Clock, keepAlive = true) {
@@ -28,6 +30,15 @@ export class NodeTimers implements Timers {
 
   immediate(callback: () => void): void {
     setImmediate(callback)
+  }
+
+  hold(): () => void {
+    if (this.#holds++ === 0 && !this.#keepAlive) this.#holding = setInterval(() => {}, nativeDelayMsMax)
+    return this.#release
+  }
+
+  readonly #release = (): void => {
+    if (--this.#holds === 0) clearInterval(this.#holding)
   }
 
   /** A native timer reads a clock of whole milliseconds at both ends, and so may fire up to one too early; it is set again. One that was due later must not overtake it. */

@@ -202,7 +202,7 @@ export class JobRun {
       this.#presence = presence
       try {
         const result = await presence.run({ ...this.#spec, near }, { ...work, params, compress })
-        if ('lost' in result) await pause(this.#parts.world, lossPauseMs)
+        if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
         return result
       } catch (error) {
         // The task went with its job's key, or its result expired unseen: it is submitted again.

@@ -110,7 +110,7 @@ class SchedulerTerm {
       await this.#write(this.#plan())
       const restMs = (pool.workers.size + pool.runs.size) / sizePerRestMs
       if (restMs >= 1) await pause(world, restMs, this.#over)
-      await settledWithin(world, changed, lookMs)
+      await settledWithin(world, changed, lookMs, false)
     }
   }
 

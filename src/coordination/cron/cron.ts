@@ -1,7 +1,7 @@
 import { detached } from '../../base/async-context.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyValue } from '../../contracts/store.ts'
-import { abortedError, untilAborted } from '../../contracts/waiting.ts'
+import { abortedError, keepingAlive, untilAborted } from '../../contracts/waiting.ts'
 import type { Requirements } from '../guarantees.ts'
 import { randomId, shortText } from '../names.ts'
 import { followRange } from '../range-follower.ts'
@@ -77,9 +77,9 @@ export class CronService extends Service {
       this.held.delete(participant)
       this.#participants.delete(participant)
     })
-    const end = (): Promise<void> => participant.stop()
+    const end = (): Promise<void> => keepingAlive(this.world, participant.stop())
     try {
-      await untilAborted(participant.installed, signal)
+      await keepingAlive(this.world, untilAborted(participant.installed, signal))
     } catch (error) {
       await end()
       throw error

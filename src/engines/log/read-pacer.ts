@@ -39,7 +39,7 @@ export class ReadPacer {
   async inTurn<T>(read: () => Promise<T>): Promise<T> {
     const waitMs = Math.min(waitMsMax, Math.max(0, this.#nextMs - this.#nowMs))
     this.#nextMs = this.#nowMs + waitMs + this.#pauseMs
-    if (waitMs > 0) await pause(this.#world, waitMs)
+    if (waitMs > 0) await pause(this.#world, waitMs, undefined, true)
     const beganMs = this.#nowMs
     const result = await read()
     this.#pauseMs = pauseFactor * (this.#nowMs - beganMs) * this.#takeBusyShare()

@@ -7,7 +7,7 @@ import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors
 import type { CallOptions, Compare, Operation, Store } from '../../contracts/store.ts'
 import { limitsOf } from '../../contracts/store.ts'
 import { isTraced } from '../../contracts/tracing.ts'
-import { abortedError, pause } from '../../contracts/waiting.ts'
+import { abortedError, keepingAlive, pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { StandardSchema } from '../../coordination/config/standard-schema.ts'
 import { deleteKey, isAbsent, isPresent, writtenAt } from '../../coordination/key-operations.ts'
@@ -300,7 +300,7 @@ export class Queue<Payload = unknown> {
     const { store, world, keys } = this.#parts
     const range = { ...keys.range('jobs'), countOnly: true }
     await this.#whileOpen(options.signal, async (signal) => {
-      while ((await store.range(range, { signal })).count > 0) await pause(world, lookMs, signal)
+      while ((await store.range(range, { signal })).count > 0) await pause(world, lookMs, signal, true)
     })
   }
 
@@ -332,7 +332,7 @@ export class Queue<Payload = unknown> {
     if (signal?.aborted === true) throw abortedError(signal)
     const waits = this.#waits.signal
     try {
-      return await withAnySignal([signal, waits, this.#parts.closing], wait)
+      return await keepingAlive(this.#parts.world, withAnySignal([signal, waits, this.#parts.closing], wait))
     } catch (error) {
       this.#assertOpen()
       waits.throwIfAborted()
@@ -379,7 +379,7 @@ export class Queue<Payload = unknown> {
       }
       if (nowMs >= endMs)
         throw refusal('overloaded', `queue ${name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`)
-      await pause(world, lookMs, signal)
+      await pause(world, lookMs, signal, true)
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }

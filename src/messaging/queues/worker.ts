@@ -12,7 +12,7 @@ import {
   type Store,
   type WatchEvent,
 } from '../../contracts/store.ts'
-import { pause, retry, settledWithin, untilAborted } from '../../contracts/waiting.ts'
+import { keepingAlive, pause, retry, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { deleteKey, isPresent } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
@@ -104,7 +104,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   /** Takes no more jobs, and resolves when those at work are done or the worker is closed. The signal ends only the wait. */
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     if (!this.#isDraining) void this.#drain()
-    await untilAborted(this.#running, signal)
+    await keepingAlive(this.#parts.world, untilAborted(this.#running, signal))
   }
 
   async #drain(): Promise<void> {
@@ -354,7 +354,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     }
     work.then(done, done)
     for (let nowMs = beganMs; !isDone && nowMs < delivery.endMs; nowMs = world.clock.monotonicMs())
-      await settledWithin(world, work, delivery.endMs - nowMs)
+      await settledWithin(world, work, delivery.endMs - nowMs, false)
     if (isDone) return await work
     const late = new AlthingError('timeout', `the handler took longer than ${timeoutMs} ms`, {
       outcome: 'none',

@@ -7,7 +7,7 @@ import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Log, TopicSettings } from '../../contracts/log.ts'
 import { checkWhole } from '../../contracts/log-arguments.ts'
 import type { CallOptions, Store } from '../../contracts/store.ts'
-import { pause, untilAborted, WaitLimit } from '../../contracts/waiting.ts'
+import { keepingAlive, pause, untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
 import { Feed } from './feed.ts'
@@ -151,7 +151,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   /** Ends the loop after the message at work, commits, and leaves the group. Do not await it inside the loop. */
   async drain(): Promise<void> {
     this.#leave()
-    await this.closed
+    await keepingAlive(this.#parts.world, this.closed)
   }
 
   /** Commits what is finished and leaves the group, without waiting for the message at work. Idempotent. */
@@ -166,7 +166,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   async #close(): Promise<void> {
     this.#leave()
     for (const owned of this.#member?.owned.values() ?? []) void owned.leaveNow()
-    await this.closed
+    await keepingAlive(this.#parts.world, this.closed)
   }
 
   #leave(error?: unknown): void {

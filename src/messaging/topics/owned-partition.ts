@@ -263,7 +263,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#reader.stop()
     if (this.#isAtWork || this.#transactions.length > 0) {
       this.#idle = createDeferred()
-      this.#workEnded = settledWithin(world, this.#idle.promise, settings.handOverMs)
+      this.#workEnded = settledWithin(world, this.#idle.promise, settings.handOverMs, false)
       await this.#workEnded
     }
     this.#isOver = true
