@@ -21,6 +21,7 @@ interface Waiting {
   readonly message: BusMessage
   readonly order: number
   readonly atMs: number
+  readonly onDropped: (() => void) | undefined
 }
 
 const bytesMax = 64 * 1024 * 1024
@@ -30,6 +31,9 @@ const logEveryMs = 10_000
 export class Inbox {
   readonly #options: InboxOptions
   readonly #waiting = new Heap<Waiting>(isBefore)
+  /** Messages beyond `messagesMax`, oldest first. A burst comes in one turn of the loop: the handler gets that turn to make room. */
+  readonly #surplus = new Heap<Waiting>((a, b) => a.order < b.order)
+  #isTrimDue = false
   #order = 0
   #bytes = 0
   #active = 0
@@ -43,18 +47,19 @@ export class Inbox {
     this.#options = options
   }
 
-  /** False: it was dropped. */
-  offer(message: BusMessage): boolean {
+  offer(message: BusMessage, onDropped?: () => void): void {
     const { world, messagesMax } = this.#options
-    if (this.#isClosed) return false
-    if (this.#waiting.size >= messagesMax || this.#bytes + message.body.length > bytesMax) {
-      this.#drop()
-      return false
-    }
+    if (this.#isClosed) return onDropped?.()
+    if (this.#bytes + message.body.length > bytesMax) return this.#drop(onDropped)
     this.#bytes += message.body.length
-    this.#waiting.push({ message, order: ++this.#order, atMs: world.clock.monotonicMs() })
-    this.#next()
-    return true
+    const waiting = { message, order: ++this.#order, atMs: world.clock.monotonicMs(), onDropped }
+    if (this.#waiting.size < messagesMax) {
+      this.#waiting.push(waiting)
+      return this.#next()
+    }
+    this.#surplus.push(waiting)
+    if (!this.#isTrimDue) world.timers.immediate(() => this.#trim())
+    this.#isTrimDue = true
   }
 
   /** Takes no more, and resolves when all that it has is handled. */
@@ -74,6 +79,8 @@ export class Inbox {
     while (this.#active < this.#options.concurrency) {
       const next = this.#waiting.pop()
       if (next === undefined) break
+      const admitted = this.#surplus.pop()
+      if (admitted !== undefined) this.#waiting.push(admitted)
       this.#bytes -= next.message.body.length
       const { header } = next.message
       if (this.#options.world.clock.monotonicMs() - next.atMs > worthMs(header)) continue
@@ -98,7 +105,16 @@ export class Inbox {
     this.#next()
   }
 
-  #drop(): void {
+  #trim(): void {
+    this.#isTrimDue = false
+    for (let each = this.#surplus.pop(); each !== undefined; each = this.#surplus.pop()) {
+      this.#bytes -= each.message.body.length
+      this.#drop(each.onDropped)
+    }
+  }
+
+  #drop(onDropped: Waiting['onDropped']): void {
+    onDropped?.()
     this.dropped++
     const { world, pattern } = this.#options
     const nowMs = world.clock.monotonicMs()

@@ -106,7 +106,7 @@ export class Requests {
     if (!to.startsWith(`${self}.`)) return
     const inbox = this.#inboxes.get(to)
     if (inbox === undefined) void this.#answer(message, '', { hasLeft: true })
-    else if (!inbox.offer(message)) void this.#answer(message, '', { error: tooMany().toJSON() })
+    else inbox.offer(message, () => void this.#answer(message, '', { error: tooMany().toJSON() }))
   }
 
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
