@@ -1,11 +1,12 @@
 import type { ConsumeMessage, Options } from 'amqplib'
-import { anySignal } from '../../base/any-signal.ts'
+import { anySignal, withAnySignal } from '../../base/any-signal.ts'
 import { Backoff } from '../../base/backoff.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import { errorText } from '../../base/error-text.ts'
+import { InOrder } from '../../base/in-order.ts'
 import { withoutCredentials } from '../../base/url-text.ts'
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
-import { pause, untilFired } from '../../contracts/waiting.ts'
+import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { pause, retry, untilFired } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { randomId } from '../../coordination/names.ts'
 import {
@@ -17,7 +18,7 @@ import {
   type BridgeReceiveOptions,
 } from './bridge-end.ts'
 import { openRabbitLink, rabbitError, type RabbitLink } from './rabbit-link.ts'
-import { fromRabbit, toRabbit } from './rabbit-message.ts'
+import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
 
 export interface RabbitOptions {
   /** It must exist. */
@@ -29,6 +30,9 @@ export interface RabbitOptions {
 }
 
 const backoff = { minMs: 100, maxMs: 5_000 }
+/** An operator may raise the broker's limit, so it is forgotten after a while. */
+const sizeLimitKeptMs = 60_000
+const maxShortTextBytes = 255
 
 /** A queue of RabbitMQ, or an exchange to send to. Needs the package `amqplib`. */
 export function rabbit(url: string, options: RabbitOptions): BridgePlace {
@@ -63,6 +67,11 @@ class RabbitEnd implements BridgeEnd {
   readonly #returned = new Set<unknown>()
   #link: Promise<RabbitLink> | undefined
   #isClosed = false
+  /** `NAME.refused`, on a connection of its own: a failure there must not make RabbitMQ deliver everything again. */
+  #aside: RabbitEnd | undefined
+  /** One at a time: a returned message may have no id to tell it from the others. */
+  readonly #asides = new InOrder()
+  #sizeLimit = { bytes: Infinity, untilMs: 0 }
 
   constructor(world: World, url: string, options: RabbitOptions) {
     this.#world = world
@@ -88,6 +97,7 @@ class RabbitEnd implements BridgeEnd {
   async send(message: BridgedMessage): Promise<void> {
     const { queue, exchange = '', routingKey = message.header.subject ?? '' } = this.#options
     const { content, properties } = toRabbit(message, this.#world.clock.wallMs())
+    this.#assertFits(content, { ...properties, routingKey: queue ?? routingKey })
     this.#returned.delete(message.id)
     await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)
     if (this.#returned.delete(message.id))
@@ -110,7 +120,7 @@ class RabbitEnd implements BridgeEnd {
         const { consumerTag } = await link.channel.consume(queue, (message) => {
           // The queue was deleted, or has moved to another node.
           if (message === null) return void link.close()
-          const moving = this.#move(link, message, take).finally(() => underWay.delete(moving))
+          const moving = this.#move(link, message, take, signal).finally(() => underWay.delete(moving))
           underWay.add(moving)
         })
         pauses.reset()
@@ -127,16 +137,17 @@ class RabbitEnd implements BridgeEnd {
   async close(): Promise<void> {
     this.#isClosed = true
     const link = await this.#link?.catch(() => undefined)
-    await link?.close()
+    await Promise.all([link?.close(), this.#aside?.close()])
   }
 
-  async #move(link: RabbitLink, message: ConsumeMessage, take: Take): Promise<void> {
+  async #move(link: RabbitLink, message: ConsumeMessage, take: Take, signal: AbortSignal): Promise<void> {
     try {
       try {
         await take(this.#bridged(message), link.closed)
       } catch (error) {
         if (!isRefused(error)) throw error
-        await this.#putAside(link, message, errorText(error))
+        const reason = errorText(error).slice(0, 1_000)
+        await withAnySignal([link.closed, signal], (either) => this.#putAside(message, reason, either))
       }
       link.channel.ack(message)
     } catch (error) {
@@ -154,17 +165,58 @@ class RabbitEnd implements BridgeEnd {
   }
 
   /** Into a queue beside this one, as it is. */
-  async #putAside(link: RabbitLink, { content, properties }: ConsumeMessage, error: string): Promise<void> {
-    const aside = `${this.#options.queue}.refused`
-    await link.channel.assertQueue(aside, { durable: true })
+  async #putAside(
+    { content, properties }: ConsumeMessage,
+    error: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    signal.throwIfAborted()
+    const { logger } = this.#world
+    const queue = `${this.#options.queue}.refused`
+    const aside = (this.#aside ??= new RabbitEnd(this.#world, this.#url, { queue }))
     const { CC: _, BCC: __, ...headers } = properties.headers ?? {}
     // It must not vanish there, and RabbitMQ checks who a user says to be.
     const { expiration: _ttl, userId: _user, ...others } = properties
-    await this.#publish(link, '', aside, content, {
-      ...others,
-      headers: { ...headers, 'althing-error': error },
-    })
-    this.#world.logger.log('warn', 'a message that cannot be stored was put aside', { queue: aside, error })
+    const options = { ...others, headers: { ...headers, 'althing-error': error } }
+    const id: unknown = properties.messageId
+    let isLogged = false
+    const mayRepeat = (cause: unknown): boolean => {
+      if (!isLogged)
+        logger.log('warn', 'a message cannot be put aside, and waits', { queue, id, error: errorText(cause) })
+      isLogged = true
+      return true
+    }
+    const attempt = async (): Promise<void> => {
+      // Once its connection has ended the message comes again, and would be put aside twice.
+      signal.throwIfAborted()
+      await aside.#keep(queue, content, options)
+    }
+    await this.#asides.run(() =>
+      retry(this.#world, attempt, { timeoutMs: Infinity, backoff, mayRepeat, signal }),
+    )
+    logger.log('warn', 'a message that cannot be stored was put aside', { queue, id, error })
+  }
+
+  /** Declares the queue only if it is missing: an operator may have made it with other arguments. */
+  async #keep(queue: string, content: Buffer, options: Options.Publish): Promise<void> {
+    const link = await this.#linked()
+    for (;;) {
+      this.#returned.clear()
+      await this.#publish(link, '', queue, content, options)
+      if (this.#returned.size === 0) return
+      await link.channel.assertQueue(queue, { durable: true })
+    }
+  }
+
+  /** RabbitMQ answers these messages by closing the channel, which fails all others in flight too. */
+  #assertFits(content: Buffer, fields: RabbitProperties & { readonly routingKey: string }): void {
+    const { bytes, untilMs } = this.#sizeLimit
+    if (content.length > bytes && this.#world.clock.monotonicMs() < untilMs)
+      throw refusal('too-large', `the message has ${content.length} bytes, but RabbitMQ allows ${bytes}`)
+    const names = Object.keys(fields.headers ?? {}).map((name) => ['the name of a header', name] as const)
+    for (const [field, value] of [...Object.entries(fields), ...names])
+      if (typeof value === 'string' && Buffer.byteLength(value) > maxShortTextBytes)
+        throw invalidArgument(field, value, `at most ${maxShortTextBytes} bytes for RabbitMQ`)
   }
 
   async #publish(
@@ -181,8 +233,8 @@ class RabbitEnd implements BridgeEnd {
         error === null ? confirmed.resolve() : confirmed.reject(rabbitError(this.#name, error)),
       )
     } catch (error) {
-      // Headers may be too large for the protocol.
-      if (error instanceof RangeError)
+      // Headers may be too large for the protocol, or of a wrong type.
+      if (error instanceof RangeError || error instanceof TypeError)
         throw invalidArgument('headers', errorText(error), 'what AMQP can carry')
       throw rabbitError(this.#name, error)
     }
@@ -203,6 +255,12 @@ class RabbitEnd implements BridgeEnd {
   async #open(): Promise<RabbitLink> {
     const link = await openRabbitLink(this.#world, this.#url, this.#name)
     link.channel.on('return', ({ properties }) => this.#returned.add(properties.messageId))
+    link.channel.on('error', (error: unknown) => {
+      // The protocol has no other way to learn `max_message_size`.
+      const [, bytes] = /larger than (?:configured )?max size (\d+)/.exec(errorText(error)) ?? []
+      const untilMs = this.#world.clock.monotonicMs() + sizeLimitKeptMs
+      if (bytes !== undefined) this.#sizeLimit = { bytes: Number(bytes), untilMs }
+    })
     void untilFired(link.closed).then(() => {
       this.#link = undefined
     })
