@@ -199,6 +199,44 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
   })
 
   test.each([
+    ['quorum', { 'x-queue-type': 'quorum' }],
+    ['full', { 'x-max-length': 1, 'x-overflow': 'reject-publish' }],
+  ])('puts each message aside once, into a %s queue of the operator', async (name, settings) => {
+    const aside = `${name}.refused`
+    await declare(name)
+    await withChannel((channel) => channel.assertQueue(aside, { arguments: settings }))
+    await send(
+      name,
+      ['"x"', '"y"', '0', '1', '2'].map((text) => [text, {}]),
+    )
+    const queue = althing.queues.open<number>(`beside-${name}`, { schema: wholeNumbers })
+    await using bridge = await althing.queues.bridge({ from: rabbit(broker.url, { queue: name }), to: queue })
+    expect(await numbersOf(queue, 3)).toHaveLength(3)
+    for (const text of ['"x"', '"y"']) expect((await next(aside)).content.toString()).toBe(text)
+    await bridge.close()
+    expect(await withChannel((channel) => channel.get(aside))).toBe(false)
+    expect(bridge.moved).toBe(3)
+  })
+
+  test.each([
+    ['large', 'x'.repeat(600_000), {}, /RabbitMQ allows 500000/],
+    ['long', 1, { type: 'é'.repeat(200) }, /at most 255 bytes/],
+    ['odd', 1, { headers: { 'amqp-timestamp': 'noon' } }, /what AMQP can carry/],
+  ])('gives up a job that is too %s for RabbitMQ, and goes on', async (name, data, options, reason) => {
+    await declare(name)
+    const from = althing.queues.open(name)
+    const poison = await from.add(data, options)
+    await from.add(2, { id: 'good' })
+    await using _ = await althing.queues.bridge({
+      from,
+      to: rabbit(broker.url, { queue: name }),
+      concurrency: 1,
+    })
+    await expect(poison.result()).rejects.toThrow(reason)
+    expect((await next(name)).properties.messageId).toBe('good')
+  })
+
+  test.each([
     [{ from: 'nowhere', login: '' }, 'not-found', /queue nowhere of RabbitMQ at amqp:.* does not exist/],
     [{ from: 'in', login: 'someone:wrong@' }, 'unauthenticated', /refuses the connection/],
   ])('says at once what is wrong with %o', async ({ from, login }, code, message) => {

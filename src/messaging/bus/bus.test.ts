@@ -58,6 +58,17 @@ describe('the bus', () => {
     })
   })
 
+  test('a subscriber that keeps up gets a whole burst, in order', async () => {
+    await withBed(async (app) => {
+      await using bus = open(app)
+      const burst = Array.from({ length: 50 }, (_, i) => i)
+      const seen: number[] = []
+      await bus.subscribe<number>('n', async ({ data }) => seen.push(data), { messagesMax: 5 })
+      await Promise.all(burst.map((i) => bus.publish('n', i)))
+      await eventually(app.world, () => expect(seen).toEqual(burst))
+    })
+  })
+
   test('a slow or failing subscriber loses its own messages only, and knows how many', async () => {
     await withBed(async (app) => {
       await using bus = open(app)

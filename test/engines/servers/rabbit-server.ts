@@ -45,6 +45,7 @@ export class RabbitServer {
         'log.console = true',
         'log.console.level = error',
         'log.file = false',
+        'max_message_size = 500000',
       ].join('\n'),
     )
     const env = {
