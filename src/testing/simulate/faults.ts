@@ -41,6 +41,8 @@ export type Place = keyof typeof weights
 const processKinds: readonly FaultKind[] = ['crash', 'pause', 'partition', 'clock-step']
 const serverKinds: readonly FaultKind[] = ['failover', 'pause', 'partition']
 const tickMs = 250
+/** In this share of the runs, one holder is paused until its leases end. The others keep their time for other faults. */
+const aimedShare = 0.3
 
 export interface FaultOptions {
   readonly kinds: readonly FaultKind[]
@@ -57,6 +59,8 @@ export class Faults {
   readonly #points: ReadonlyMap<string, string> | undefined
   readonly #counts = new Map<string, number>()
   readonly #undos = new Set<() => void>()
+  /** How likely a holder is paused at each chance. 0 once that has happened. */
+  #aim: number
   #isHealed = false
 
   constructor(simulation: Simulation, { kinds, points }: FaultOptions) {
@@ -67,20 +71,41 @@ export class Faults {
     this.#simulation = simulation
     this.#kinds = chosen.length > 0 ? chosen : kinds
     this.#rate = random.pick([0.05, 0.15, 0.4])
+    this.#aim = kinds.includes('pause') && random.chance(aimedShare) ? random.pick([0.1, 0.3, 0.6]) : 0
     this.#points = points && new Map(points.map((point) => [point.replace(/\d+@/, ''), point]))
   }
 
   /** Passes the next point of its kind. Returns the fault that is due there, if it is one of `kinds`. */
   at(name: string, place: Place, kinds: readonly FaultKind[]): Strike | undefined {
+    const possible = kinds.filter((kind) => this.#kinds.includes(kind))
+    return this.#next(`${name}.${place}`, possible, this.#rate * weights[place])
+  }
+
+  /**
+   * The classic fault: a holder has read, and stands still until another has taken over (Kleppmann, How to do distributed
+   * locking, 2016). Chance alone rarely hits that moment with a pause that long. If one is due, the returned function starts it.
+   */
+  aimAtHolder(process: SimulatedProcess, leaseMs: number, doing: string): (() => void) | undefined {
+    const strike = this.#aim > 0 ? this.#next(`${process.name}.hold`, ['pause'], this.#aim) : undefined
+    if (strike === undefined) return undefined
+    return () => {
+      if (this.#aim === 0 || this.#isHealed || !process.isRunning || process.isPaused) return
+      this.#aim = 0
+      const durationMs = leaseMs + 5_000
+      process.pause()
+      this.endAfter(durationMs, () => process.resume())
+      strike.tell(`${process.name} pauses for ${seconds(durationMs)}, until its leases have ended, ${doing}`)
+    }
+  }
+
+  #next(series: string, possible: readonly FaultKind[], chance: number): Strike | undefined {
     if (this.#isHealed) return undefined
-    const series = `${name}.${place}`
     const count = (this.#counts.get(series) ?? 0) + 1
     this.#counts.set(series, count)
     const point = this.#points === undefined ? `${series}${count}` : this.#points.get(`${series}${count}`)
-    const possible = kinds.filter((kind) => this.#kinds.includes(kind))
     if (possible.length === 0 || point === undefined) return undefined
     const random = this.#simulation.random(point.replace(/@\d+$/, ''))
-    if (!random.chance(this.#rate * weights[place])) return undefined
+    if (!random.chance(chance)) return undefined
     const kind = random.pick(possible)
     const tell = (text: string): void => {
       this.#simulation.record('fault', point, kind)

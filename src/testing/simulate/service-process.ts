@@ -7,6 +7,7 @@ import type { Logger, World } from '../../contracts/world.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
 import type { Faults, Place } from './faults.ts'
+import { HeldLeases } from './held-leases.ts'
 import { type Life, lives } from './life.ts'
 import type { Handler, ProcessHandle } from './scenario.ts'
 import {
@@ -42,6 +43,8 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   /** Requests that it has taken and not answered. */
   readonly #open = new Set<() => void>()
   #serving: { readonly life: Life; readonly handler: Handler } | undefined
+  /** One for each store that the present life has opened. */
+  #held: HeldLeases[] = []
   #hasStarted = false
   #isMute = false
 
@@ -113,6 +116,7 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   }
 
   async #live(world: World, main: () => unknown): Promise<void> {
+    this.#held = []
     const life = this.#createLife(world)
     const loopName = `${this.name}#${this.#process.startCount}`
     this.#stage.lives.set(loopName, life)
@@ -137,9 +141,10 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
       // A `Request` holds the link to its signal weakly, so the signal goes beside it.
       const signal = init?.signal ?? (input instanceof Request ? input.signal : undefined)
       const request = new Request(input, { ...init, signal: null })
-      return await stage.http.fetch(life, request, signal, (label) =>
+      const answer = stage.http.fetch(life, request, signal, (label) =>
         this.#expose('fetch', `during ${label}`),
       )
+      return await this.#afterRead(world, answer, 'after the answer to a request')
     }
     const logger: Logger = {
       log: (level, message, fields) => {
@@ -152,9 +157,12 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
       startedMs: world.clock.monotonicMs(),
       timers: new Map(),
       nextTimerId: () => ++timerCount,
-      openStore: async (...how) => this.#exposed(await stage.servers.open(life, ...how)),
+      openStore: async (...how) => this.#exposed(world, await stage.servers.open(life, ...how)),
       note: (text) => stage.note(name, text),
-      waits: () => this.#expose('timer', 'while it waits for a timer'),
+      waits: () => {
+        this.#expose('timer', 'while it waits for a timer')
+        this.#aim('while it waits for a timer')?.()
+      },
       exit: (code) => {
         if (!this.#hasFaults) stage.fail(name, new Error(`${name} called process.exit(${code ?? ''})`))
         this.end()
@@ -170,17 +178,34 @@ export class ServiceProcess implements HttpServer, ProcessHandle {
   }
 
   /** Faults like to strike between two calls of a store. */
-  #exposed(store: Store): Store {
+  #exposed(world: World, store: Store): Store {
+    this.#held.push(new HeldLeases(store))
     const [range, txn] = [store.range.bind(store), store.txn.bind(store)]
     store.range = (...call) => {
       this.#expose('store', 'during a read of the store')
-      return range(...call)
+      return this.#afterRead(world, range(...call), 'after a read of the store')
     }
     store.txn = (...call) => {
       this.#expose('store', 'during a transaction of the store')
       return txn(...call)
     }
     return store
+  }
+
+  /** A holder may be paused when it has the answer, and has not yet acted on it. */
+  #afterRead<Answer>({ timers }: World, reading: Promise<Answer>, doing: string): Promise<Answer> {
+    const pause = this.#aim(doing)
+    if (pause === undefined) return reading
+    return reading.then((answer) => {
+      pause()
+      return new Promise<Answer>((resolve) => timers.immediate(() => resolve(answer)))
+    })
+  }
+
+  #aim(doing: string): (() => void) | undefined {
+    const leaseMs = Math.max(0, ...this.#held.map(({ longestMs }) => longestMs))
+    if (!this.#hasFaults || leaseMs === 0) return undefined
+    return this.#stage.faults.aimAtHolder(this.#process, leaseMs, doing)
   }
 
   #expose(place: Place, doing: string): void {
