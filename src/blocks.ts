@@ -94,7 +94,7 @@ export const blocks = {
     needs: configRequirements,
     create: (parts) => new ConfigService({ ...parts, secrets: parts.secrets() }),
   },
-  /** Snowflake and segment ids; needs `durable`, so on `memory:` only with that accepted. */
+  /** Snowflake and segment ids; needs `durable`. */
   ids: {
     needs: idRequirements,
     create: (parts) => new IdService({ ...parts, label: parts.program }),

@@ -12,7 +12,9 @@ export type Guarantee =
 
 const holds: Readonly<Record<Guarantee, (capabilities: StoreCapabilities) => boolean>> = {
   linearizable: (capabilities) => capabilities.linearizable,
-  durable: (capabilities) => capabilities.durability !== 'memory',
+  // Recipes need a store that never serves on without a write that it acknowledged. A server that can do so repeats revisions,
+  // and declares no fencing. `memory:` cannot: its data ends together with its only process.
+  durable: (capabilities) => capabilities.durability !== 'memory' || capabilities.fencing,
   'lease-survives-failover': (capabilities) => capabilities.leaseSurvivesFailover,
   'server-time': (capabilities) => capabilities.timeAuthority === 'server',
   fencing: (capabilities) => capabilities.fencing,

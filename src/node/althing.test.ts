@@ -1,4 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { blocks } from '../blocks.ts'
+import { missingGuarantees } from '../coordination/guarantees.ts'
+import { declaredSetUps } from '../engines/declared-set-ups.ts'
 import { withMembers } from '../testing/conformance/broken-stores.test-support.ts'
 import { Simulation } from '../testing/world/simulation.ts'
 import { Althing, open } from './althing.ts'
@@ -73,6 +76,18 @@ describe('open', () => {
     const accepting = new Althing(weaker, world, { accept: ['lease-survives-failover'] })
     expect([accepting.locks, accepting.elections, accepting.discovery]).not.toContain(undefined)
     await raw.close()
+  })
+
+  test('every block starts on memory: with nothing accepted, but not on a server that can lose writes', async () => {
+    await using althing = await open('memory:')
+    for (const name of Object.keys(blocks) as (keyof typeof blocks)[])
+      expect(althing[name], name).toBeDefined()
+    const lossy = declaredSetUps.filter(
+      ({ engine, capabilities }) => engine !== 'local' && capabilities.durability === 'memory',
+    )
+    expect(lossy.length).toBeGreaterThan(2)
+    for (const { capabilities } of lossy)
+      expect(missingGuarantees(capabilities, blocks.ids.needs)).toContain('durable')
   })
 
   test('opens a store in memory, and closes it as often as asked', async () => {

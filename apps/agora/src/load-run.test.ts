@@ -66,10 +66,8 @@ test.each([
     reconnects: 0,
     audit: { lost: 0, doubled: 0, unanswered: 0 },
   })
-  // A busy machine may answer too late, and tips need a durable store. Any other error is a wrong request.
-  expect(
-    Object.keys(summary.errors).filter((kind) => !/^no answer|^tip: missing-guarantee/.test(kind)),
-  ).toEqual([])
+  // A busy machine may answer too late. Any other error is a wrong request.
+  expect(Object.keys(summary.errors).filter((kind) => !kind.startsWith('no answer'))).toEqual([])
   expect('rate' in pace ? summary.transports.link : summary.sessionRequests).toBeGreaterThan(80)
   for (const name of ['register', 'follow', 'post', 'timeline', 'clap', 'read'] as const)
     expect(summary.operations[name].count).toBeGreaterThan(0)

@@ -28,10 +28,7 @@ describe('the examination of any store', () => {
       const told = findings.map(({ severity, message }) => `${severity}: ${message}`)
       expect(told).toContain('warning: acknowledged writes are in memory only')
       const refused = told.filter((each) => each.includes('which the store does not guarantee'))
-      expect(refused.map((each) => each.split(',')[0])).toEqual([
-        "warning: ids needs 'durable'",
-        "warning: transactions needs 'durable'",
-      ])
+      expect(refused).toEqual([])
       expect(told).toContain('ok: leases end by the clock of the engine')
       expect(told.filter((each) => /^ok: (reads|writes) are answered in /.test(each))).toHaveLength(2)
       expect((await store.range({ key: '\u0001', end: null })).count).toBe(0)
