@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Service } from '../coordination/service.ts'
 import { keysUnder, simulate, sleep } from '../coordination/test-bed.test-support.ts'
 import { TransactionService } from './transaction-service.ts'
 
@@ -30,4 +31,16 @@ test('work whose answer cannot be kept does not run again until its key expires'
       )
     await sleep(app.world, 80_000)
     expect(await keysUnder(app.store, '/althing/transactions/')).toEqual([])
+  }))
+
+test('a shutdown waits until the answer is stored', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const first = service.once('pay', { key: 'k' }, () => sleep(app.world, 5_000).then(() => 'first'))
+    await sleep(app.world, 2_000)
+    await Service.drain(service)
+    await service.close()
+    expect([await new TransactionService(app).once('pay', { key: 'k' }, () => 'again'), await first]).toEqual(
+      ['first', 'first'],
+    )
   }))

@@ -1,12 +1,12 @@
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import { withAnySignal } from '../base/any-signal.ts'
+import { detached } from '../base/async-context.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { lateModule } from '../base/late-module.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import type { CallOptions, Compare } from '../contracts/store.ts'
-import { untraced } from '../contracts/tracing.ts'
 import { pause, untilAborted } from '../contracts/waiting.ts'
 import { EndWatch } from '../coordination/end-watch.ts'
 import type { Expiry } from '../coordination/expiry.ts'
@@ -32,7 +32,7 @@ import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
 import { checkOrder, choreographed, type ChoreographedStep, type StepResults } from './sagas/choreography.ts'
 import type { Saga } from './sagas/saga.ts'
-import { SagaDriver, type SagaOptions } from './sagas/saga-driver.ts'
+import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
 import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
 import { endedSagas, keys, queueOf, transactionsPrefix } from './sagas/saga-record.ts'
 import type { SagaDefinition } from './sagas/saga-run.ts'
@@ -89,7 +89,7 @@ export class TransactionService extends Service {
     options: SagaOptions = {},
   ): SagaHandle<Input, Result> {
     const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
-    if (body !== undefined) this.#drive(queueOf(name), body as SagaDefinition['body'], options)
+    if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options)
     return handle
   }
 
@@ -108,7 +108,7 @@ export class TransactionService extends Service {
     for (const [own, step] of Object.entries(steps)) {
       const next = order[order.indexOf(own) + 1]
       this.#drive(
-        queueOf(name, own),
+        { name, step: own },
         choreographed(own, step, next && queueOf(name, next)) as SagaDefinition['body'],
         options,
       )
@@ -134,7 +134,7 @@ export class TransactionService extends Service {
     const handle = new SagaHandle<Payloads<Parties>, void>(this.#parts, name, form)
     if (options.drives === false) return handle
     // A party that is away is asked until it is back.
-    this.#drive(form.queue, (saga, input) => new Commit(saga, participants, input, timeoutMs).run(), {
+    this.#drive({ name }, (saga, input) => new Commit(saga, participants, input, timeoutMs).run(), {
       concurrency,
       parkAfter: Number.MAX_SAFE_INTEGER,
     })
@@ -245,7 +245,11 @@ export class TransactionService extends Service {
     this.#keepSwept(storedAnswers)
     const parts = { store: this.store, world: this.world, keeper: this.keeper, ttlMs: this.#ttlMs }
     const call = new IdempotentCall(parts, checkedName('operation', operation), options)
-    return await this.whileOpen(options.signal, (signal) => call.run(work, signal))
+    const running = this.whileOpen(options.signal, (signal) => call.run(work, signal))
+    // A shutdown waits for the answer to be stored, even if the client that asked has left.
+    const atWork = { drain: () => running.catch(() => {}) }
+    this.held.set(atWork, () => {})
+    return await running.finally(() => this.held.delete(atWork))
   }
 
   /** Wraps a function, or the handler of a queue, in {@link once}. */
@@ -291,9 +295,9 @@ export class TransactionService extends Service {
     await untilAborted(this.#driver.drain(), signal)
   }
 
-  #drive(queue: string, body: SagaDefinition['body'], options: SagaOptions): void {
+  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions): void {
     assertKnownOptions(options, ['concurrency', 'parkAfter'])
-    this.#driver.drive(queue, body, options)
+    this.#driver.drive(place, body, options)
     this.#keepSwept(endedSagas)
   }
 
@@ -322,7 +326,7 @@ export class TransactionService extends Service {
   #inBackground(work: (signal: AbortSignal) => Promise<void>): Running {
     this.assertOpen()
     const stop = new AbortController()
-    const running = untraced(() => work(stop.signal))
+    const running = detached(() => work(stop.signal))
     const close = async (): Promise<void> => {
       stop.abort()
       await running

@@ -107,7 +107,7 @@ export class Commit {
       timeout: this.#timeout,
       compensate: (_, context) => this.#call(party, undo, context),
       // A proxy may deliver a prepare again after the party has said no. The abort shuts it out.
-      compensatesRejected: true,
+      isBranch: true,
     })
   }
 

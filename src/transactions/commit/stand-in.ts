@@ -1,4 +1,4 @@
-import { errorText } from '../../base/error-text.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { pause } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { termination } from '../../protocols/commit/decision.ts'
@@ -29,7 +29,7 @@ export async function standIn(parts: StandIn): Promise<void> {
       await Promise.all(overdue.map((branch) => terminate(parts, branch)))
     } catch (error) {
       if (!signal.aborted)
-        world.logger.log('warn', 'a stand-in cannot read its branches', { party, error: errorText(error) })
+        logUserError(world, 'warn', 'a stand-in cannot read its branches', error, { party })
     }
   }
 }
@@ -51,7 +51,12 @@ async function terminate(
       )
       answers.set(name, answer as T)
     })
-    await Promise.allSettled(asked)
+    for (const [at, end] of (await Promise.allSettled(asked)).entries())
+      if (end.status === 'rejected')
+        logUserError(world, 'warn', 'a party did not answer a stand-in', end.reason, {
+          party: names[at],
+          branch: own.id,
+        })
     return answers
   }
   const states = await ask(own.parties ?? [], (each, branch) => each.state?.(branch))

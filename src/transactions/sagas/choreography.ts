@@ -1,7 +1,7 @@
 import { invalidArgument } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { checkedName } from '../../coordination/names.ts'
-import type { StepContext, StepOptions } from './saga.ts'
+import type { CompensationContext, StepContext, StepOptions } from './saga.ts'
 import { valueIn } from './saga-record.ts'
 import type { SagaRun } from './saga-run.ts'
 
@@ -12,7 +12,7 @@ export type StepResults = Readonly<Record<string, unknown>>
 export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'> {
   run(input: Input, context: StepContext & { readonly results: StepResults }): unknown
   /** `results` lacks this step's own if it failed or was interrupted. */
-  compensate?(input: Input, context: StepContext & { readonly results: StepResults }): unknown
+  compensate?(input: Input, context: CompensationContext & { readonly results: StepResults }): unknown
 }
 
 export function checkOrder(

@@ -7,7 +7,7 @@
 // The queue gives out one job of a saga at a time, and gives it out again if its process dies.
 import { errorText } from '../../base/error-text.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../coordination/names.ts'
+import { keySegment, wholeNumber } from '../../coordination/names.ts'
 import { SharedReads } from '../../coordination/shared-reads.ts'
 import { retryAfter } from '../../messaging/queues/job-errors.ts'
 import type { Queue } from '../../messaging/queues/queue.ts'
@@ -16,6 +16,7 @@ import { SharedWrites } from '../../messaging/queues/shared-writes.ts'
 import type { JobWorker } from '../../messaging/queues/worker.ts'
 import { digestOf } from '../digest.ts'
 import { Journal, type JournalParts } from './journal.ts'
+import { queueOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
 
 export interface SagaOptions {
@@ -23,6 +24,12 @@ export interface SagaOptions {
   readonly concurrency?: number
   /** Failures of a compensation, or of a step past the point of no return, before it waits for an operator. Default 25: about seven minutes. */
   readonly parkAfter?: number
+}
+
+export interface SagaPlace {
+  readonly name: string
+  /** In a choreography. */
+  readonly step?: string
 }
 
 const sagaQueue = {
@@ -56,10 +63,12 @@ export class SagaDriver {
   }
 
   drive(
-    queue: string,
+    { name, step }: SagaPlace,
     body: SagaDefinition['body'],
     { concurrency = 100, parkAfter = 25 }: SagaOptions,
   ): void {
+    const queue = queueOf(name, step)
+    const ownPaths = `${keySegment('name', name)}/`
     if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
     if (this.#workers.has(queue))
       throw refusal('conflict', `${queue} is defined already; define it once, when the program starts`)
@@ -67,6 +76,9 @@ export class SagaDriver {
     const definition = { body, parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER) }
     const worker = this.queue(queue).process(
       async (job) => {
+        // The saga `a/b` shares its queue with the step `b` of the choreography `a`.
+        if (!job.data.startsWith(ownPaths))
+          throw retryAfter(500, 'it belongs to another saga', { counts: false })
         try {
           const journal = await Journal.open(this.parts, job)
           if (journal?.record.queue === queue && journal.record.parked === undefined)

@@ -56,8 +56,10 @@ export const sagaStates = ['running', 'compensating', 'completed', 'aborted'] as
 /** All that is known of one saga or transaction. */
 export interface SagaRecord {
   readonly kind: (typeof sagaKinds)[number]
-  /** Tells it from an earlier one with the same id. */
-  readonly nonce: string
+  /** Tells it from an earlier one with the same id. Idempotency keys start with it. */
+  nonce: string
+  /** The nonce of the steps, once the compensations have their own. */
+  stepNonce?: string
   /** JSON text, as is `result`. */
   readonly input: string
   readonly atMs: number
@@ -72,6 +74,8 @@ export interface SagaRecord {
   error?: string
   /** Why it waits for an operator. */
   parked?: string
+  /** Its function hit a programming error in the last `passes` passes. A timer tries again, so it needs no operator. */
+  bug?: { readonly text: string; readonly passes: number }
   result?: string
   /** The keys of the locks that it has asked for. */
   locks?: readonly string[]

@@ -1,8 +1,9 @@
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { backoffMs } from '../../base/backoff.ts'
 import type { Duration } from '../../base/duration.ts'
-import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { traceOperation } from '../../contracts/tracing.ts'
 import type { World } from '../../contracts/world.ts'
 import type { Fence } from '../../coordination/fencing.ts'
@@ -12,6 +13,7 @@ import { failureText } from '../../base/failure-text.ts'
 import { jsonText } from '../json-text.ts'
 import { withinTime } from '../within-time.ts'
 import { Branches } from './branches.ts'
+import { isBug, type Stage } from './bugs.ts'
 import type { Journal } from './journal.ts'
 import type { Saga, StepContext, StepOptions } from './saga.ts'
 import {
@@ -36,7 +38,10 @@ interface Work {
   /** Whether it has failed for good. */
   readonly isSpent?: (step: StepRecord) => boolean
   readonly pauseMsMax?: number
-  readonly compensatesRejected?: boolean
+  /** It calls a party of a commit. The party knows its branch by the nonce, and is told to abort even after a no. */
+  readonly isBranch?: boolean
+  /** Failures only mean that it has to wait. */
+  readonly isQuiet?: boolean
 }
 
 export const valueBytesMax = 64 * 1024
@@ -48,6 +53,7 @@ const locksMax = 64
 const resultsBytesMax = 256 * 1024
 const errorCharsMax = 300
 const pauses = { minMs: 200, maxMs: 30_000 }
+const bugPauses = { minMs: 1_000, maxMs: 60_000 }
 
 /** One pass through the function of a saga: it replays what the journal has, and goes on until the saga ends or has to wait. */
 export class SagaRun implements Saga {
@@ -59,11 +65,19 @@ export class SagaRun implements Saga {
   readonly #branches: Branches
   readonly #reached = new Set<string>()
   readonly #undos = new Map<StepRecord, Work>()
+  readonly #earlierBug: SagaRecord['bug']
+  /** The newest step of earlier passes. */
+  readonly #resumesAt: string | undefined
+  /** A step has ended in this pass. */
+  #hasAdvanced = false
   #handedTo: string | undefined
 
   constructor(world: World, journal: Journal, definition: SagaDefinition) {
     this.id = nameOfSegment(journal.job.data.split('/')[1] as string)
     this.record = journal.record
+    this.#earlierBug = this.record.bug
+    this.record.bug = undefined
+    this.#resumesAt = this.record.steps.at(-1)?.name
     this.#world = world
     this.#journal = journal
     this.#definition = definition
@@ -85,7 +99,7 @@ export class SagaRun implements Saga {
         branches.forgetWaits()
         if (await branches.follow(this.#compensate())) return await journal.end('aborted')
       }
-      const dueMs = Math.min(branches.dueMs, this.#deadlineMs)
+      const dueMs = Math.min(this.#isSuspended ? this.#nextTryMs() : branches.dueMs, this.#deadlineMs)
       branches.close()
       await journal.suspend(record.parked === undefined ? dueMs : Infinity, this.#handedTo)
     } finally {
@@ -96,10 +110,10 @@ export class SagaRun implements Saga {
   step<Result>(
     name: string,
     run: (context: StepContext) => Result | Promise<Result>,
-    options: StepOptions<Result> & Pick<Work, 'compensatesRejected'> = {},
+    options: StepOptions<Result> & Pick<Work, 'isBranch'> = {},
   ): Promise<Result> {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
-    assertKnownOptions({ ...options, compensatesRejected: undefined }, ['compensate', 'attempts', 'timeout'])
+    assertKnownOptions({ ...options, isBranch: undefined }, ['compensate', 'attempts', 'timeout'])
     const attempts = wholeNumber('attempts', options.attempts ?? 3, 1, 1e6)
     const timeoutMs = durationArgument('timeout', options.timeout ?? stepTimeoutMs)
     return this.#at(name, 'step', async (step) => {
@@ -108,7 +122,11 @@ export class SagaRun implements Saga {
         this.#undos.set(step, {
           step,
           timeoutMs,
-          run: (context) => options.compensate?.(valueIn(step.result) as Result, context),
+          isBranch: options.isBranch,
+          run: (context) => {
+            const stepKey = keyOf(this.record.stepNonce ?? this.record.nonce, step)
+            return options.compensate?.(valueIn(step.result) as Result, { ...context, stepKey })
+          },
         })
       }
       await this.#persist(step, {
@@ -170,6 +188,7 @@ export class SagaRun implements Saga {
         timeoutMs: pauses.maxMs,
         isSpent,
         pauseMsMax: 1_000,
+        isQuiet: true,
       })
     })
   }
@@ -189,12 +208,26 @@ export class SagaRun implements Saga {
     return mayBeCancelled(this.record) ? (this.record.deadlineMs ?? Infinity) : Infinity
   }
 
+  get #isSuspended(): boolean {
+    return this.record.bug !== undefined && this.record.state === 'running'
+  }
+
+  get #stage(): Stage {
+    if (this.#resumesAt === undefined) return this.record.steps.length === 0 ? 'before-steps' : 'first-pass'
+    const isReplaying = !this.#hasAdvanced && !this.#reached.has(this.#resumesAt)
+    return isReplaying && this.record.state === 'running' ? 'replaying' : 'resumed'
+  }
+
+  #nextTryMs(): number {
+    const { clock, random } = this.#world
+    return clock.wallMs() + backoffMs(random, bugPauses, this.#earlierBug?.passes ?? 0)
+  }
+
   /** Whether another step may start. */
   #goesOn(): boolean {
     if (this.#world.clock.wallMs() >= this.#deadlineMs) this.turnBack('its time was up')
-    return (
-      this.record.state === 'running' && this.record.parked === undefined && !this.#branches.signal.aborted
-    )
+    const { state, parked, bug } = this.record
+    return state === 'running' && (parked ?? bug) === undefined && !this.#branches.signal.aborted
   }
 
   /** The result as JSON; `undefined` if the function threw. */
@@ -203,10 +236,29 @@ export class SagaRun implements Saga {
     try {
       return jsonText('result', await this.#definition.body(this, valueIn(this.record.input)), valueBytesMax)
     } catch (error) {
-      if (this.record.isFinal === true) this.record.parked ??= shortText(error)
-      else this.turnBack(shortText(error))
+      this.#bodyFailed(error)
       return undefined
     }
+  }
+
+  #bodyFailed(error: unknown): void {
+    const { record } = this
+    const text = shortText(error)
+    if (isBug(error, this.#stage)) {
+      record.bug = { text, passes: (this.#earlierBug?.passes ?? 0) + 1 }
+      if (text !== this.#earlierBug?.text) this.#log('error', 'the function of a saga has a bug', error)
+      return
+    }
+    const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
+    if (record.state === 'running' && !isOfStep && wishOf(error).reason !== 'rejected')
+      this.#log('error', 'the function of a saga failed', error)
+    if (record.isFinal === true) record.parked ??= text
+    else this.turnBack(text)
+  }
+
+  #log(level: 'warn' | 'error', message: string, error: unknown, place: object = {}): void {
+    const saga = nameOfSegment(this.#journal.job.data.split('/')[0] as string)
+    logUserError(this.#world, level, message, error, { saga, id: this.id, ...place })
   }
 
   /** Finds or adds a step, lets `settle` bring it to its end, and gives its outcome. */
@@ -230,7 +282,9 @@ export class SagaRun implements Saga {
       queue: this.record.kind === 'choreography' ? queue : undefined,
     }
     if (known === undefined) steps.push(step)
+    const wasOpen = step.state === 'open'
     const outcome = settle(step).then(() => {
+      this.#hasAdvanced ||= wasOpen
       if (step.state === 'done') return valueIn(step.result) as Result
       throw new AlthingError(kind === 'wait' ? 'timeout' : 'failed', `${name}: ${step.error}`, {
         details: { step: name },
@@ -248,11 +302,13 @@ export class SagaRun implements Saga {
     while (effort.state === 'open') {
       if (effort.dueMs !== undefined) await branches.until(effort.dueMs)
       if (!mayStart()) await branches.halt()
+      if (effort !== work.step && effort.attempts === 0 && work.isBranch !== true) this.#useUndoKeys()
       effort.attempts += 1
       effort.unended = (effort.unended ?? 0) + 1
       effort.dueMs = undefined
       await branches.save()
-      if (!mayStart()) {
+      // A suspended saga goes on later, so a step whose start is stored must keep its compensation.
+      if (!mayStart() && !this.#isSuspended) {
         if (effort.attempts === 1) work.step.undo = undefined
         await branches.halt()
       }
@@ -261,12 +317,21 @@ export class SagaRun implements Saga {
     }
   }
 
+  /**
+   * Gives compensations their own keys. The nonce changes, so an older version that takes over derives the same keys.
+   * A compensation that such a version has begun keeps the step's key: it may have got through.
+   */
+  #useUndoKeys(): void {
+    this.record.stepNonce ??= this.record.nonce
+    this.record.nonce = `undo-${this.record.stepNonce}`
+  }
+
   async #attempt(effort: Effort, work: Work): Promise<void> {
     const { step, run } = work
     const { clock } = this.#world
     const timeoutMs = Math.max(0, Math.min(work.timeoutMs, this.#deadlineMs - clock.wallMs()))
     const context = {
-      key: `${this.record.nonce}.${keySegment('step', step.name)}`,
+      key: keyOf(this.record.nonce, step),
       attempt: effort.attempts,
       token: this.#journal.job.fence.token,
     }
@@ -309,7 +374,7 @@ export class SagaRun implements Saga {
 
   #fail(
     effort: Effort,
-    { step, isSpent, compensatesRejected, pauseMsMax = pauses.maxMs }: Work,
+    { step, isSpent, isBranch, isQuiet, pauseMsMax = pauses.maxMs }: Work,
     error: unknown,
   ): void {
     const { clock, random } = this.#world
@@ -321,12 +386,19 @@ export class SagaRun implements Saga {
     const mustSucceed = effort !== step || this.record.isFinal === true
     const isOver =
       isRejected || (mustSucceed ? effort.failures >= this.#definition.parkAfter : isSpent?.(step))
+    if (isQuiet !== true && (mustSucceed || !isRejected)) {
+      const message = effort === step ? 'a step of a saga failed' : 'a compensation of a saga failed'
+      this.#log(isOver === true ? 'error' : 'warn', message, error, {
+        step: step.name,
+        attempt: effort.attempts,
+      })
+    }
     if (isOver !== true) effort.dueMs = clock.wallMs() + delayMs
     else if (mustSucceed) this.record.parked ??= `${step.name}: ${effort.error}`
     else {
       step.state = 'failed'
       // An earlier attempt may have got through; a first one that says no has not.
-      if (isRejected && step.attempts === 1 && compensatesRejected !== true) step.undo = undefined
+      if (isRejected && step.attempts === 1 && isBranch !== true) step.undo = undefined
     }
   }
 
@@ -345,6 +417,10 @@ export class SagaRun implements Saga {
     else await Promise.all(steps.map(undo))
     return true
   }
+}
+
+function keyOf(nonce: string, { name }: StepRecord): string {
+  return `${nonce}.${keySegment('step', name)}`
 }
 
 function newEffort(): Effort {

@@ -38,7 +38,8 @@ export interface SagaStatus extends Pick<SagaRecord, 'kind' | 'state' | 'atMs' |
 
 /** Inputs and results are left out: they may hold what an operator should not see. */
 export function statusOf(path: string, record: SagaRecord): SagaStatus {
-  const { kind, state, atMs, error, parked } = record
+  const { kind, state, atMs, error } = record
+  const parked = record.parked ?? (state === 'running' ? record.bug?.text : undefined)
   const [name = '', id = ''] = path.split('/').map(nameOfSegment)
   const isForward = state === 'running' || state === 'completed'
   const steps = record.steps.map((step) => stepStatus(step, record))

@@ -1,8 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { putJson, readKeys, recordIn } from '../../coordination/key-operations.ts'
 import { type App, keysUnder, simulate, sleep } from '../../coordination/test-bed.test-support.ts'
 import { reject } from '../../messaging/queues/job-errors.ts'
 import { TransactionService } from '../transaction-service.ts'
 import type { Saga } from './saga.ts'
+import { keys, type SagaRecord } from './saga-record.ts'
 
 function setUp(app: App) {
   const log: string[] = []
@@ -195,4 +197,108 @@ test('a choreography travels through services that know only their own step, and
     broken.add('ship')
     await expect(flow.run(null)).rejects.toThrow('ship is broken')
     expect(log.slice(3)).toEqual([...order, 'undo undefined', 'undo ok1', 'undo ok0'])
+  }))
+
+test.each([0, 1])(
+  'a compensation has its own key, unless an older version has begun it (%d attempts)',
+  (attempts) =>
+    simulate(async (app) => {
+      const [steps, undos, stepKeys] = [new Set<string>(), new Set<string>(), new Set<string>()]
+      const path = `${keys.open}trip/7`
+      const stored = async () =>
+        (await readKeys(app.store, [path])).map((kv) => kv && recordIn<SagaRecord>(kv))[0]
+      const trip = new TransactionService(app).saga('trip', async (saga) => {
+        for (const name of ['a', 'b'])
+          await saga.step(name, ({ key }) => void steps.add(key), {
+            async compensate(_, { key, stepKey, attempt }) {
+              // The second is the key that an older version would use if it took over now.
+              undos.add(key).add(`${(await stored())?.nonce}.${name}`)
+              stepKeys.add(stepKey)
+              if (attempt < 3) throw new Error('busy')
+            },
+          })
+        await saga.waitFor('approval')
+      })
+      await trip.start(null, { id: '7' })
+      await sleep(app.world, 2_000)
+      const record = (await stored()) as SagaRecord
+      Object.assign(record.steps[1]?.undo ?? {}, { attempts })
+      await app.store.txn({ then: [putJson(path, record)] })
+      await trip.cancel('7')
+      await expect(trip.result('7')).rejects.toThrow('cancelled')
+      expect([...undos].map((key) => steps.has(key))).toEqual([attempts > 0, false])
+      expect(stepKeys).toEqual(steps)
+    }),
+)
+
+const raise = (error: Error) => (): never => {
+  throw error
+}
+
+test.each<[string, 'before' | 'after', (saga: Saga) => unknown]>([
+  ['TypeError', 'before', raise(new TypeError('no card'))],
+  ['TypeError', 'after', raise(new TypeError('no card'))],
+  ['new check', 'before', raise(new Error('no card'))],
+  ['misspelt option', 'after', (saga) => saga.step('mail', () => {}, { tries: 1 } as object)],
+])('a release with a %s %s a wait suspends the saga until the code is fixed', (_, place, bug) =>
+  simulate(async (app) => {
+    const { service, log, step } = setUp(app)
+    const logged = vi.spyOn(app.world.logger, 'log')
+    let brokenAt = ''
+    const order = service.saga('order', async (saga) => {
+      await step(saga, 'charge')
+      if (brokenAt === 'before') bug(saga)
+      await saga.waitFor('approval')
+      if (brokenAt === 'after') bug(saga)
+      await step(saga, 'ship')
+    })
+    await order.start(null, { id: '7' })
+    await sleep(app.world, 2_000)
+    brokenAt = place
+    await order.signal('7', 'approval')
+    await sleep(app.world, 10_000)
+    expect(await order.status('7')).toMatchObject({
+      parked: expect.any(String),
+      actions: ['cancel', 'retry'],
+    })
+    brokenAt = ''
+    await order.result('7')
+    expect(log).toEqual(['charge', 'ship'])
+    expect(logged.mock.calls.filter(([level]) => level === 'error')).toMatchObject([
+      ['error', 'the function of a saga has a bug', { saga: 'order', id: '7' }],
+    ])
+    logged.mockRestore()
+  }),
+)
+
+test.each(['cancelled', 'time was up'])(
+  'a suspended saga is undone with "%s", with a step that ran beside the bug',
+  (why) =>
+    simulate(async (app) => {
+      const { service, log, step } = setUp(app)
+      const trip = service.saga('trip', (saga) =>
+        Promise.all([step(saga, 'a'), Promise.reject(new TypeError('bug'))]),
+      )
+      const { id } = await trip.start(null, { timeout: '10s' })
+      await sleep(app.world, 5_000)
+      if (why === 'cancelled') await trip.cancel(id)
+      await expect(trip.result(id)).rejects.toThrow(why)
+      expect(log).toEqual(['a', 'undo a ok'])
+    }),
+)
+
+test('a TypeError ends a saga before its first step, or inside reject', () =>
+  simulate(async (app) => {
+    const { service, step } = setUp(app)
+    await expect(service.saga('a', raise(new TypeError('no input'))).run(null)).rejects.toThrow('no input')
+    const body = (saga: Saga) => step(saga, 'a').then(raise(reject(new TypeError('meant'))))
+    await expect(service.saga('b', body).run(null)).rejects.toThrow('meant')
+  }))
+
+test('a saga and a choreography whose queues have one name keep to their own code', () =>
+  simulate(async (app) => {
+    const saga = new TransactionService(app).saga('order/pay', async () => 'saga')
+    const flow = new TransactionService(app).choreography('order', ['pay'], { pay: { run: () => 'step' } })
+    for (const _ of [1, 2, 3]) expect(await flow.run(null)).toEqual({ pay: 'step' })
+    for (const _ of [1, 2, 3]) expect(await saga.run(null)).toBe('saga')
   }))

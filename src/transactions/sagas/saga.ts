@@ -2,7 +2,7 @@ import type { Duration } from '../../base/duration.ts'
 import type { Fence } from '../../coordination/fencing.ts'
 
 export interface StepContext {
-  /** The same for all attempts of this step and for its compensation: pass it on as an idempotency key. */
+  /** The same for all attempts of this step: pass it on as an idempotency key. A compensation has its own. */
   readonly key: string
   /** 1 at first. */
   readonly attempt: number
@@ -11,9 +11,14 @@ export interface StepContext {
   readonly signal: AbortSignal
 }
 
+export interface CompensationContext extends StepContext {
+  /** The `key` that the step had, to find the effect that is to be undone. */
+  readonly stepKey: string
+}
+
 export interface StepOptions<Result = unknown> {
   /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
-  compensate?(result: Result | undefined, context: StepContext): unknown
+  compensate?(result: Result | undefined, context: CompensationContext): unknown
   /** Default 3. Throwing `reject(reason)` ends them at once. */
   readonly attempts?: number
   /** For each attempt. Default `'5m'`. */

@@ -4,6 +4,7 @@ import { grouped } from '../../base/grouped.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
 import { pause } from '../../contracts/waiting.ts'
 import { wholeNumber } from '../../coordination/names.ts'
 import { wishOf } from '../../messaging/queues/job-errors.ts'
@@ -112,14 +113,17 @@ export class Relay<Connection> {
 
   async #putOff(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
-    const { random, logger } = table.world
+    const { random } = table.world
     const { reason, delayMs = backoffMs(random, pauses, row.failures), isUncounted } = wishOf(error)
     // A store that is away, or a full queue, is not the fault of the message.
     const failures =
       row.failures + Number(isUncounted !== true && !(isAlthingError(error) && error.retryable))
     const isParked = failures >= this.#attempts || reason === 'rejected'
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
-    if (isParked) logger.log('error', 'a message of the outbox is parked', { table: table.name, error: text })
+    const subject = { table: table.name, seq: row.seq }
+    if (isParked) logUserError(table.world, 'error', 'a message of the outbox is parked', error, subject)
+    else if (failures > row.failures)
+      logUserError(table.world, 'warn', 'a message of the outbox was not sent', error, subject)
     await table.alone(
       'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?',
       failures,

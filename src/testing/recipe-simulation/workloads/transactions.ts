@@ -6,7 +6,7 @@ import { ledgerParticipant } from '../../../transactions/commit/ledger-participa
 import type { Participant } from '../../../transactions/commit/participant.ts'
 import { StoreLedger, undecidedPrefix } from '../../../transactions/commit/store-ledger.ts'
 import { runningPrefix } from '../../../transactions/idempotency.ts'
-import type { StepContext } from '../../../transactions/sagas/saga.ts'
+import type { CompensationContext, StepContext } from '../../../transactions/sagas/saga.ts'
 import type { SagaHandle } from '../../../transactions/sagas/saga-handle.ts'
 import { keys, type SagaRecord, valueIn } from '../../../transactions/sagas/saga-record.ts'
 import { TransactionService } from '../../../transactions/transaction-service.ts'
@@ -176,8 +176,10 @@ function stepAt(bank: Bank, party: Participant<Booking>) {
       await party.prepare({ id, attempt }, transfer[bank])
       await party.commit({ id, attempt })
     },
-    compensate: (_: Transfer, { key: id, token: attempt }: StepContext) =>
-      party.compensate?.({ id, attempt }),
+    compensate: async (_: Transfer, { key, stepKey: id, token: attempt }: CompensationContext) => {
+      // Like a payment service, the bank takes a key that it knows for a repeat.
+      if (key !== id) await party.compensate?.({ id, attempt })
+    },
   }
 }
 
