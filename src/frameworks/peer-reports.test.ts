@@ -164,6 +164,13 @@ test('a replay has the streamed body and the whole fields of the first answer', 
   }
 })
 
+test('two shared limits without names do not draw on one bucket', async () => {
+  const [althing, app] = [await opened(), new Hono()]
+  for (const calls of [100, 3]) app.use(forHono({ althing, limit: { calls, every: '1h', shared: true } }))
+  app.get('/', (context) => context.text('ok'))
+  for (const status of [200, 200, 200, 429]) expect((await app.request('/')).status).toBe(status)
+})
+
 test('users that are given as objects do not share one limit unnoticed', async () => {
   const limit = { calls: 1, by: () => ({ id: 7 }) as never }
   const app = new Hono().use(forHono({ althing: await opened(), limit }))

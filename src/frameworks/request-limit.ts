@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { nameRank } from '../base/name-rank.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { CallLimit } from '../resilience/call-limit.ts'
@@ -28,18 +29,23 @@ export class RequestLimit<Native> implements RequestStep<Native> {
   /** Throws `invalid-argument`. */
   constructor(
     resilience: Pick<ResilienceService, 'limit'>,
-    { by, name = 'default', ...rules }: RequestLimitRules<Native>,
+    { by, name: given, ...rules }: RequestLimitRules<Native>,
     trustedProxies: IpNetworks,
   ) {
+    const name = given === undefined ? 'default' : given
     if (typeof name !== 'string' || !/^[\w .:/-]{1,64}$/.test(name))
       throw invalidArgument('limit.name', name, '1..64 letters, digits, spaces and any of _ . : / -')
     if (by !== undefined && typeof by !== 'function')
       throw invalidArgument('limit.by', by, 'a function that gets the request')
-    this.#limit = resilience.limit(`requests ${name}`, rules)
+    const everyMs = durationArgument('limit.every', rules.every ?? '1s')
+    const rate = `${rules.calls} in ${everyMs}`
+    // Unnamed limits with different rates must not draw on one bucket.
+    const isTaken = given === undefined && rules.shared === true && nameRank(resilience, name, rate) > 0
+    this.#limit = resilience.limit(isTaken ? `requests (${rate})` : `requests ${name}`, rules)
     this.#by = by
     this.#trustedProxies = trustedProxies
     this.#name = `"${name}"`
-    this.#everySeconds = Math.ceil(durationArgument('limit.every', rules.every ?? '1s') / 1_000)
+    this.#everySeconds = Math.ceil(everyMs / 1_000)
     this.#policy = `${this.#name};q=${rules.calls};w=${this.#everySeconds}`
   }
 

@@ -1,5 +1,6 @@
 // These wrap the method itself, so they work on providers and job handlers as well as on routes.
 import { HttpException, Inject } from '@nestjs/common'
+import { nameRank } from '../../base/name-rank.ts'
 import type { Cache, WrapOptions } from '../../cache/cache-types.ts'
 import { keyOfArguments } from '../../cache/cache-keys.ts'
 import { refusal } from '../../contracts/errors.ts'
@@ -15,6 +16,13 @@ export type AsyncMethodDecorator = <Method extends (...given: never[]) => Promis
   key: string | symbol,
   descriptor: TypedPropertyDescriptor<Method>,
 ) => void
+
+interface CachedMethod {
+  readonly cache: string
+  readonly method: string | symbol
+}
+
+const cachedKey = 'althing/cached'
 
 /** Injects a queue of `AlthingModule.forFeature`. */
 export function InjectQueue(name: string): PropertyDecorator & ParameterDecorator {
@@ -49,28 +57,74 @@ export function Cached<Given extends readonly unknown[]>(
 ): AsyncMethodDecorator {
   assertKnownOptions(options, ['key', 'ttl', 'tags'])
   const { key, ...keep } = options
-  return wrapping<Cache<unknown>, Given>(
+  const wrap = wrapping<Cache<unknown>, Given>(
     cacheToken(cache),
-    async (values, given, call, method) =>
-      await values.getOrLoad(key?.(...given) ?? `${method}${keyOfArguments(...given)}`, call, keep),
+    async (values, given, call, method, owner) => {
+      // Classes of lazy modules are not there at the start.
+      if (key === undefined) assertOwnKeys(values, cache, method, owner)
+      return await values.getOrLoad(key?.(...given) ?? `${method}${keyOfArguments(...given)}`, call, keep)
+    },
   )
+  return (target, method, descriptor) => {
+    if (key === undefined)
+      metadata().defineMetadata(cachedKey, [...cachedOf(target), { cache, method }], target)
+    wrap(target, method, descriptor)
+  }
+}
+
+/** Throws `invalid-argument` if two classes of one name would get each other's results. */
+export function assertCachedApart(instances: readonly unknown[]): void {
+  for (const instance of instances) {
+    if (typeof instance !== 'object' || instance === null) continue
+    for (const { cache, method } of cachedOf(instance))
+      assertOwnKeys(instances, cache, methodName(instance, method), instance.constructor)
+  }
+}
+
+function cachedOf(target: object): readonly CachedMethod[] {
+  return (metadata().getMetadata(cachedKey, target) as readonly CachedMethod[] | undefined) ?? []
+}
+
+/** Numbering the classes would not do: after a release that reorders them, one would read the other's entries. */
+function assertOwnKeys(scope: object, cache: string, method: string, owner: object): void {
+  if (nameRank(scope, `${method} ${cache}`, owner) === 0) return
+  throw refusal(
+    'invalid-argument',
+    `two classes have @Cached('${cache}') on ${method}, and would share results: rename one, or give it a key or another cache`,
+  )
+}
+
+function methodName(instance: object, key: string | symbol): string {
+  return `${instance.constructor.name}.${String(key)}`
 }
 
 /** Has NestJS inject `token` into the class, and puts `around` in the place of the method. */
 function wrapping<Injected, Given extends readonly unknown[]>(
   token: string,
-  around: (injected: Injected, given: Given, call: () => unknown, method: string) => Promise<unknown>,
+  around: (
+    injected: Injected,
+    given: Given,
+    call: () => unknown,
+    method: string,
+    owner: object,
+  ) => Promise<unknown>,
 ): AsyncMethodDecorator {
   return (target, key, descriptor: PropertyDescriptor) => {
     const property = Symbol.for(token)
     Inject(token)(target, property)
     const original = descriptor.value as (...given: Given) => unknown
     async function wrapped(this: object, ...given: Given): Promise<unknown> {
-      const method = `${this.constructor.name}.${String(key)}`
+      const method = methodName(this, key)
       const injected = Reflect.get(this, property) as Injected | undefined
       if (injected === undefined)
         throw refusal('invalid-argument', `${method} needs the ${token}: let NestJS create its class`)
-      return await around(injected, given, () => Reflect.apply(original, this, given), method)
+      return await around(
+        injected,
+        given,
+        () => Reflect.apply(original, this, given),
+        method,
+        this.constructor,
+      )
     }
     // Decorators below this one, such as `@Get`, have marked the function.
     for (const each of metadata().getOwnMetadataKeys(original))

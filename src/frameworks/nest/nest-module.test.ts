@@ -255,3 +255,34 @@ test('says what is wrong at the start', async () => {
   expect(() => AlthingModule.forFeature({ queues: ['mails'] as never })).toThrow('queues')
   expect(() => Cron({ name: 'a', schedule: 'daily' })).toThrow('schedule')
 })
+
+test('classes of one name share a cache only with keys of their own', async () => {
+  const rooms = (key?: () => string) => {
+    class Rooms {
+      @Cached('names', { key })
+      async list() {}
+    }
+    return Rooms
+  }
+  await expect(contextOf({ providers: [rooms(), rooms()] })).rejects.toThrow("@Cached('names') on Rooms.list")
+  await contextOf({ providers: [rooms(), rooms(() => 'staff')] })
+})
+
+test('shared limits are apart for classes of one name, and for two on one route', async () => {
+  const controllers = ['staff', 'guests'].map((path) => {
+    @Controller(path)
+    class Rooms {
+      @Get()
+      @RateLimit({ calls: 2, every: '1h', shared: true })
+      @RateLimit({ calls: 3, every: '1d', shared: true })
+      free() {}
+    }
+    return Rooms
+  })
+  const app = await NestFactory.create(moduleOf({ controllers }), { ...quiet, forceCloseConnections: true })
+  onTestFinished(() => app.close())
+  await app.listen(0, '127.0.0.1')
+  for (const path of ['staff', 'guests'])
+    for (const status of [200, 200, 429])
+      expect((await fetch(`${await app.getUrl()}/${path}`)).status).toBe(status)
+})

@@ -4,8 +4,9 @@ import { invalidArgument } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { QueueOptions } from '../../messaging/queues/queue.ts'
 import { Althing } from '../../node/althing.ts'
+import { assertCachedApart } from './method-decorators.ts'
 import { type AlthingModuleOptions, NestRoot } from './nest-root.ts'
-import { NestWorkers } from './nest-workers.ts'
+import { NestWorkers, wrappersOf } from './nest-workers.ts'
 import { cacheToken, queueToken, rootToken } from './tokens.ts'
 
 /** A `DynamicModule` of NestJS. */
@@ -73,8 +74,10 @@ export class AlthingModule {
 }
 
 function rootModule(root: Provider): NestModule {
-  const lifecycle = (made: NestRoot, host: HttpAdapterHost, modules: ModulesContainer, ref: ModuleRef) =>
-    made.attach(host, new NestWorkers(made.althing, modules, ref))
+  const lifecycle = (made: NestRoot, host: HttpAdapterHost, modules: ModulesContainer, ref: ModuleRef) => ({
+    onModuleInit: () => assertCachedApart(wrappersOf(modules).map(({ instance }) => instance)),
+    ...made.attach(host, new NestWorkers(made.althing, modules, ref)),
+  })
   return {
     module: AlthingModule,
     global: true,

@@ -62,6 +62,13 @@ function dutiesOf(instance: unknown): readonly Duty[] {
   return (metadata().getMetadata(dutiesKey, instance) as readonly Duty[] | undefined) ?? []
 }
 
+export function wrappersOf(modules: Modules): Wrapper[] {
+  return [...modules.values()].flatMap(({ providers, controllers }) => [
+    ...providers.values(),
+    ...controllers.values(),
+  ])
+}
+
 /** Runs the decorated methods of an app. */
 export class NestWorkers {
   readonly #althing: Althing
@@ -76,10 +83,7 @@ export class NestWorkers {
   }
 
   async start(): Promise<void> {
-    const wrappers = [...this.#modules.values()].flatMap(({ providers, controllers }) => [
-      ...providers.values(),
-      ...controllers.values(),
-    ])
+    const wrappers = wrappersOf(this.#modules)
     // `useExisting` lists one instance twice.
     const distinct = new Map(wrappers.map((wrapper) => [wrapper.instance, wrapper]))
     try {

@@ -1,6 +1,7 @@
 // Interceptors, since guards, which know the caller, run before them.
 import type { IncomingMessage } from 'node:http'
 import { HttpException, Inject, UseInterceptors } from '@nestjs/common'
+import { nameRank } from '../../base/name-rank.ts'
 import { IpNetworks } from '../../traffic/clients/ip-address.ts'
 import type { IdempotencyOptions } from '../idempotency/idempotent-requests.ts'
 import { createNestIdempotency, type ParsedRequest } from '../idempotency/node-idempotency.ts'
@@ -29,8 +30,11 @@ export function Idempotent<Native extends ParsedRequest = ParsedRequest>(
 export function RateLimit<Native = ParsedRequest>(
   rules: RequestLimitRules<Native>,
 ): MethodDecorator & ClassDecorator {
-  return intercepting(({ althing, trustedProxies }, place) => {
-    const name = rules.name ?? place.replace(/[^\w.]/g, '_').slice(-64)
+  return intercepting((root, place, use) => {
+    const { althing, trustedProxies } = root
+    const derived = place.replace(/[^\w.]/g, '_').slice(-64)
+    const rank = rules.name === undefined && rules.shared === true ? nameRank(root, derived, use) : 0
+    const name = rules.name ?? (rank === 0 ? derived : `${derived}:${rank + 1}`.slice(-64))
     const limit = new RequestLimit(althing.resilience, { ...rules, name }, new IpNetworks(trustedProxies))
     return {
       async intercept(context, next) {
@@ -56,9 +60,9 @@ export function RateLimit<Native = ParsedRequest>(
   })
 }
 
-/** `place` is `Orders.create`, or `Orders` for a whole controller. */
+/** `place` is `Orders.create`, or `Orders` for a whole controller. `use` stands for this use of the decorator. */
 function intercepting(
-  create: (root: NestRoot, place: string) => Interceptor,
+  create: (root: NestRoot, place: string, use: object) => Interceptor,
 ): MethodDecorator & ClassDecorator {
   return (target: object, key?: string | symbol, descriptor?: PropertyDescriptor): void => {
     const place = typeof target === 'function' ? target.name : `${target.constructor.name}.${String(key)}`
@@ -66,7 +70,7 @@ function intercepting(
       readonly #interceptor: Interceptor
 
       constructor(root: NestRoot) {
-        this.#interceptor = create(root, place)
+        this.#interceptor = create(root, place, AlthingInterceptor)
       }
 
       intercept(...given: Parameters<Interceptor['intercept']>): unknown {
