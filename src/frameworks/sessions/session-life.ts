@@ -1,8 +1,12 @@
+import { utcText } from '../../base/time-text.ts'
+
 /** Of a session's cookie, as `express-session` and `@fastify/session` have it, what says how long the session lasts. */
 export interface SessionCookie {
   /** Milliseconds. `null`: until the browser is closed, or until `expires` if that is set. */
   readonly originalMaxAge?: number | null
   readonly expires?: Date | string | false | null
+  /** `expires` as the request read it from the store. */
+  readonly originalExpires?: SessionCookie['expires']
 }
 
 /** Until when a session may be kept, on the wall clock. Anything in between is right, so that most requests need not write a new time. */
@@ -21,11 +25,32 @@ export function sessionLife(
   { idleMs, lifeMsMax }: { readonly idleMs: number; readonly lifeMsMax: number },
 ): SessionLife {
   const { expires, originalMaxAge } = cookie ?? {}
-  const endMs =
-    typeof expires === 'object' && expires !== null ? expires.getTime() : Date.parse(expires || '')
+  const endMs = endMsOf(expires)
   // A fixed end, which requests do not put off.
   if (!Number.isNaN(endMs) && typeof originalMaxAge !== 'number') return { fromMs: endMs, toMs: endMs }
   const wantedMs = Number.isNaN(endMs) ? idleMs : endMs - nowMs
   const leftMs = Math.min(wantedMs, lifeMsMax / (1 + spareShare))
   return { fromMs: nowMs + leftMs, toMs: nowMs + leftMs * (1 + spareShare) }
+}
+
+/** `NaN`: it has none. */
+export function endMsOf(expires: SessionCookie['expires']): number {
+  return typeof expires === 'object' && expires !== null ? expires.getTime() : Date.parse(expires || '')
+}
+
+/** `express-session` computes `originalMaxAge` again from the clock at each request, so it drifts a little. */
+export function isSameLife(one: SessionCookie, other: SessionCookie): boolean {
+  const [a, b] = [one.originalMaxAge, other.originalMaxAge]
+  if (typeof a === 'number' && typeof b === 'number') return Math.abs(a - b) < 500
+  return Object.is(endMsOf(one.expires), endMsOf(other.expires))
+}
+
+/** The cookie after one more request. */
+export function renewed(cookie: SessionCookie | undefined, nowMs: number): SessionCookie | undefined {
+  if (typeof cookie?.originalMaxAge !== 'number') return cookie
+  return { ...cookie, expires: expiresText(nowMs + cookie.originalMaxAge) }
+}
+
+export function expiresText(wallMs: number): string {
+  return `${utcText(wallMs).replace(' ', 'T')}.${String(Math.floor(wallMs) % 1_000).padStart(3, '0')}Z`
 }

@@ -2,14 +2,21 @@ import { createHash } from 'node:crypto'
 import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../../base/bytes.ts'
 import { errorText } from '../../base/error-text.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
-import { utcText } from '../../base/time-text.ts'
 import { EntryLeases } from '../../coordination/leases/entry-leases.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { keySegment } from '../../coordination/names.ts'
 import { readWholeRange } from '../../coordination/range-pages.ts'
-import { type SessionCookie, type SessionLife, sessionLife } from './session-life.ts'
+import {
+  endMsOf,
+  expiresText,
+  isSameLife,
+  renewed,
+  type SessionCookie,
+  type SessionLife,
+  sessionLife,
+} from './session-life.ts'
 
 /** What a framework gives and gets: the user's data, with the cookie among them. */
 export interface SessionData {
@@ -49,6 +56,8 @@ export class SessionRecords {
   readonly #ended: KeySpan
   /** Until when a session lasts, by its key; what was seen last comes last. */
   readonly #seen = new Map<ByteString, number>()
+  /** The cookies that requests have read. No framework says whether a request has changed its cookie. */
+  readonly #readCookies = new Map<string, SessionCookie>()
 
   /** Throws `invalid-argument`. */
   constructor(store: Store, world: World, rules: SessionRules) {
@@ -64,8 +73,12 @@ export class SessionRecords {
   async get(id: string): Promise<SessionData | undefined> {
     const key = this.#live.key + hashOf(id)
     const record = this.#read((await this.#store.range({ key })).kvs[0])
-    if (record !== undefined) this.#see(key, record.untilMs)
-    return record && sessionIn(record)
+    if (record === undefined) return undefined
+    this.#see(key, record.untilMs)
+    const session = sessionIn(record)
+    const { expires, originalMaxAge } = session.cookie ?? {}
+    remember(this.#readCookies, `${key} ${endMsOf(expires)}`, { expires, originalMaxAge })
+    return session
   }
 
   /** Does nothing where the session was ended meanwhile. Rejects with `too-large` and `invalid-argument`. */
@@ -85,20 +98,26 @@ export class SessionRecords {
     await this.#write(this.#live.key + hash, session, life, [ended])
   }
 
-  /** Puts the end of the session off, and leaves its data as they are. False: there is none. Writes only when an eighth of the time has passed since the last write. */
+  /** Puts the end of the session off, and leaves its data as they are. False: it has yet to be stored. Writes only when an eighth of the time has passed since the last write. */
   async touch(id: string, { cookie }: SessionData): Promise<boolean> {
     const key = this.#live.key + hashOf(id)
-    const life = this.#lifeOf({ cookie })
-    if (isWithin(this.#seen.get(key), life)) return true
-    const [kv] = (await this.#store.range({ key })).kvs
-    const record = this.#read(kv)
-    if (kv === undefined || record === undefined) return false
-    this.#see(key, record.untilMs)
-    if (isWithin(record.untilMs, life)) return true
-    // Whoever has changed the session since has put its end off too.
-    const isSame = { target: 'modRevision', key, op: '=', value: kv.modRevision } as const
-    await this.#write(key, { ...record.session, cookie }, life, [isSame])
-    return true
+    if (isWithin(this.#seen.get(key), this.#lifeOf({ cookie }))) return true
+    const read = this.#readCookies.get(`${key} ${endMsOf(cookie?.originalExpires)}`)
+    const isUnchanged = read !== undefined && isSameLife(read, cookie ?? {})
+    for (;;) {
+      const [kv] = (await this.#store.range({ key })).kvs
+      const record = this.#read(kv)
+      if (kv === undefined || record === undefined) return read !== undefined
+      this.#see(key, record.untilMs)
+      // Another request may have changed the stored cookie meanwhile, as for "remember me".
+      const kept = isUnchanged ? renewed(record.session.cookie, this.#world.clock.wallMs()) : cookie
+      const life = this.#lifeOf({ cookie: kept })
+      if (isWithin(record.untilMs, life)) return true
+      const isSame = { target: 'modRevision', key, op: '=', value: kv.modRevision } as const
+      // A request that wrote first has put the end off too, so only a changed cookie needs another try.
+      if ((await this.#write(key, { ...record.session, cookie: kept }, life, [isSame])) || isUnchanged)
+        return true
+    }
   }
 
   /** `id`: also as {@link all} gives it. */
@@ -148,12 +167,13 @@ export class SessionRecords {
     session: SessionData,
     { toMs }: SessionLife,
     compare: NonNullable<Parameters<Store['txn']>[0]['compare']>,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const value = this.#bytesOf({ untilMs: toMs, session })
     const { succeeded } = await this.#leases.write(toMs - this.#world.clock.wallMs(), 1, (lease) =>
       this.#store.txn({ compare, then: [{ op: 'put', key, value, lease }] }),
     )
     if (succeeded) this.#see(key, toMs)
+    return succeeded
   }
 
   #bytesOf(record: SessionRecord): Uint8Array {
@@ -178,10 +198,14 @@ export class SessionRecords {
   }
 
   #see(key: ByteString, untilMs: number): void {
-    this.#seen.delete(key)
-    this.#seen.set(key, untilMs)
-    if (this.#seen.size > seenMax) this.#seen.delete(this.#seen.keys().next().value as ByteString)
+    remember(this.#seen, key, untilMs)
   }
+}
+
+function remember<Value>(recent: Map<string, Value>, key: string, value: Value): void {
+  recent.delete(key)
+  recent.set(key, value)
+  if (recent.size > seenMax) recent.delete(recent.keys().next().value as string)
 }
 
 function hashOf(id: string): string {
@@ -197,7 +221,6 @@ function isWithin(untilMs: number | undefined, { fromMs, toMs }: SessionLife): b
 function sessionIn({ session, untilMs }: SessionRecord): SessionData {
   const { cookie } = session
   if (typeof cookie?.originalMaxAge !== 'number') return session
-  // In whole seconds, rounded up.
-  const expires = `${utcText(untilMs + 999).replace(' ', 'T')}Z`
+  const expires = expiresText(Math.ceil(untilMs / 1_000) * 1_000)
   return { ...session, cookie: { ...cookie, expires } }
 }

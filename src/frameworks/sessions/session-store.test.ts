@@ -116,6 +116,13 @@ const behaviours: Readonly<Record<string, (sessions: Sessions, app: App) => Prom
     await sessions.touch('a', session)
     expect(await sessions.get('a')).toBeUndefined()
   },
+  async 'a request that changed nothing does not bring back a session after clear'(sessions) {
+    await sessions.set('a', { user: 'ada' })
+    const read = await sessions.get('a')
+    await sessions.clear()
+    await sessions.set('a', { ...read, isModified: () => false })
+    expect(await sessions.length()).toBe(0)
+  },
   async 'what cannot be kept is refused, and the old session stays'(sessions) {
     await sessions.set('a', { one: 1 })
     const circle: Record<string, unknown> = {}

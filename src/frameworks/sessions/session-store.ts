@@ -89,5 +89,11 @@ export function createExpressSessionStore<Base extends object>(
   if (typeof session?.Store !== 'function')
     throw invalidArgument('session', typeof session, 'the package express-session')
   const Store = session.Store as new () => Base
-  return Object.assign(new Store(), createSessionStore(options))
+  const store = new Store()
+  // As @fastify/session does by itself. The field is neither sent nor stored.
+  const createSession = (request: unknown, data: SessionData): unknown => {
+    const cookie = { ...data.cookie, originalExpires: data.cookie?.expires }
+    return Store.prototype.createSession.call(store, request, Object.assign(data, { cookie }))
+  }
+  return Object.assign(store, createSessionStore(options), { createSession })
 }

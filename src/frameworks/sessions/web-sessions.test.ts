@@ -85,7 +85,10 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     const entered = createDeferred<void>()
     const slow = createDeferred<void>()
     const handle: Handle = async (path, data) => {
-      if (path === 'login') data['user'] = 'ada'
+      const own = data['cookie'] as { maxAge: number; originalMaxAge: number }
+      if (path === 'minutes') return Math.round(own.originalMaxAge / 60_000)
+      if (path.startsWith('keep-')) own.maxAge = Number(path.slice(5)) * 60_000
+      else if (path === 'login') data['user'] = 'ada'
       else if (path === 'count') data['count'] = Number(data['count'] ?? 0) + 1
       else if (path === 'logout') await new Promise((resolve) => data.destroy(resolve))
       else if (path.startsWith('slow')) {
@@ -129,6 +132,21 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     goOn()
     await slow
     expect(await ask(0, 'show')).toEqual({ user: 'ada', count: 1 })
+  })
+
+  test.each([
+    [1, 600],
+    [600, 1],
+  ])('a slow request does not undo a change of maxAge from %d to %d minutes', async (from, to) => {
+    const { ask, entered, goOn } = await started()
+    await ask(0, 'login')
+    await ask(0, `keep-${from}`)
+    const slow = ask(0, 'slow')
+    await entered
+    await ask(0, `keep-${to}`)
+    goOn()
+    await slow
+    expect(await ask(1, 'minutes')).toBe(to)
   })
 
   test.each(['slow', 'slow-change'])(
