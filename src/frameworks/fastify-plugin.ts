@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { replyEarly } from './early-reply.ts'
 import { endWith, webRequestOf } from './node-middleware.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebReply } from './visit.ts'
@@ -35,7 +36,9 @@ export function fastifyMiddlewareOf<Native>(
     }
     visits.set(request, admission)
     endWith(reply.raw, admission, () => request.routeOptions.url)
-    admission.run(next, send)
+    admission.run(next, (late) => {
+      if (!reply.sent && !reply.raw.headersSent && !replyEarly(reply.raw, late)) send(late)
+    })
   }
 
   const plugin: FastifyMiddleware = Object.assign(

@@ -1,4 +1,5 @@
 import { assertKnownOptions } from '../contracts/known-options.ts'
+import { detached } from '../base/async-context.ts'
 import { errorText } from '../base/error-text.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Store } from '../contracts/store.ts'
@@ -63,7 +64,7 @@ export class Health<Native> implements RequestStep<Native> {
   #storeProblem(): Promise<string | undefined> {
     const nowMs = this.#parts.world.clock.monotonicMs()
     if (this.#store === undefined || this.#store.untilMs <= nowMs)
-      this.#store = { problem: this.#askStore(), untilMs: nowMs + storeSeenMs }
+      this.#store = { problem: detached(() => this.#askStore()), untilMs: nowMs + storeSeenMs }
     return this.#store.problem
   }
 

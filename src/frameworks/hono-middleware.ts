@@ -1,6 +1,9 @@
 import type { IncomingMessage } from 'node:http'
 import { createDeferred } from '../base/deferred.ts'
 import type { Althing } from '../node/althing.ts'
+import { currentScope } from '../resilience/call-scope.ts'
+import { replyEarly } from './early-reply.ts'
+import { splitContext } from './hono-split.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebReply, type WebRequest } from './visit.ts'
 
@@ -48,12 +51,20 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     if (signal.aborted) leave()
     else signal.addEventListener('abort', leave, { once: true })
     const late = createDeferred<WebReply>()
-    const handled = admission.run(() => next().then(() => undefined), late.resolve)
+    const isWithin = (): boolean => {
+      const scope = currentScope()
+      return scope instanceof Visit && scope.native === context && scope.deadlineMs <= admission.deadlineMs
+    }
+    // Of two middlewares with one deadline, the outer one answers.
+    const handled = admission.run(() => next().then(() => undefined), isWithin() ? () => {} : late.resolve)
     // Once it is too late, nobody else looks at its errors.
     handled.catch(() => {})
     try {
       const reply = await Promise.race([handled, late.promise])
-      if (reply !== undefined) return responseOf(context, reply)
+      if (reply !== undefined) {
+        if (replyEarly(context, reply)) splitContext(context, isWithin, handled)
+        return responseOf(context, reply)
+      }
     } finally {
       signal.removeEventListener('abort', leave)
       // The route that answered, once it has.

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { replaceResponse } from '../cache/http/response-capture.ts'
+import { replyEarly } from './early-reply.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebRequest } from './visit.ts'
 
@@ -34,7 +35,7 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
     admission.run(
       () => next(),
       (reply) => {
-        if (response.headersSent) return
+        if (response.headersSent || replyEarly(response, reply)) return
         for (const name of bodyFields) response.removeHeader(name)
         replaceResponse(response, reply)
         detach(response)
@@ -98,7 +99,7 @@ const writers = [
  * The client has its answer, so what the handler still writes goes nowhere. Without this it would get errors, and frameworks then close a connection that serves other requests
  * too.
  */
-function detach(response: ServerResponse): void {
+export function detach(response: ServerResponse): void {
   for (const name of writers) Object.defineProperty(response, name, { value: () => response, writable: true })
-  Object.defineProperty(response, 'headersSent', { value: false })
+  Object.defineProperty(response, 'headersSent', { value: false, configurable: true })
 }

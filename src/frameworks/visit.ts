@@ -1,5 +1,5 @@
 import { LazySignal } from '../base/lazy-signal.ts'
-import { type AlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, refusal } from '../contracts/errors.ts'
 import type { HttpHeaders } from '../contracts/http.ts'
 import { beginServed, endHttp } from '../contracts/http-tracing.ts'
 import { currentOperation, type Operation } from '../contracts/tracing.ts'
@@ -82,7 +82,7 @@ export class Visit<Native> implements CallScope {
       const leftMs = Math.max(0, this.deadlineMs - this.#world.clock.monotonicMs())
       this.#timer = this.#world.timers.after(leftMs, () => {
         // First the answer: a handler may write its own as soon as the signal fires.
-        answer(this.refuse(504, tooLate()))
+        answer(this.refuse(504, tooLate('unknown')))
         this.#over.abort(tooLate())
       })
     }
@@ -123,8 +123,9 @@ export const bodyFields = [
   'transfer-encoding',
 ] as const
 
-export function tooLate(): AlthingError {
-  return refusal('timeout', 'the time for this request was up before its answer')
+/** `unknown`: the handler has begun and may still succeed, so clients must not repeat the request blindly. */
+export function tooLate(outcome: 'none' | 'unknown' = 'none'): AlthingError {
+  return new AlthingError('timeout', 'the time for this request was up before its answer', { outcome })
 }
 
 export function textReply(

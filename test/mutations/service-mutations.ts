@@ -276,7 +276,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'failed-answer-is-replayed',
     file: 'frameworks/idempotency/idempotent-requests.ts',
-    find: 'if (status >= 400) throw unsuccessful',
+    find: 'if (isFailure(answer)) throw unsuccessful',
     replace: '',
     source: 'failures are not stored',
     test: 'frameworks/idempotency/idempotency.test.ts',

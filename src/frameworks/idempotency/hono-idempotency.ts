@@ -1,4 +1,7 @@
+import { createDeferred } from '../../base/deferred.ts'
+import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
 import { type HonoContext, webRequestOf } from '../hono-middleware.ts'
+import { lateResponseOf } from '../hono-split.ts'
 import { bodyBytesMax, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
 
 export type HonoExchange = Omit<HonoContext, 'res'> & {
@@ -15,17 +18,23 @@ export function createHonoIdempotency<Native extends HonoExchange = HonoExchange
     const request = webRequestOf(context)
     if (!requests.appliesTo(request)) return await next()
     let handled: Promise<void> | undefined
-    const instead = await requests.answer({
+    const overtaken = createDeferred<undefined>()
+    const answering = requests.answer({
       ...request,
       native: context as Native,
       body: async () => ({ value: parsed(Buffer.from(await context.req.arrayBuffer())) }),
+      isAnswered: () => hasEarlyReply(context),
       handle: async () => {
+        onEarlyReply(context, () => {})
         handled = next()
         await handled
-        const { status, headers, body } = context.res.clone()
+        const late = lateResponseOf(context)
+        if (late !== undefined) overtaken.resolve(undefined)
+        const { status, headers, body } = ((await late) ?? context.res).clone()
         return { status, headers: Object.fromEntries(headers), body: await startOf(body) }
       },
     })
+    const instead = await Promise.race([answering, overtaken.promise])
     if (instead === undefined) return await handled
     const { status, headers, body } = instead
     context.res = new Response(body.length === 0 ? null : new Uint8Array(body), {

@@ -59,6 +59,39 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
     expect(state.runs).toBe(1)
   })
 
+  const hurried = {
+    headers: { 'content-type': 'application/json', 'idempotency-key': 'k', 'althing-deadline-ms': '100' },
+  }
+
+  test.each(['succeeds', 'fails'])('holds the key after a 504 until the handler %s', async (end) => {
+    const gate = createDeferred<object>()
+    const { post, state } = await served((run) => (run === 1 ? gate.promise : { run }))
+    // On a slow machine the deadline may come before the handler.
+    let first = await post('k', hurried)
+    while (state.runs === 0) first = await post('k', hurried)
+    expect([first.status, await first.json()]).toMatchObject([504, { error: { outcome: 'unknown' } }])
+    expect((await post('k')).status).toBe(409)
+    if (end === 'fails') gate.reject(new Error('no bank'))
+    else gate.resolve({ run: 1 })
+    await expect.poll(async () => (await post('k')).json()).toEqual({ run: end === 'fails' ? 2 : 1 })
+    const { ok, headers } = await post('k')
+    expect([ok, headers.get('cache-control')]).toEqual([true, null])
+    expect(headers.get('content-type')).toContain('json')
+  })
+
+  test('runs no handler if the 504 comes before the key is taken', async () => {
+    const { althing, post, state } = await served()
+    const gate = createDeferred<void>()
+    const once = althing.transactions.once.bind(althing.transactions)
+    vi.spyOn(althing.transactions, 'once').mockImplementation((...given) =>
+      gate.promise.then(() => once(...given)),
+    )
+    expect((await post('k', hurried)).status).toBe(504)
+    gate.resolve()
+    await expect.poll(async () => (await post('k')).json()).toEqual({ run: 1 })
+    expect(state.runs).toBe(1)
+  })
+
   test('does not store a failure, and does not repeat work whose answer is too large', async () => {
     const { post, state } = await served((run) =>
       run === 1 ? Promise.reject(new Error('no bank')) : ['x'.repeat(300_000)],

@@ -1,12 +1,19 @@
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Duration } from '../../base/duration.ts'
 import { errorText } from '../../base/error-text.ts'
+import { objectFromBytes } from '../../base/json-bytes.ts'
 import type { HttpResponse } from '../../cache/http/http-message.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
-import { type AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import {
+  type AlthingError,
+  asAlthingError,
+  type ErrorJson,
+  invalidArgument,
+  refusal,
+} from '../../contracts/errors.ts'
+import { settledWithin } from '../../contracts/waiting.ts'
 import type { Althing } from '../../node/althing.ts'
 import { digestOf } from '../../transactions/digest.ts'
-import { withinTime } from '../../transactions/within-time.ts'
 import { errorReply, type WebRequest } from '../visit.ts'
 
 /** `Native`: the request as the framework has it. */
@@ -23,7 +30,7 @@ export interface IdempotencyOptions<Native> {
   readonly keepFor?: Duration
   /** How long a duplicate waits for the first request before it gets 409. Default 0. */
   readonly waitTimeout?: Duration
-  /** The key is free again if the handler has not answered by then. Default `'5m'`. */
+  /** Frees the key if the handler has not answered by then, though it may still run. Default: the key stays taken. */
   readonly timeout?: Duration
 }
 
@@ -32,8 +39,19 @@ export interface Exchange<Native> extends Omit<WebRequest, 'remoteAddress'> {
   readonly native: Native
   /** `undefined`: there is one, but it was not parsed. */
   body(): Promise<{ readonly value: unknown } | undefined>
-  /** Runs the handler. Its answer should not be complete at the client before `answer` has resolved. */
-  handle(): Promise<HttpResponse>
+  /** A deadline has answered the client already. */
+  isAnswered(): boolean
+  /** Runs the handler. Its answer should not be complete at the client before `answer` has resolved. `undefined`: it will never be known. */
+  handle(): Promise<HttpResponse | undefined>
+}
+
+type Identity = Readonly<{ key: string; caller: string; request: unknown }>
+
+interface StoredAnswer extends Omit<HttpResponse, 'body'> {
+  /** Base64. `null`: it was too large. */
+  readonly body: string | null
+  /** Holds the key for a handler that has not answered. The answer follows under {@link lateOperation}. */
+  readonly isPending?: true
 }
 
 /** Adapters may stop collecting a body beyond this. */
@@ -43,6 +61,9 @@ const safeMethods = ['GET', 'HEAD', 'OPTIONS']
 const notStored = ['set-cookie', 'date', 'connection', 'keep-alive', 'transfer-encoding']
 const statuses: Readonly<Record<string, number>> = { running: 409, mismatch: 422, 'not-stored': 410 }
 const unsuccessful = new Error('failures are not stored')
+const lateOperation = 'http, answered late'
+/** For whom a request has taken its key. It may pass the middleware twice: for all routes, and for its own. */
+const holders = new WeakMap<object, string>()
 
 /** The `Idempotency-Key` header, for all frameworks. */
 export class IdempotentRequests<Native> {
@@ -115,19 +136,23 @@ export class IdempotentRequests<Native> {
     })
   }
 
-  async #once(
-    exchange: Exchange<Native>,
-    identity: { key: string; caller: string; request: unknown },
-  ): Promise<HttpResponse | undefined> {
+  async #once(exchange: Exchange<Native>, identity: Identity): Promise<HttpResponse | undefined> {
     const { transactions, world } = this.#options.althing
-    let hasRun = false
+    let hasRun = holders.get(exchange.native as object) === identity.caller
     try {
-      const { timeout, ...times } = this.#times
-      const stored = await transactions.once('http', { ...identity, ...times }, async () => {
+      if (hasRun) return void (await exchange.handle())
+      const { keepFor, waitTimeout } = this.#times
+      const stored = await transactions.once('http', { ...identity, keepFor, waitTimeout }, () => {
+        if (exchange.isAnswered()) throw unsuccessful
         hasRun = true
-        return storable(await withinTime(world, timeout, undefined, () => exchange.handle()))
+        holders.set(exchange.native as object, identity.caller)
+        return this.#outcome(exchange.handle(), identity)
       })
-      return hasRun ? undefined : replayOf(stored)
+      if (hasRun) return undefined
+      if (stored.isPending !== true) return replayOf(stored)
+      return replayOf(
+        await transactions.once(lateOperation, identity, () => Promise.reject<StoredAnswer>(unanswered())),
+      )
     } catch (thrown) {
       const error = asAlthingError(thrown)
       const status = statuses[String(error.details?.['idempotency'])]
@@ -141,10 +166,47 @@ export class IdempotentRequests<Native> {
       return refuse(503, refusal('unavailable', 'the Idempotency-Key cannot be checked now'))
     }
   }
+
+  /** Rejects to free the key. A handler may never answer, so after a while a stored mark takes the place of the lease. */
+  async #outcome(handling: Promise<HttpResponse | undefined>, identity: Identity): Promise<StoredAnswer> {
+    const { transactions, world } = this.#options.althing
+    const { timeout, keepFor } = this.#times
+    const answer = await Promise.race([
+      handling,
+      settledWithin(world, handling, timeout).then(() => 'late' as const),
+    ])
+    if (typeof answer === 'object') {
+      if (isFailure(answer)) throw unsuccessful
+      return storable(answer)
+    }
+    const freesKey = answer === 'late' && this.#options.timeout !== undefined
+    const storeLate = async (late: HttpResponse | undefined): Promise<void> => {
+      if (late === undefined || (freesKey && isFailure(late))) return
+      await transactions.once(freesKey ? 'http' : lateOperation, { ...identity, keepFor }, () =>
+        storable(late),
+      )
+    }
+    handling.then(storeLate).catch((error: unknown) => {
+      world.logger.log('warn', 'a late answer could not be stored', { error: errorText(error) })
+    })
+    if (freesKey) throw unanswered()
+    return { ...storable(refuse(409, unanswered())), isPending: true }
+  }
 }
 
-function storable({ status, headers, body }: HttpResponse) {
-  if (status >= 400) throw unsuccessful
+function unanswered(): AlthingError {
+  return refusal('timeout', 'the first request with this idempotency key has not answered', {
+    idempotency: 'running',
+  })
+}
+
+/** A handler that lost its lock has run to its end all the same. */
+function isFailure({ status, body }: HttpResponse): boolean {
+  const error = status === 503 ? objectFromBytes<{ error: ErrorJson }>(body)?.error : undefined
+  return status >= 400 && !(error?.code === 'lost' && error.outcome === 'unknown')
+}
+
+function storable({ status, headers, body }: HttpResponse): StoredAnswer {
   return {
     status,
     headers: Object.fromEntries(Object.entries(headers).filter(([name]) => !notStored.includes(name))),
@@ -152,7 +214,7 @@ function storable({ status, headers, body }: HttpResponse) {
   }
 }
 
-function replayOf({ status, headers, body }: ReturnType<typeof storable>): HttpResponse {
+function replayOf({ status, headers, body }: StoredAnswer): HttpResponse {
   const lost = `the request was done with status ${status}, but its answer was too large to keep`
   if (body === null) return refuse(410, refusal('too-large', lost))
   return { status, headers: { ...headers, 'idempotent-replayed': 'true' }, body: Buffer.from(body, 'base64') }

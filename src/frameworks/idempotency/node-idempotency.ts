@@ -1,16 +1,12 @@
 // For Express, Fastify and NestJS, which all end in the request and response of Node.js.
-import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createDeferred } from '../../base/deferred.ts'
 import type { HttpResponse } from '../../cache/http/http-message.ts'
-import {
-  bytesOf,
-  ownHeaders,
-  replaceResponse,
-  setHead,
-  setLength,
-} from '../../cache/http/response-capture.ts'
+import { replaceResponse } from '../../cache/http/response-capture.ts'
+import { hasEarlyReply } from '../early-reply.ts'
 import { webRequestOf } from '../node-middleware.ts'
-import { bodyBytesMax, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
+import { type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
+import { recordResponse } from './record-response.ts'
 
 /** Of Express or Fastify. */
 export interface ParsedRequest {
@@ -48,19 +44,20 @@ export function createNodeIdempotency<Native extends ParsedRequest = ParsedReque
       hasBody && (native.body === undefined || !raw.readableDidRead) ? undefined : { value: native.body }
     // Those set so far, as for CORS, are set anew for each request.
     const before = { ...reply.getHeaders() }
-    const handle = (): Promise<HttpResponse> => {
-      const recorded = record(response, before, stored.promise)
+    const isAnswered = (): boolean => hasEarlyReply(response) || response.writableEnded
+    const handle = (): Promise<HttpResponse | undefined> => {
+      const recorded = recordResponse(response, before, stored.promise)
       next()
-      return recorded
+      return recorded.then((answer) => (answer.status >= 400 && isTimedOut(native) ? undefined : answer))
     }
     const send = (instead: HttpResponse | undefined): void => {
       stored.resolve()
-      if (instead === undefined) return
+      if (instead === undefined || isAnswered()) return
       if ('hijack' in reply) reply.hijack()
       replaceResponse(response, { ...instead, headers: { ...before, ...instead.headers } })
     }
     requests
-      .answer({ ...request, native, body, handle })
+      .answer({ ...request, native, body, isAnswered, handle })
       .then(send)
       .catch(next)
   }
@@ -88,43 +85,8 @@ export function createNestIdempotency<Native extends ParsedRequest = ParsedReque
   }
 }
 
-/** Copies what the handler writes, even if the client has left. The end goes out once `stored` resolves. */
-function record(
-  response: ServerResponse,
-  before: OutgoingHttpHeaders,
-  stored: Promise<void>,
-): Promise<HttpResponse> {
-  const { writeHead, write, end } = response
-  const recorded = createDeferred<HttpResponse>()
-  const chunks: Uint8Array[] = []
-  let length = 0
-  let headers: HttpResponse['headers'] = {}
-  const copy = ([chunk, encoding]: readonly unknown[]): void => {
-    if (typeof chunk !== 'string' && !(chunk instanceof Uint8Array)) return
-    const bytes = bytesOf(chunk, encoding)
-    if (length <= bodyBytesMax) chunks.push(Buffer.from(bytes))
-    length += bytes.length
-  }
-  response.writeHead = (status: number, ...rest: unknown[]) => {
-    setHead(response, status, rest)
-    headers = ownHeaders(response.getHeaders(), before)
-    return writeHead.call(response, status)
-  }
-  response.write = (...given: unknown[]) => {
-    copy(given)
-    return Reflect.apply(write, response, given)
-  }
-  response.end = (...given: unknown[]) => {
-    copy(given)
-    if (!response.headersSent) {
-      setLength(response, length)
-      response.writeHead(response.statusCode)
-    }
-    recorded.resolve({ status: response.statusCode, headers, body: Buffer.concat(chunks) })
-    // Frameworks look at this to know that the handler has answered.
-    Object.defineProperty(response, 'writableEnded', { value: true, configurable: true })
-    stored.then(() => Reflect.apply(end, response, given)).catch((error: Error) => response.destroy(error))
-    return response
-  }
-  return recorded.promise
+/** Fastify's `handlerTimeout` or `connect-timeout` has answered, and the handler's own answer will be dropped. */
+function isTimedOut(request: object): boolean {
+  const { timedout, signal } = request as { readonly timedout?: boolean; readonly signal?: AbortSignal }
+  return timedout === true || signal?.reason?.code === 'FST_ERR_HANDLER_TIMEOUT'
 }

@@ -1,0 +1,47 @@
+// Hono's context holds one response, and drops the handler's once another is there.
+
+interface Context {
+  readonly res?: { readonly headers: Headers }
+  readonly finalized?: boolean
+  header(name: string, value?: string, options?: { append?: boolean }): void
+}
+
+const lateResponses = new WeakMap<object, () => Promise<Response> | undefined>()
+
+/** Gives the middleware before a deadline its own response. Code behind it (`isWithin`) goes on with the real one. */
+export function splitContext(context: Context, isWithin: () => boolean, handled: Promise<void>): void {
+  if (lateResponses.has(context)) return
+  const prototype = Object.getPrototypeOf(context) as object
+  const real = (): Response => Reflect.get(prototype, 'res', context)
+  const realHeader = context.header.bind(context)
+  let early = new Response(null, { headers: new Headers(context.res?.headers) })
+  const isFinalized = { real: context.finalized, early: false }
+  const side = () => (isWithin() ? 'real' : 'early')
+  Object.defineProperties(context, {
+    finalized: {
+      get: () => isFinalized[side()],
+      set(value: boolean) {
+        isFinalized[side()] = value
+      },
+    },
+    res: {
+      get: () => (isWithin() ? real() : early),
+      set(response: Response | undefined) {
+        if (isWithin()) Reflect.set(prototype, 'res', response, context)
+        else early = response ?? new Response()
+        isFinalized[side()] = true
+      },
+    },
+  })
+  context.header = (name, value, options) => {
+    if (isWithin()) realHeader(name, value, options)
+    else if (value === undefined) early.headers.delete(name)
+    else early.headers[options?.append === true ? 'append' : 'set'](name, value)
+  }
+  lateResponses.set(context, () => (isWithin() ? undefined : handled.then(real)))
+}
+
+/** The handler's own response, if the caller sees a deadline's reply in `context.res`. */
+export function lateResponseOf(context: object): Promise<Response> | undefined {
+  return lateResponses.get(context)?.()
+}

@@ -1,0 +1,130 @@
+import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { createDeferred } from '../../base/deferred.ts'
+import type { HttpResponse } from '../../cache/http/http-message.ts'
+import {
+  bytesOf,
+  ownHeaders,
+  replaceResponse,
+  setHead,
+  setLength,
+} from '../../cache/http/response-capture.ts'
+import { onEarlyReply } from '../early-reply.ts'
+import { detach } from '../node-middleware.ts'
+import { bodyFields, type WebReply } from '../visit.ts'
+import { bodyBytesMax } from './idempotent-requests.ts'
+
+type Writers = Pick<ServerResponse, 'writeHead' | 'write' | 'end'>
+
+/** Copies what the handler writes, even if the client has left or has its 504. The end goes out once `stored` resolves. */
+export function recordResponse(
+  response: ServerResponse,
+  before: OutgoingHttpHeaders,
+  stored: Promise<void>,
+): Promise<HttpResponse> {
+  let client = writersOf(response)
+  onEarlyReply(response, (reply) => {
+    // Fastify keeps its fields, as for CORS, apart from the response.
+    const earlier = Object.entries(before).filter(([name]) => !response.hasHeader(name))
+    for (const [name, value] of earlier) if (value !== undefined) response.setHeader(name, value)
+    client = divert(response, client, reply)
+  })
+  const recorded = createDeferred<HttpResponse>()
+  const chunks: Uint8Array[] = []
+  let length = 0
+  let headers: HttpResponse['headers'] = {}
+  const copy = ([chunk, encoding]: readonly unknown[]): void => {
+    if (typeof chunk !== 'string' && !(chunk instanceof Uint8Array)) return
+    const bytes = bytesOf(chunk, encoding)
+    if (length <= bodyBytesMax) chunks.push(Buffer.from(bytes))
+    length += bytes.length
+  }
+  response.writeHead = (status: number, ...rest: unknown[]) => {
+    setHead(response, status, rest)
+    headers = ownHeaders(response.getHeaders(), before)
+    return client.writeHead.call(response, status)
+  }
+  response.write = (...given: unknown[]) => {
+    copy(given)
+    if (!response.headersSent) response.writeHead(response.statusCode)
+    // A closed connection never drains, and a piped answer would wait for that.
+    return Reflect.apply(client.write, response, given) || response.destroyed
+  }
+  response.end = (...given: unknown[]) => {
+    copy(given)
+    if (!response.headersSent) {
+      setLength(response, length)
+      response.writeHead(response.statusCode)
+    }
+    recorded.resolve({ status: response.statusCode, headers, body: Buffer.concat(chunks) })
+    // Frameworks look at this to know that the handler has answered.
+    Object.defineProperty(response, 'writableEnded', { value: true, configurable: true })
+    stored
+      .then(() => Reflect.apply(client.end, response, given))
+      .catch((error: Error) => response.destroy(error))
+    return response
+  }
+  return recorded.promise
+}
+
+function writersOf({ writeHead, write, end }: Writers): Writers {
+  return { writeHead, write, end }
+}
+
+/** Sends `reply` past the recorder. The handler keeps a response that looks unsent. Returns writers that go nowhere. */
+function divert(response: ServerResponse, client: Writers, reply: WebReply): Writers {
+  const { statusCode } = response
+  const [recorder, fields] = [writersOf(response), fieldMethods(response, response.getHeaders())]
+  const emit = response.emit.bind(response)
+  const mark = (name: 'headersSent' | 'writableEnded', value: boolean) =>
+    Object.defineProperty(response, name, { value, configurable: true })
+  const discard = (...given: unknown[]): ServerResponse => {
+    const callback = given.at(-1)
+    if (typeof callback === 'function') queueMicrotask(callback as () => void)
+    return response
+  }
+  for (const name of bodyFields) response.removeHeader(name)
+  replaceResponse(Object.assign(response, client), reply)
+  detach(response)
+  mark('writableEnded', false)
+  Object.assign(response, recorder, fields, { statusCode })
+  // Logs and traces see the status that the client got.
+  response.emit = (event: string, ...given: unknown[]) => {
+    if (event !== 'finish' && event !== 'close') return emit(event, ...given)
+    const own = response.statusCode
+    response.statusCode = reply.status
+    try {
+      return emit(event, ...given)
+    } finally {
+      response.statusCode = own
+    }
+  }
+  return {
+    writeHead: () => mark('headersSent', true),
+    write: (...given: unknown[]) => Boolean(discard(...given)),
+    end: discard,
+  }
+}
+
+/** The header methods of a response, on a copy of its fields. */
+function fieldMethods(response: ServerResponse, initial: OutgoingHttpHeaders) {
+  const fields = new Map(Object.entries(initial))
+  const getHeader = (name: string) => fields.get(name.toLowerCase())
+  const setHeader = (name: string, value: OutgoingHttpHeader): ServerResponse => {
+    fields.set(name.toLowerCase(), value)
+    return response
+  }
+  return {
+    getHeader,
+    setHeader,
+    getHeaders: () => Object.fromEntries(fields),
+    getHeaderNames: () => [...fields.keys()],
+    hasHeader: (name: string) => fields.has(name.toLowerCase()),
+    removeHeader: (name: string) => fields.delete(name.toLowerCase()),
+    appendHeader: (name: string, value: string | string[]) =>
+      setHeader(name, [getHeader(name) ?? [], value].flat().map(String)),
+    setHeaders(all: Iterable<[string, OutgoingHttpHeader]>): ServerResponse {
+      for (const [name, value] of all) setHeader(name, value)
+      return response
+    },
+  }
+}
