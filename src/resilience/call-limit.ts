@@ -30,12 +30,13 @@ export class CallLimit {
     }
   }
 
-  /** Answers at once: 0 if the call was taken, else the milliseconds to wait. A shared limit refuses while it fetches its next portion. */
+  /** Answers at once: 0 if the call was taken, else the milliseconds to wait. A shared limit refuses until it has read the key once, and then runs up to `aloneShare` ahead of the store. */
   tryTake(key?: string): number {
     const nowMs = this.#world.clock.monotonicMs()
     const tokens = this.#limit.of(key)
     const waitMs = tokens.take(nowMs)
-    if (waitMs > 0) void tokens.ask?.(nowMs)
+    if (waitMs === 0 || tokens.borrow?.(nowMs) === true) return 0
+    void tokens.ask?.(nowMs)
     return waitMs
   }
 }

@@ -32,6 +32,8 @@ export interface RateLimit {
   left(nowMs: number): number
   /** Where more is to be had than {@link take} knows of. Never rejects. `undefined`: not now. */
   ask?(nowMs: number): Promise<void> | undefined
+  /** For a caller that cannot wait for {@link ask}. True: taken. */
+  borrow?(nowMs: number): boolean
 }
 
 /** The limits of a policy: one for all calls without a key, and one for each key. */

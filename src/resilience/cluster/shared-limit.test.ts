@@ -138,3 +138,66 @@ test('sharing asks for a service, a token bucket and a second', () =>
     expect(refused({ calls: 1, shared: true, every: '10ms' })).toThrow(/limit.every/)
     expect(refused({ calls: 1, shared: true, aloneShare: 2 })).toThrow(/limit.aloneShare/)
   }))
+
+const limitOf = (app: App, calls: number, every: string, aloneShare?: number) =>
+  new ResilienceService(app).limit('api', { calls, every, shared: true, aloneShare })
+
+test.each([
+  { calls: 60, every: '1h', instances: 1, burst: 10, rounds: 6, pauseMs: 2_300 },
+  { calls: 60, every: '1h', instances: 3, burst: 10, rounds: 6, pauseMs: 2_300 },
+  { calls: 5, every: '15m', instances: 2, burst: 1, rounds: 5, pauseMs: 2_300 },
+  { calls: 3, every: '3s', instances: 8, burst: 1, rounds: 8, pauseMs: 1_500 },
+  { calls: 3, every: '3s', instances: 4, burst: 3, rounds: 8, pauseMs: 3_100 },
+  { calls: 50, every: '1s', instances: 1, burst: 25, rounds: 20, pauseMs: 500 },
+  { calls: 50, every: '1s', instances: 5, burst: 4, rounds: 100, pauseMs: 90 },
+])('a caller within $calls in $every passes: bursts of $burst at $instances instances', (given) =>
+  simulate(async (app) => {
+    const limits = Array.from({ length: given.instances }, () => limitOf(app, given.calls, given.every))
+    await app.store.range({ key: 'none' })
+    for (let round = 0; round < given.rounds; round++) {
+      for (let call = 0; call < given.burst; call++)
+        expect(await limits[round % limits.length]?.take('ada')).toMatchObject({ waitMs: 0 })
+      await sleep(app.world, given.pauseMs)
+    }
+  }),
+)
+
+test.each([
+  [10, '1h', 10],
+  [100, '1s', 12],
+])('of twelve instances that race for %d in %s, %d pass', (calls, every, passed) =>
+  simulate(async (app) => {
+    await app.store.range({ key: 'none' })
+    const taken = await Promise.all(Array.from({ length: 12 }, () => limitOf(app, calls, every).take()))
+    expect(taken.filter(({ waitMs }) => waitMs === 0)).toHaveLength(passed)
+  }),
+)
+
+test('tryTake passes rare calls, and the store counts each', () =>
+  simulate(async (app) => {
+    await app.store.range({ key: 'none' })
+    const logins = limitOf(app, 5, '1h')
+    const passed = []
+    for (let i = 0; i < 8; i++) {
+      passed.push(logins.tryTake() === 0)
+      await sleep(app.world, 2_300)
+    }
+    expect(passed).toEqual([false, true, true, true, true, true, false, false])
+    expect((await limitOf(app, 5, '1h').take()).waitMs).toBeGreaterThan(0)
+  }))
+
+test.each([
+  [0.1, 6],
+  [0, 3],
+])('with aloneShare %d, new instances with wild clocks pass %d calls of 3 an hour', (aloneShare, most) =>
+  simulate(async (app, bed) => {
+    await app.store.range({ key: 'none' })
+    let passed = 0
+    for (let i = 0; i < 8; i++) {
+      const fresh = limitOf(app, 3, '1h', aloneShare)
+      while ((await fresh.take()).waitMs === 0) passed += 1
+      bed.process('app').clock.stepWall(i % 2 === 0 ? 86_400_000 : -86_400_000)
+    }
+    expect(passed).toBe(most)
+  }),
+)

@@ -1,3 +1,4 @@
+import { detached } from '../../base/async-context.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import type { Store } from '../../contracts/store.ts'
@@ -15,17 +16,20 @@ export interface SharedLimitParts {
 }
 
 export interface SharedLimitRules extends TokenBounds {
-  /** Of `calls`, while the store does not answer. */
+  /** Of `calls`, without an answer from the store. With 0, the limit trusts no wall clock either. */
   readonly aloneShare: number
 }
 
 /** A chunk is good for this share of `every`: that much more than the limit may pass. */
 export const chunkLifeShare = 0.2
-const chunkLifeMsMax = 2_000
+const paceMsMax = 2_000
+/** Of the calls in a row so far, this share is fetched ahead. So no more than that can go unused. */
+const aheadShare = 0.1
 const answerMsMax = 500
 const awayMs = 1_000
 const attemptsMax = 4
-/** Bounds how long an instance leaves the tokens to others, in halves of a chunk's life. */
+const attemptsInPlentyMax = 12
+/** Bounds how long an instance leaves the tokens to others, in halves of its pace. */
 const crowdMax = 20
 /** Records of limits that nobody uses leave the store after a while; by then the bucket is full. */
 const recordMsMin = 20_000
@@ -39,6 +43,16 @@ export class SharedLimit implements RateLimit {
   readonly #key: string
   readonly #recordMs: number
   readonly #lifeMs: number
+  /** A busy instance asks twice in this time. */
+  readonly #paceMs: number
+  readonly #calls: number
+  /** A low limit takes each call from the store: a token that one instance holds would be missed at another. */
+  readonly #isExact: boolean
+  readonly #maxOwed: number
+  /** Calls that {@link borrow} has let through, and the store has not counted yet. */
+  #owed = 0
+  /** Calls since a chunk last lapsed with tokens left. */
+  #streak = 0
   readonly #ledger: TokenLedger
   readonly #alone: TokenBucket | undefined
   #left = 0
@@ -51,6 +65,7 @@ export class SharedLimit implements RateLimit {
   /** The store is not asked before. */
   #pausedUntilMs = 0
   #isAway = false
+  #crowd = 1
 
   constructor(parts: SharedLimitParts, key: string, rules: SharedLimitRules) {
     const { calls, everyMs, aloneShare } = rules
@@ -58,7 +73,11 @@ export class SharedLimit implements RateLimit {
     this.#parts = parts
     this.#key = key
     this.#recordMs = Math.max(recordMsMin, 2 * everyMs)
-    this.#lifeMs = Math.min(chunkLifeMsMax, everyMs * chunkLifeShare)
+    this.#lifeMs = everyMs * chunkLifeShare
+    this.#paceMs = Math.min(paceMsMax, this.#lifeMs)
+    this.#calls = calls
+    this.#isExact = calls <= 1_000 && (calls * 1_000) / everyMs <= 10
+    this.#maxOwed = Math.ceil(calls * aloneShare)
     this.#ledger = new TokenLedger(rules, nowMs)
     this.#sinceMs = nowMs
     const callsAlone = calls * aloneShare
@@ -70,13 +89,26 @@ export class SharedLimit implements RateLimit {
     this.#asked += calls
     if (this.#left >= calls && nowMs < this.#leftUntilMs) {
       this.#left -= calls
+      this.#streak += calls
       return 0
     }
+    if (nowMs < this.#pausedUntilMs) this.#streak += calls
     if (this.#isAway && this.#alone !== undefined) {
       void this.ask(nowMs)
       return this.#alone.take(nowMs, calls)
     }
     return Math.max(1, this.#pausedUntilMs - nowMs)
+  }
+
+  /** Lets a call through ahead of the store's answer, if there was room at the last look. */
+  borrow(nowMs: number): boolean {
+    if (this.#isAway || nowMs < this.#pausedUntilMs || this.#ledger.modRevision === 0) return false
+    if (this.#owed >= Math.min(this.#maxOwed, this.#ledger.left(nowMs) + this.#left - this.#waiting))
+      return false
+    this.#owed += 1
+    this.#streak += 1
+    void this.#fetch()
+    return true
   }
 
   /** As far as this instance knows. */
@@ -88,9 +120,14 @@ export class SharedLimit implements RateLimit {
   ask(nowMs: number): Promise<void> | undefined {
     if (this.#asking === undefined && nowMs < this.#pausedUntilMs) return undefined
     this.#waiting += 1
-    this.#asking ??= this.#askInTime().finally(() => {
+    return this.#fetch()
+  }
+
+  #fetch(): Promise<void> {
+    this.#asking ??= detached(() => this.#askInTime()).finally(() => {
       this.#asking = undefined
       this.#waiting = 0
+      if (this.#owed > 0 && this.#parts.world.clock.monotonicMs() >= this.#pausedUntilMs) void this.#fetch()
     })
     return this.#asking
   }
@@ -115,13 +152,22 @@ export class SharedLimit implements RateLimit {
     const { clock } = this.#parts.world
     // Those who call in the same turn are counted.
     await Promise.resolve()
-    for (let attempt = 1; attempt <= attemptsMax; attempt++) {
+    if (this.#left > 0) this.#streak = 0
+    this.#ledger.giveBack(this.#left)
+    this.#left = 0
+    const endMs = clock.monotonicMs() + answerMsMax / 2
+    for (let attempt = 1; ; attempt++) {
       const nowMs = clock.monotonicMs()
+      // Losing a race is no reason to refuse calls while there is plenty for all.
+      const isPlenty = nowMs < endMs && this.#ledger.left(nowMs) >= this.#calls / 2
+      if (attempt > (isPlenty ? attemptsInPlentyMax : attemptsMax)) break
       const wanted = this.#wanted(nowMs)
-      const chunk = this.#ledger.take(wanted, nowMs)
+      const chunk = this.#ledger.take(wanted, nowMs, clock.wallMs())
       if (chunk === undefined) break
       if (!(await this.#write(chunk.record))) continue
-      this.#left = chunk.taken
+      const repaid = Math.min(this.#owed, chunk.taken)
+      this.#owed -= repaid
+      this.#left = chunk.taken - repaid
       this.#leftUntilMs = nowMs + this.#lifeMs
       // A store whose chunks arrive lapsed is of no more use than a silent one.
       this.#isAway = clock.monotonicMs() >= this.#leftUntilMs
@@ -137,16 +183,19 @@ export class SharedLimit implements RateLimit {
   #rest(): void {
     const { clock, random } = this.#parts.world
     const nowMs = clock.monotonicMs()
-    const crowd = Math.min(crowdMax, Math.max(1, this.#ledger.writesPerMs * this.#lifeMs))
-    const restMs = (this.#lifeMs / 2) * crowd * (0.5 + random.float())
+    // A burst of small chunks looks like a crowd, so the estimate grows in steps.
+    this.#crowd = Math.min(crowdMax, 4 * this.#crowd, Math.max(1, this.#ledger.writesPerMs * this.#paceMs))
+    const restMs = this.#isExact ? 0 : (this.#paceMs / 2) * this.#crowd * (0.5 + random.float())
     this.#pausedUntilMs = nowMs + Math.max(this.#ledger.waitMs(nowMs), restMs)
   }
 
-  /** Enough for half of a chunk's life at the present rate, and for all who wait. */
+  /** Enough for half of its pace at the present rate, and for all who wait. */
   #wanted(nowMs: number): number {
     const elapsedMs = Math.max(1, nowMs - this.#sinceMs)
-    const soon = Math.ceil((this.#asked * this.#lifeMs) / 2 / elapsedMs)
-    return Math.max(this.#waiting, Math.min(2 * this.#asked, soon))
+    const soon = Math.ceil((this.#asked * this.#paceMs) / 2 / elapsedMs)
+    const needed = Math.max(1, this.#waiting + this.#owed)
+    const ahead = this.#isExact ? 0 : Math.floor(this.#streak * aheadShare)
+    return Math.max(needed, Math.min(2 * this.#asked, soon, needed + ahead))
   }
 
   /** False when another was faster: the ledger knows now what it has left. */
@@ -166,7 +215,8 @@ export class SharedLimit implements RateLimit {
       )
       this.#isAway = false
       if (succeeded) this.#ledger.wrote(record, revision, world.clock.monotonicMs())
-      else if (replies[0]?.op === 'range') this.#ledger.see(replies[0].kvs[0], world.clock.monotonicMs())
+      else if (replies[0]?.op === 'range')
+        this.#ledger.see(replies[0].kvs[0], world.clock.monotonicMs(), this.#alone && world.clock.wallMs())
       return succeeded
     } catch (error) {
       if (!isAlthingError(error, 'lease-not-found')) throw error

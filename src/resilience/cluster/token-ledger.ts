@@ -8,6 +8,8 @@ export interface TokenRecord {
   readonly atMs: number
   /** How often its time has begun anew. */
   readonly fillings: number
+  /** Wall time up to which the refill is counted. It never goes back, so a clock that is ahead gains its lead only once. */
+  readonly wallMs?: number
 }
 
 export interface TokenBounds {
@@ -24,6 +26,8 @@ export interface TokenBounds {
  *
  * The record's time can lag, when a newcomer writes after a quiet spell. Another instance may make up for the lag later, but the bucket might have run over meanwhile. So half a
  * bucket is the most that is made up, and the time begins anew whenever the bucket is at least half full.
+ *
+ * An instance that has not seen this time begin cannot measure the record's age. Only then does it ask the wall clock, if it is given one.
  */
 export class TokenLedger {
   readonly #bounds: TokenBounds
@@ -32,6 +36,8 @@ export class TokenLedger {
   #modRevision = 0
   #seen = { version: 0, atMs: Number.NEGATIVE_INFINITY }
   #writesPerMs = 0
+  /** The record is this instance's last write. */
+  #isOwn = false
   /** The record's time, less the own clock: the most that was ever seen. */
   #aheadMs: number
 
@@ -55,10 +61,18 @@ export class TokenLedger {
   see(
     kv: Pick<KeyValue, 'value' | 'createRevision' | 'modRevision' | 'version'> | undefined,
     nowMs: number,
+    nowWallMs: number | undefined,
   ): void {
     const { calls, everyMs } = this.#bounds
-    const { tokens = calls, atMs = 0, fillings = 0 } = (kv && objectFromBytes<TokenRecord>(kv.value)) ?? {}
+    const {
+      tokens = calls,
+      atMs = 0,
+      fillings = 0,
+      wallMs,
+    } = (kv && objectFromBytes<TokenRecord>(kv.value)) ?? {}
     const aheadMs = atMs - nowMs
+    const wallAgeMs = wallMs === undefined || nowWallMs === undefined ? 0 : Math.max(0, nowWallMs - wallMs)
+    const ageMs = Math.min(wallAgeMs, everyMs, nowMs - this.#seen.atMs)
     const createRevision = kv?.createRevision ?? 0
     const version = kv?.version ?? 0
     if (nowMs > this.#seen.atMs) {
@@ -66,9 +80,10 @@ export class TokenLedger {
       this.#seen = { version, atMs: nowMs }
     }
     const isSameTime = createRevision === this.#createRevision && fillings === this.#record.fillings
-    const lagMs = isSameTime ? Math.max(0, this.#aheadMs - aheadMs) : 0
-    this.#aheadMs = aheadMs + Math.min(lagMs, everyMs / 2)
-    this.#record = { tokens, atMs, fillings }
+    const lagMs = Math.min(Math.max(0, this.#aheadMs - aheadMs), everyMs / 2)
+    this.#aheadMs = aheadMs + (isSameTime ? lagMs : ageMs)
+    this.#record = { tokens, atMs, fillings, wallMs }
+    this.#isOwn = false
     this.#createRevision = createRevision
     this.#modRevision = kv?.modRevision ?? 0
   }
@@ -77,20 +92,33 @@ export class TokenLedger {
   wrote(record: TokenRecord, revision: number, nowMs: number): void {
     if (record.fillings !== this.#record.fillings) this.#aheadMs = record.atMs - nowMs
     this.#record = record
+    this.#isOwn = true
     this.#modRevision = revision
     if (this.#createRevision === 0) this.#createRevision = revision
   }
 
+  /** Undoes a part of the last take. If another instance has written since, the next look drops these tokens. */
+  giveBack(tokens: number): void {
+    if (this.#isOwn) this.#record = { ...this.#record, tokens: this.#record.tokens + tokens }
+  }
+
   /** The record without up to `want` tokens, as it is to be written; `undefined` when there is not one. */
-  take(want: number, nowMs: number): { readonly taken: number; readonly record: TokenRecord } | undefined {
+  take(
+    want: number,
+    nowMs: number,
+    nowWallMs: number,
+  ): { readonly taken: number; readonly record: TokenRecord } | undefined {
     const { tokens, atMs, fillings } = this.#now(nowMs)
     const taken = Math.min(want, this.left(nowMs))
     if (taken < 1) return undefined
     const left = Math.max(0, tokens - taken)
+    const wallMs = Math.max(nowWallMs, (this.#record.wallMs ?? -Infinity) + atMs - this.#record.atMs)
     const isHigh = tokens >= this.#bounds.calls / 2
     return {
       taken,
-      record: isHigh ? { tokens: left, atMs: 0, fillings: fillings + 1 } : { tokens: left, atMs, fillings },
+      record: isHigh
+        ? { tokens: left, atMs: 0, fillings: fillings + 1, wallMs }
+        : { tokens: left, atMs, fillings, wallMs },
     }
   }
 
