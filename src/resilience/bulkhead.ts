@@ -55,8 +55,9 @@ export class Bulkhead {
     return () => this.#waiters.delete(waiter)
   }
 
-  leave(durationMs: number, isOverload: boolean): void {
-    this.limit.record(durationMs, this.#underWay, isOverload)
+  /** `durationMs` undefined: the caller cut the call short, so it says nothing about the dependency. */
+  leave(durationMs: number | undefined, isOverload: boolean): void {
+    if (durationMs !== undefined) this.limit.record(durationMs, this.#underWay, isOverload)
     this.#underWay -= 1
     if (this.#waiters.size === 0) return
     for (const waiter of this.#waiters) {

@@ -9,6 +9,7 @@ import { type CallScope, currentScope } from './call-scope.ts'
 import type { CallOutcome } from './circuit-breaker.ts'
 import type { Deciders } from './policy-rules.ts'
 import type { RateLimit } from './rate-limit.ts'
+import { isTimeUp } from './scope-headers.ts'
 
 export type Refuser = 'breaker' | 'limit' | 'bulkhead' | 'level' | 'operator'
 
@@ -47,6 +48,8 @@ export interface PolicyState {
 
 /** A breaker is never in this phase, so it ignores the attempt. */
 const noPhase = -1
+/** Under a policy without a time limit, a caller's deadline of this length counts: else no hang would ever be a failure. */
+const ampleMs = 5_000
 
 /**
  * One call under a policy. Each attempt takes four steps:
@@ -66,6 +69,8 @@ export class PolicyCall {
   /** Of the breaker, when it let the attempt through. */
   #phase = noPhase
   #startedMs = 0
+  /** The caller gives the attempt less time than the policy does. */
+  #isHurried = false
 
   constructor(policy: PolicyState, signal: AbortSignal | undefined, isOnce: boolean) {
     this.#policy = policy
@@ -193,12 +198,16 @@ export class PolicyCall {
   #attemptWithin<T>(work: Work<T>, context: AttemptContext): Promise<T> {
     const { name, world, counts } = this.#policy
     const timeoutMs = Math.min(this.#rules.timeoutMs, this.#leftMs())
+    const isBounded = Number.isFinite(Math.min(this.#rules.timeoutMs, this.#rules.deadlineMs))
+    this.#isHurried =
+      this.#endMs === this.#scope?.deadlineMs && timeoutMs < (isBounded ? this.#rules.timeoutMs : ampleMs)
     const hedgeMs = this.#isOnce ? Number.POSITIVE_INFINITY : this.#rules.hedgeMs
     return attemptWithin(world, work, context, { name, counts, timeoutMs, hedgeMs, signal: this.#signal })
   }
 
   #isGood(answer: unknown): boolean {
     const isBad = this.#policy.isBadAnswer?.(answer) === true
+    if (isBad && this.#isCutShort(undefined)) return this.#abandon()
     this.#leave(isBad ? 'failure' : 'success', isBad)
     if (isBad) this.#policy.counts.failures += 1
     return !isBad
@@ -206,9 +215,10 @@ export class PolicyCall {
 
   /** Whether the error speaks against the dependency. It does when the user's `isFailure` throws at it. */
   #isBlamed(error: unknown): boolean {
+    if (this.#isCutShort(error)) return this.#abandon()
     let isBlamed = true
     try {
-      isBlamed = !this.#hasLeft() && this.#policy.isFailure(error)
+      isBlamed = this.#policy.isFailure(error)
       return isBlamed
     } finally {
       if (isBlamed) {
@@ -217,6 +227,24 @@ export class PolicyCall {
       }
       this.#leave(isBlamed && !isRefusedBehind(error) ? 'failure' : undefined, isOverload(error))
     }
+  }
+
+  /** The caller has left, or its own time is up. */
+  #isCutShort(error: unknown): boolean {
+    if (this.#hasLeft() || (this.#isHurried && isTimeUp(this.#leftMs()))) return true
+    // The work may listen to the request's signal by itself.
+    const reason: unknown = this.#scope?.signal?.reason
+    return (
+      isAlthingError(reason, 'aborted') &&
+      (error === reason || (error as Error | undefined)?.cause === reason)
+    )
+  }
+
+  /** Ends an attempt that is neither good nor to blame. */
+  #abandon(): false {
+    this.#rules.bulkhead?.leave(undefined, false)
+    this.#rules.breaker?.withdraw(this.#phase)
+    return false
   }
 
   /** `outcome` undefined: the attempt says nothing about the dependency. */

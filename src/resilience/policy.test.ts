@@ -312,3 +312,24 @@ describe('refusals', () => {
     }),
   )
 })
+
+test.each([
+  [{ timeout: '2s' }, 100, 'closed'],
+  [{ deadline: '2s' }, 100, 'closed'],
+  [{}, 100, 'closed'],
+  [{ timeout: '2s' }, 3_000, 'open'],
+  [{ deadline: '2s' }, 3_000, 'open'],
+  [{}, 10_000, 'open'],
+])('under %o, callers who give up after %d ms leave the breaker %s', (rules, leftMs, state) =>
+  inVirtualTime(async (world) => {
+    const policy = new Policy(world, 'stock', { ...rules, breaker: {}, bulkhead: { calls: 'adaptive' } })
+    const burst = (ms: number) =>
+      Promise.allSettled(Array.from({ length: 20 }, () => policy.run(() => pause(world, ms))))
+    await withinScope({ deadlineMs: world.clock.monotonicMs() + leftMs, retriesLeft: 0 }, () => burst(60_000))
+    expect(policy.view.state).toBe(state)
+    // The adaptive limit has not shrunk either.
+    expect((await burst(300)).filter(({ status }) => status === 'fulfilled')).toHaveLength(
+      state === 'open' ? 0 : 20,
+    )
+  }),
+)

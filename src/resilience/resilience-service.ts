@@ -1,4 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
+import { detached } from '../base/async-context.ts'
 import { errorText } from '../base/error-text.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { Timer } from '../contracts/world.ts'
@@ -93,9 +94,11 @@ export class ResilienceService extends Service {
     const policy = new Policy(this.world, name, rules, judges, this.#sharing(name, registration))
     const watch = new PolicyWatch(this.world, policy)
     this.#policies.set(name, { policy, rules, watch, limit: rules.limit })
-    this.#reporter ??= this.#report()
-    this.#rules ??= this.#follow()
-    this.#applyAll()
+    detached(() => {
+      this.#reporter ??= this.#report()
+      this.#rules ??= this.#follow()
+      this.#applyAll()
+    })
     return policy
   }
 
@@ -121,10 +124,11 @@ export class ResilienceService extends Service {
   #sharing(name: string, registration: ReportedRegistration | undefined): Sharing {
     const { store, world, keeper } = this
     const fault = registration && new LoneFault(world, registration, this.closing)
-    const changed = (change: BreakerChange): void => {
-      if (fault !== undefined) fault.isAlone = change.isAlone
-      this.#changed(name, change)
-    }
+    const changed = (change: BreakerChange): void =>
+      detached(() => {
+        if (fault !== undefined) fault.isAlone = change.isAlone
+        this.#changed(name, change)
+      })
     return {
       limit: this.#createLimit(name),
       breaker: (breaker, rules) => {

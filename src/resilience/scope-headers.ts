@@ -26,6 +26,11 @@ export function headersOfScope(scope: CallScope, nowMs: number): Readonly<Record
   return headers
 }
 
+/** Whether a caller's time is up. The header is rounded down, and timers may fire a little early. */
+export function isTimeUp(leftMs: number): boolean {
+  return leftMs <= 5
+}
+
 function wholeIn(field: string | readonly string[] | undefined): number {
   return typeof field === 'string' && /^\d{1,10}$/.test(field) ? Number(field) : Number.POSITIVE_INFINITY
 }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
+import { detached } from '../../base/async-context.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import type { HttpAnswer, HttpClient } from '../../contracts/http-client.ts'
 import { refusal } from '../../contracts/errors.ts'
@@ -81,7 +82,7 @@ export class CallService extends Service {
       http: this.#http,
       policy,
       balancer: () => {
-        balancer ??= this.#discovery.balancer(service, balancing).catch((error: unknown) => {
+        balancer ??= detached(() => this.#discovery.balancer(service, balancing)).catch((error: unknown) => {
           balancer = undefined
           throw error
         })

@@ -72,6 +72,21 @@ describe('a client of a service', () => {
     await expect(orders.call('GET /orders/{id}', { params: { id: '..' } })).rejects.toThrow('params.id')
   })
 
+  test("a caller's short deadline ejects no instance", async () => {
+    for (const id of ['a', 'b']) await instance(id, () => {})
+    const orders = althing.calls.to('orders', { balancer: { policy: 'round-robin', failuresMax: 1 } })
+    const address = () => orders.run((at) => at.address)
+    await address()
+    const scope = { deadlineMs: althing.world.clock.monotonicMs() + 50, retriesLeft: 0 }
+    const hurried = withinScope(scope, () =>
+      orders.run(
+        ({ signal }) => new Promise((_, fail) => signal.addEventListener('abort', () => fail(signal.reason))),
+      ),
+    )
+    await expect(hurried).rejects.toMatchObject({ code: 'timeout' })
+    expect(new Set([await address(), await address(), await address()]).size).toBe(2)
+  })
+
   test('an instance that is gone costs no failed call, not even of a write', async () => {
     const gone = await instance('a', (_, response) => json(response, 'a'))
     await instance('b', (_, response) => json(response, 'b'))

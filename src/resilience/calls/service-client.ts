@@ -10,7 +10,7 @@ import type { CallContext } from '../attempt.ts'
 import { currentScope } from '../call-scope.ts'
 import { isFailure } from '../policy-call.ts'
 import type { Policy } from '../policy.ts'
-import { headersOfScope } from '../scope-headers.ts'
+import { headersOfScope, isTimeUp } from '../scope-headers.ts'
 import { answerError, FailedAnswer, failedAnswer, isFailingStatus } from './answer-errors.ts'
 import { bodyOf, fieldsOf, isRepeatable, pathOf } from './request-form.ts'
 import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
@@ -140,7 +140,8 @@ export class ServiceClient<Api extends object = ServiceApi> {
         picked.done()
         return result
       } catch (error) {
-        if (isFaultOfInstance(error, context.signal)) {
+        const callerLeftMs = (currentScope()?.deadlineMs ?? Infinity) - this.#parts.world.clock.monotonicMs()
+        if (!isTimeUp(callerLeftMs) && isFaultOfInstance(error, context.signal)) {
           tried.add(id)
           picked.failed(errorText(error), { isRefused: isRefused(error) })
         } else picked.done()

@@ -1,4 +1,5 @@
 import { withAnySignal } from '../../base/any-signal.ts'
+import { detached } from '../../base/async-context.ts'
 import { doubledMs } from '../../base/backoff.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import { jsonBytes } from '../../base/json-bytes.ts'
@@ -91,7 +92,7 @@ export class SharedBreaker implements BreakerListener {
     this.#decidedMs = this.#nowMs
     breaker.listener = this
     // The same instance must not speak with two voices.
-    this.#running = before.then(() => Promise.all([this.#follow(), this.#tell()]))
+    this.#running = detached(() => before.then(() => Promise.all([this.#follow(), this.#tell()])))
   }
 
   /** Takes back what was told. Idempotent. */
@@ -137,7 +138,7 @@ export class SharedBreaker implements BreakerListener {
   trialWanted(): void {
     if (this.#isTrying || this.#talk.isTried) return
     this.#isTrying = true
-    void this.#try()
+    void detached(() => this.#try())
   }
 
   get #nowMs(): number {
@@ -211,7 +212,8 @@ export class SharedBreaker implements BreakerListener {
     while (this.#wish !== undefined && !signal.aborted) {
       const wish: Wish = this.#wish
       const isOver =
-        wish.seen.modRevision !== this.#talk.decision.modRevision || (await this.#write(wish, signal))
+        wish.seen.modRevision !== this.#talk.decision.modRevision ||
+        (await detached(() => this.#write(wish, signal)))
       if (!isOver) await pause(world, retryMs, signal)
       else if (this.#wish === wish) this.#wish = undefined
     }

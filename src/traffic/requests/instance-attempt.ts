@@ -4,6 +4,7 @@ import type { Operation } from '../../contracts/tracing.ts'
 import type { Clock, Logger } from '../../contracts/world.ts'
 import type { ServiceInstance } from '../../coordination/discovery/discovery-types.ts'
 import type { OutcomeOfAttempt } from '../../coordination/discovery/outlier-ejection.ts'
+import { isTimeUp, limitsInHeaders } from '../../resilience/scope-headers.ts'
 import type { GatewayCounters } from '../gateway-metrics.ts'
 import type { GatewayPolicy, SettledAttempt } from '../balancing/gateway-policy.ts'
 import type { RouteAttempt } from './recent-routes.ts'
@@ -47,7 +48,11 @@ export class InstanceAttempt {
 
   answered(status: number, nowMs: number): void {
     endHttp(this.span, status)
-    this.record.durationMs = this.#settle('replied', nowMs)
+    // An instance that keeps to the client's own deadline has neither failed nor been fast.
+    const isCutShort =
+      status === 504 && isTimeUp(limitsInHeaders(this.#request.headers).leftMs - (nowMs - this.#sentMs))
+    this.record.durationMs = this.#settle('replied', nowMs, isCutShort)
+    if (isCutShort) return
     // With these, an instance says that it could not serve.
     if (status === 502 || status === 504) this.judge('failure', `status ${status}`, nowMs)
     else this.judge('success', '', nowMs)
@@ -84,8 +89,16 @@ export class InstanceAttempt {
   }
 
   /** Ends the wait for a reply, and returns its length. */
-  #settle(outcome: SettledAttempt['outcome'], nowMs = this.#context.clock.monotonicMs()): number {
-    const attempt = { sentMs: this.#sentMs, outcome, tellsLatency: hasSmallBody(this.#request) }
+  #settle(
+    outcome: SettledAttempt['outcome'],
+    nowMs = this.#context.clock.monotonicMs(),
+    isCutShort = false,
+  ): number {
+    const attempt = {
+      sentMs: this.#sentMs,
+      outcome,
+      tellsLatency: !isCutShort && hasSmallBody(this.#request),
+    }
     this.#context.policy.settled(this.instance.id, attempt, nowMs)
     return nowMs - this.#sentMs
   }
