@@ -1,3 +1,4 @@
+import { keyText } from '../base/key-text.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { wholeNumber } from '../coordination/names.ts'
 import { textHash } from '../base/text-hash.ts'
@@ -46,7 +47,7 @@ export class BloomFilter {
   }
 
   add(key: string): void {
-    this.#visit(key, (at, bit) => {
+    this.#visit(keyText(key), (at, bit) => {
       this.#bytes[at] = (this.#bytes[at] as number) | bit
       return true
     })
@@ -54,7 +55,9 @@ export class BloomFilter {
 
   /** False: the key was not added. True: it was, or the filter is wrong. */
   mayHave(key: string): boolean {
-    return this.#visit(key, (at, bit) => ((this.#bytes[at] as number) & bit) !== 0)
+    const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
+    // A filter that an older release saved holds every number as the empty text.
+    return this.#visit(keyText(key), isSet) || (typeof key !== 'string' && this.#visit('', isSet))
   }
 
   /**

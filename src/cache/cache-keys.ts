@@ -63,6 +63,7 @@ export function keyOfArguments(...given: readonly unknown[]): string {
   return JSON.stringify(given, (_, value: unknown) => {
     if (typeof value === 'bigint' || value instanceof RegExp)
       return { [value.constructor.name]: String(value) }
+    if (typeof value === 'number' && !Number.isFinite(value)) return { Number: String(value) }
     const hasEntries = value instanceof Map || value instanceof Set || value instanceof URLSearchParams
     return hasEntries ? { [value.constructor.name]: [...value] } : value
   })

@@ -1,4 +1,5 @@
 import xxhash from 'xxhash-wasm'
+import { keyText } from '../../base/key-text.ts'
 import type { ChordId } from './types.ts'
 
 /** m of the paper. With 52 bits identifiers are exact as JavaScript numbers; a million nodes collide once in ten thousand rings. */
@@ -34,5 +35,5 @@ export type ChordHash = (text: string) => ChordId
  */
 export async function createChordHash(): Promise<ChordHash> {
   const { h64 } = await xxhash()
-  return (text) => Number(h64(text) >> 12n)
+  return (text) => Number(h64(keyText(text)) >> 12n)
 }

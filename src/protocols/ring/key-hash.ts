@@ -1,3 +1,4 @@
+import { keyText } from '../../base/key-text.ts'
 import { lateModule } from '../../base/late-module.ts'
 
 /** A text to an integer in 0..2^32-1, the same in every process and version. */
@@ -19,7 +20,8 @@ const shortCharsMax = 96
  */
 export async function createKeyHash(): Promise<KeyHash> {
   const { h32 } = await lateModule(async () => (await import('xxhash-wasm')).default())
-  return (text) => {
+  return (key) => {
+    const text = keyText(key)
     if (text.length > shortCharsMax) return h32(text)
     const hash = shortHash(text)
     return hash < 0 ? h32(text) : hash
