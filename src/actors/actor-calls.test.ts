@@ -65,6 +65,7 @@ describe('bad input', () => {
         assign: (self) => Object.assign(self.state, { count: 1 }),
         nan: (self) => self.set('count', Number.NaN),
         map: (self) => self.set('notes', new Map() as never),
+        frozen: (self) => self.set('notes', Object.freeze([new Map()]) as never),
         hole: (self) => self.set('notes', [undefined] as never),
         circle: (self) => self.set('notes', circle as never),
         part: (self) => self.set('other' as never, 1 as never),

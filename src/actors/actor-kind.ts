@@ -75,7 +75,10 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
     const isJson =
       typeof value === 'number'
         ? Number.isFinite(value)
-        : typeof value === 'string' || typeof value === 'boolean' || value === undefined
+        : typeof value === 'string' ||
+          typeof value === 'boolean' ||
+          typeof value === 'bigint' ||
+          value === undefined
     if (isJson) return value
     throw invalidArgument(
       `a value in ${field}`,

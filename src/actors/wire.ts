@@ -9,13 +9,9 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
 import { errorText } from '../base/error-text.ts'
-import {
-  type ErrorJson,
-  errorFromJson,
-  invalidArgument,
-  isAlthingError,
-  refusal,
-} from '../contracts/errors.ts'
+import { parseExactJson } from '../base/exact-json.ts'
+import { type ErrorJson, errorFromJson, isAlthingError, refusal } from '../contracts/errors.ts'
+import { valueJson, resultJson } from '../contracts/values.ts'
 import type { Connection, Timers } from '../contracts/world.ts'
 import { actorLimits } from './actor-parts.ts'
 
@@ -107,7 +103,9 @@ export class Channel {
         : cipher.open(this.#key, nonceOf(1 - this.#side, this.#heardCount++), frame, nothing)
     if (plain === undefined) return undefined
     try {
-      const list: unknown = JSON.parse(Buffer.from(plain.buffer, plain.byteOffset, plain.length).toString())
+      const list: unknown = parseExactJson(
+        Buffer.from(plain.buffer, plain.byteOffset, plain.length).toString(),
+      )
       return Array.isArray(list) && list.every(Array.isArray) ? list : undefined
     } catch {
       return undefined
@@ -123,14 +121,8 @@ function nonceOf(side: number, count: number): Uint8Array {
 }
 
 /** Empty for `undefined`. Throws `invalid-argument` or `too-large`. */
-export function messageJson(field: string, value: unknown): string {
-  let json: string | undefined
-  try {
-    json = JSON.stringify(value)
-  } catch (error) {
-    throw invalidArgument(field, errorText(error), 'JSON')
-  }
-  if (json === undefined) return ''
+export function messageJson(field: 'input' | 'the result' | 'error', value: unknown): string {
+  const json = field === 'input' ? valueJson(field, value) : resultJson(field, value)
   if (json.length <= actorLimits.messageCharsMax) return json
   throw refusal(
     'too-large',

@@ -1,5 +1,7 @@
+import { parseExactJson } from '../base/exact-json.ts'
 import { refusal } from '../contracts/errors.ts'
 import { type Compare, limitsOf, type Operation, type Store } from '../contracts/store.ts'
+import { resultJson } from '../contracts/values.ts'
 import { deleteKey, isAbsent, isPresent, putJson, writtenAt } from '../coordination/key-operations.ts'
 import { keySegment } from '../coordination/names.ts'
 import { dataText } from '../messaging/message.ts'
@@ -70,7 +72,10 @@ export class JobWriter {
     { name, data = {}, opts, parent, hasChildren, scheduler }: NewJob,
     given: { readonly id: string | undefined; readonly header: Partial<BullHeader> },
   ): Promise<JobEntry> {
-    const { id, then } = await this.#core.writes(data, coreOptions(opts))
+    // BullMQ takes whatever JSON.stringify takes, also a Map or NaN.
+    const text = resultJson('data', data)
+    const sent = /null|\{\}/.test(text) ? parseExactJson(text) : data
+    const { id, then } = await this.#core.writes(sent, coreOptions(opts))
     const [written] = then as readonly [Extract<Operation, { op: 'put' }>]
     const header = {
       ...headerOf<BullHeader>(written.value),
@@ -176,7 +181,7 @@ export class JobWriter {
     for (;;) {
       const [kv] = (await this.#store.range({ key })).kvs
       if (kv === undefined) throw new Error(`Missing key for job ${jobId}. updateData`)
-      const value = encodeRecord(headerOf(kv.value), dataText(data))
+      const value = encodeRecord(headerOf(kv.value), resultJson('data', data))
       const compare = [writtenAt(key, kv.modRevision)]
       if ((await this.#store.txn({ compare, then: [{ op: 'put', key, value }] })).succeeded) return
     }

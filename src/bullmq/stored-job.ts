@@ -1,3 +1,4 @@
+import { exactJson } from '../base/exact-json.ts'
 import type { KeyValue } from '../contracts/store.ts'
 import { nameOfSegment } from '../coordination/names.ts'
 import {
@@ -124,7 +125,7 @@ export function completedJob(ended: KeyValue): StoredJob {
 
 export function encodeCompleted(job: StoredJob): Uint8Array {
   const { data, id: _id, state: _state, ...header } = job
-  return encodeRecord(header satisfies EndedHeader, JSON.stringify(data) ?? '')
+  return encodeRecord(header satisfies EndedHeader, exactJson(data))
 }
 
 function idOf({ key }: Written): string {

@@ -1,4 +1,5 @@
 import type { Duration } from '../base/duration.ts'
+import type { WriteOptions } from '../contracts/store.ts'
 
 /** What a load or a save gets besides the key. */
 export interface SourceContext {
@@ -74,6 +75,8 @@ export interface GetOptions {
 
 export interface SetOptions extends KeepOptions, GetOptions {}
 
+type Fenced = Pick<WriteOptions, 'fence'>
+
 export interface WarmOptions extends GetOptions {
   /** Loads at a time. Default 10. */
   readonly concurrency?: number
@@ -125,12 +128,12 @@ export interface Cache<Value> extends AsyncDisposable {
     options?: SetOptions,
   ): Promise<Value | Loaded>
   /** Writes to the source, if the cache has a `save`, and to the cache. */
-  set(key: string, value: Value, options?: SetOptions): Promise<void>
+  set(key: string, value: Value, options?: SetOptions & Fenced): Promise<void>
   /** False when it was not in the cache. A load under way is kept out. */
-  delete(key: string, options?: GetOptions): Promise<boolean>
+  delete(key: string, options?: GetOptions & Fenced): Promise<boolean>
   /** Deletes all values with this tag. Returns their number. */
-  invalidateTag(tag: string, options?: GetOptions): Promise<number>
-  clear(options?: GetOptions): Promise<void>
+  invalidateTag(tag: string, options?: GetOptions & Fenced): Promise<number>
+  clear(options?: GetOptions & Fenced): Promise<void>
   /** Loads those that are not there. Rejects with the first error of a load, once the others have ended. */
   warm(keys: Iterable<string>, options?: WarmOptions): Promise<void>
   /** The same function, called only for arguments whose result is not in the cache. */

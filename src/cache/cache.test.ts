@@ -338,7 +338,7 @@ test('refuses bad input by its name', () =>
     expect(() => caches.open('users', { behind: true })).toThrow('save')
     const users = caches.open<unknown>('users')
     await expect(users.get('')).rejects.toMatchObject(bad)
-    await expect(users.set('ada', new Date(0))).rejects.toMatchObject(bad)
+    await expect(users.set('ada', Number.NaN)).rejects.toMatchObject(bad)
     await expect(users.set('ada', ada, { tags: [''] })).rejects.toMatchObject(bad)
     await expect(users.getOrLoad('ada', () => new Map())).rejects.toMatchObject(bad)
     await expect(users.warm(['ada'])).rejects.toMatchObject(bad)

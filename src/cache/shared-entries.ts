@@ -1,4 +1,5 @@
-import type { CallOptions, Compare, LeaseId, Operation, Store } from '../contracts/store.ts'
+import { writeTxn } from '../contracts/fenced-txn.ts'
+import type { WriteOptions, Compare, LeaseId, Operation, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { writtenAt } from '../coordination/key-operations.ts'
 import type { KeptLease } from '../coordination/leases/kept-lease.ts'
@@ -47,10 +48,11 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   }
 
   /** To load the value: if the entry is still as it was seen (0: there was none) and nobody else is at it. */
-  async claimLoad(key: string, seen: number, call?: CallOptions): Promise<KeyClaim | Reading<Value>> {
+  async claimLoad(key: string, seen: number, call?: WriteOptions): Promise<KeyClaim | Reading<Value>> {
     const [entry, load] = [this.keys.entry(key), this.keys.load(key)]
     return await this.#onLease(call, async (lease) => {
-      const { succeeded, revision, replies } = await this.#parts.store.txn(
+      const { succeeded, revision, replies } = await writeTxn(
+        this.#parts.store,
         {
           compare: [writtenAt(entry, seen), writtenAt(load, 0)],
           then: [{ op: 'put', key: load, value: bytesFromText('load'), lease: lease.id }],
@@ -68,11 +70,12 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   }
 
   /** To write the value to its source: deletes the entry, and keeps loads out. `undefined` while another writes. */
-  async claimWrite(key: string, call?: CallOptions): Promise<KeyClaim | undefined> {
+  async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
     const load = this.keys.load(key)
     return await this.#onLease(call, async (lease) => {
       for (let seen = 0; ; ) {
-        const { succeeded, revision, replies } = await this.#parts.store.txn(
+        const { succeeded, revision, replies } = await writeTxn(
+          this.#parts.store,
           {
             compare: [writtenAt(load, seen)],
             then: [
@@ -108,9 +111,14 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
 
   /**
    * Returns the revision at which it was written; `undefined` when the claim was lost: nothing is written then. Without a claim it is written in any case, and outdates loads under way. Rejects
-   * with `invalid-argument` for what JSON would change. Ends the claim.
+   * with `invalid-argument` for what JSON would lose. Ends the claim.
    */
-  async put(key: string, entry: NewEntry, claim?: KeyClaim, call?: CallOptions): Promise<number | undefined> {
+  async put(
+    key: string,
+    entry: NewEntry,
+    claim?: KeyClaim,
+    call?: WriteOptions,
+  ): Promise<number | undefined> {
     try {
       const compare = claim === undefined ? [] : [writtenAt(this.keys.load(key), claim.token)]
       const written = await this.#put(key, entry, compare, call)
@@ -123,10 +131,10 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   }
 
   /** Together with the job that is to write it to the source. */
-  async putPending(key: string, entry: NewEntry, job: JobWrites, call?: CallOptions): Promise<number> {
+  async putPending(key: string, entry: NewEntry, job: JobWrites, call?: WriteOptions): Promise<number> {
     const then = this.#writes(key, { ...entry, ttlMs: pendingMs }, 0, job.id)
     const request = { compare: job.compare, then: [...then, ...job.then] }
-    return (await this.#parts.store.txn(request, call)).revision
+    return (await writeTxn(this.#parts.store, request, call)).revision
   }
 
   /** The job has written it: the entry ends as others do. One that is older than what the source has now is deleted. */
@@ -146,17 +154,17 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     key: string,
     entry: NewEntry,
     compare: readonly Compare[],
-    call?: CallOptions,
+    call?: WriteOptions,
   ): Promise<number | undefined> {
     const { ttlMs, extraMs, tags } = entry
     return await this.#parts.leases.write(ttlMs + extraMs, 1 + tags.length, async (lease) => {
       const then = this.#writes(key, entry, lease)
-      const { succeeded, revision } = await this.#parts.store.txn({ compare, then }, call)
+      const { succeeded, revision } = await writeTxn(this.#parts.store, { compare, then }, call)
       return succeeded ? revision : undefined
     })
   }
 
-  /** Throws `invalid-argument` for what JSON would change. */
+  /** Throws `invalid-argument` for what JSON would lose. */
   #writes(key: string, { value, ttlMs, tags }: NewEntry, lease: LeaseId, job?: string): readonly Operation[] {
     const stored: StoredEntry = { value, writtenAtMs: this.#parts.world.clock.wallMs(), ttlMs, job }
     const then: Operation[] = [
@@ -171,7 +179,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
 
   /** A lease for a claim, given back unless the claim is made. */
   async #onLease<Result>(
-    call: CallOptions | undefined,
+    call: WriteOptions | undefined,
     claim: (lease: KeptLease) => Promise<Result>,
   ): Promise<Result> {
     const lease = await this.#parts.keeper.keep(this.#parts.claimTtlMs, call)

@@ -1,5 +1,6 @@
 import { type KeySpan, textFromBytes } from '../base/bytes.ts'
-import type { CallOptions, KeyValue, Operation, Store } from '../contracts/store.ts'
+import { writeTxn } from '../contracts/fenced-txn.ts'
+import type { CallOptions, KeyValue, Operation, Store, WriteOptions } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { deleteKey, putJson } from '../coordination/key-operations.ts'
 import { jsonCodec } from '../store/codecs.ts'
@@ -55,19 +56,19 @@ export class StoredEntries<Value> {
 
   async delete(
     key: string,
-    call?: CallOptions,
+    call?: WriteOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }> {
     const then = [
       deleteKey(this.keys.entry(key)),
       deleteKey(this.keys.load(key)),
       this.changed({ keys: [key] }),
     ]
-    const { revision, replies } = await this.#store.txn({ then }, call)
+    const { revision, replies } = await writeTxn(this.#store, { then }, call)
     return { revision, deleted: deletedBy(replies[0]) }
   }
 
   /** Returns how many entries were deleted. */
-  async deleteTagged(tag: string, call?: CallOptions): Promise<number> {
+  async deleteTagged(tag: string, call?: WriteOptions): Promise<number> {
     const range = this.keys.tag(tag)
     await this.#outdateLoads(call)
     for (let deleted = 0; ; ) {
@@ -77,34 +78,34 @@ export class StoredEntries<Value> {
       const then: Operation[] = keys.map((key) => ({ op: 'delete', key: this.keys.entry(key) }))
       for (const { key } of kvs) then.push({ op: 'delete', key })
       then.push(this.changed({ keys }))
-      const { replies } = await this.#store.txn({ then }, call)
+      const { replies } = await writeTxn(this.#store, { then }, call)
       for (const reply of replies.slice(0, keys.length)) deleted += deletedBy(reply)
       if (!more) return deleted
     }
   }
 
   /** Returns how many entries were deleted. */
-  async clear(call?: CallOptions): Promise<number> {
+  async clear(call?: WriteOptions): Promise<number> {
     await this.#outdateLoads(call)
     const deleted = await this.#deleteAll(this.keys.entries, call)
     await this.#deleteAll(this.keys.tags, call)
-    await this.#store.txn({ then: [this.changed({ all: true })] }, call)
+    await writeTxn(this.#store, { then: [this.changed({ all: true })] }, call)
     return deleted
   }
 
   /** What was loaded from here on is as new as the call. */
-  async #outdateLoads(call?: CallOptions): Promise<void> {
+  async #outdateLoads(call?: WriteOptions): Promise<void> {
     const then: Operation[] = [{ op: 'delete', ...this.keys.loads }, this.changed({ loads: true })]
-    await this.#store.txn({ then }, call)
+    await writeTxn(this.#store, { then }, call)
   }
 
-  async #deleteAll({ key, end }: KeySpan, call?: CallOptions): Promise<number> {
+  async #deleteAll({ key, end }: KeySpan, call?: WriteOptions): Promise<number> {
     for (let deleted = 0; ; ) {
       const store = this.#store
       const { kvs, more } = await store.range({ key, end, limit: keysPerStep, keysOnly: true }, call)
       const last = kvs.at(-1)
       if (last === undefined) return deleted
-      await store.txn({ then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
+      await writeTxn(store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
       deleted += kvs.length
       if (!more) return deleted
     }

@@ -1,4 +1,4 @@
-import type { CallOptions } from '../contracts/store.ts'
+import type { WriteOptions } from '../contracts/store.ts'
 import type { Queue } from '../messaging/queues/queue.ts'
 import type { QueueService } from '../messaging/queues/queue-service.ts'
 import type { JobWorker } from '../messaging/queues/worker.ts'
@@ -45,7 +45,7 @@ export class WriteBehind<Value> {
   }
 
   /** Returns the revision at which entry and job were stored. */
-  async put(key: string, entry: NewEntry, call: CallOptions): Promise<number> {
+  async put(key: string, entry: NewEntry, call: WriteOptions): Promise<number> {
     const job = await this.#queue.writes(
       { key, entry },
       { key: encodeURIComponent(key).slice(0, jobKeyCharsMax) },

@@ -112,7 +112,7 @@ function run(operation: Operation, input: Values, options: TargetOptions): Promi
   return withDesk(options, async (desk) => {
     const answer = await operation.run(desk, input, {})
     const text = operation.show?.(answer, input, desk.world.clock.wallMs())
-    await print(options.json, answer, text ?? `${visibleJson(JSON.stringify(answer, undefined, 2))}\n`)
+    await print(options.json, answer, text ?? `${visibleJson(indented(answer))}\n`)
   })
 }
 
@@ -146,4 +146,8 @@ function placeholderOf(schema: z.ZodType): string {
 /** `runNow` as `run-now`. */
 function dashed(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+}
+
+function indented(answer: unknown): string {
+  return JSON.stringify(answer, (_, part: unknown) => (typeof part === 'bigint' ? String(part) : part), 2)
 }

@@ -1,8 +1,9 @@
+import { exactJson } from '../base/exact-json.ts'
 import { visibleJson } from '../base/visible-text.ts'
 
 /** Writes a result: `json` as one line of JSON when that was asked for, else `text`. Waits while the reader is slow. */
 export async function print(asJson: boolean | undefined, json: unknown, text: string): Promise<void> {
-  const out = asJson === true ? `${visibleJson(JSON.stringify(json))}\n` : text
+  const out = asJson === true ? `${visibleJson(exactJson(json, 'store'))}\n` : text
   if (out !== '') await write(out)
 }
 

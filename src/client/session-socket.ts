@@ -1,4 +1,5 @@
 import { backoffMs } from '../base/backoff.ts'
+import { parseExactJson } from '../base/exact-json.ts'
 import { invalidArgument, refusal } from '../contracts/errors.ts'
 import type { Timer } from '../contracts/world.ts'
 import { KeptMessages } from '../traffic/sessions/kept-messages.ts'
@@ -222,7 +223,7 @@ export class SessionSocket extends EventTarget {
 
   #opened({ session, isNew, received, spreadMs, quietMs }: OpenedFrame): void {
     const isRestart = isNew && this.#session !== undefined
-    const lost = isRestart ? this.#kept.all.map((text) => JSON.parse(text) as unknown) : []
+    const lost = isRestart ? this.#kept.all.map((text) => parseExactJson(text)) : []
     if (isRestart) {
       this.#kept = new KeptMessages(unreceivedMax)
       this.#received = 0

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { exactJson } from '../base/exact-json.ts'
 import { textLines } from '../base/text-lines.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { guarantees } from '../coordination/guarantees.ts'
@@ -86,7 +87,7 @@ export const operations = {
     input: { id },
     answer: z.object({ result: z.unknown() }),
     run: async (compute, given, call) => ({ result: (await compute.result(given.id, call)) ?? null }),
-    show: ({ result }) => textLines([JSON.stringify(result)]),
+    show: ({ result }) => textLines([exactJson(result, 'store')]),
   }),
   why: read({
     http: 'GET /compute/tasks/{id}',

@@ -11,12 +11,22 @@ export function assertKnownOptions(options: object, known: readonly string[]): v
   if (field !== undefined) throw refusal('invalid-argument', textOf(field, known), { field })
 }
 
-/** For calls that were released without this check: programs that pass more keep working. Warns once of each name. */
+/** For calls that were released without this check: programs that pass more keep working. Warns once of each name, but refuses a `fence`. */
 export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
   const field = typeof options === 'object' ? unknownIn(options, known) : `a bare ${typeof options}`
-  if (field === undefined || warned.has(field) || warned.size >= warningsMax) return
-  warned.add(field)
-  process.emitWarning(textOf(field, known), { type: 'AlthingWarning', code: 'ALTHING_UNKNOWN_OPTION' })
+  if (field === undefined) return
+  // Its caller would believe that the write is safe.
+  if (!known.includes('fence') && (options as { fence?: unknown }).fence !== undefined)
+    throw refusal('invalid-argument', textOf('fence', known), { field: 'fence' })
+  warnOnce('ALTHING_UNKNOWN_OPTION', field, textOf(field, known))
+}
+
+/** A process warning, once for each code and subject. */
+export function warnOnce(code: string, subject: string, text: string): void {
+  const id = `${code} ${subject}`
+  if (warned.has(id) || warned.size >= warningsMax) return
+  warned.add(id)
+  globalThis.process?.emitWarning(text, { type: 'AlthingWarning', code })
 }
 
 function unknownIn(options: object, known: readonly string[]): string | undefined {

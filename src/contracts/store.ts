@@ -22,7 +22,7 @@ export interface Store {
    * Compares, then applies one of two lists of operations, atomically and at one revision. Linearizable. A transaction without `put` and `delete` is a read of any
    * node, and may be asked to be `serializable` as such (`invalid-argument` for another).
    */
-  txn(request: TxnRequest, options?: ReadOptions): Promise<TxnReply>
+  txn(request: TxnRequest, options?: ReadOptions & WriteOptions): Promise<TxnReply>
   /** Grants a lease of `ttlMs` (bounds: {@link storeLimits}). */
   grantLease(request: GrantLeaseRequest, options?: CallOptions): Promise<LeaseGrant>
   /** Starts the lease's time anew. `lease-not-found` when it has expired. The time counts from some moment between call and reply. */
@@ -136,6 +136,20 @@ export type LeaseId = number
 export interface CallOptions {
   readonly signal?: AbortSignal
   readonly timeoutMs?: number
+}
+
+/**
+ * An exclusive right as the store sees it: the right is held exactly as long as `key` exists with create revision `token`. A token
+ * only grows from one holder to the next, so a resource outside the store refuses whatever is smaller than the largest it has seen.
+ */
+export interface Fence {
+  readonly key: ByteString
+  readonly token: number
+}
+
+export interface WriteOptions extends CallOptions {
+  /** The store refuses the write (`stale-token`, nothing changed) once this lock, leadership, run or job has ended. Of several, all must hold. */
+  readonly fence?: Fence | readonly Fence[]
 }
 
 /** From the strongest to the weakest. `serializable` is etcd's word for `eventual`: the serving node's own copy, which may be behind. */

@@ -1,5 +1,6 @@
 // Short forms for the parts of transactions on records that are JSON.
 import { type ByteString, textFromBytes } from '../base/bytes.ts'
+import { parseExactJson } from '../base/exact-json.ts'
 import { jsonBytes } from '../base/json-bytes.ts'
 import { refusal } from '../contracts/errors.ts'
 import type { CallOptions, Compare, KeyValue, LeaseId, Operation, Store } from '../contracts/store.ts'
@@ -27,7 +28,7 @@ export function isPresent(key: ByteString): Compare {
 
 /** A record that the block itself wrote. */
 export function recordIn<T>({ value }: KeyValue): T {
-  return JSON.parse(textFromBytes(value)) as T
+  return parseExactJson(textFromBytes(value)) as T
 }
 
 /** Several keys at one revision, in the order asked for. */

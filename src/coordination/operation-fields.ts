@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { parseExactJson } from '../base/exact-json.ts'
 import { jsonMistake } from '../base/json-mistake.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 
@@ -13,7 +14,7 @@ export const text = (charactersMax: number) => z.string().min(1).max(charactersM
 export function jsonFrom(field: string, given: string): unknown {
   try {
     // Windows saves files with a mark in front.
-    return JSON.parse(given.replace(/^\uFEFF/, ''))
+    return parseExactJson(given.replace(/^\uFEFF/, ''), 'shared')
   } catch {
     throw invalidArgument(field, given, `JSON: ${jsonMistake(given)}`)
   }

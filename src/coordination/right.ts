@@ -1,6 +1,7 @@
-import type { CallOptions, Compare, Operation, TxnReply, TxnRequest } from '../contracts/store.ts'
+import type { CallOptions, Compare, TxnReply, TxnRequest } from '../contracts/store.ts'
+import { endTxn, type EndWrites } from '../store/user-txn.ts'
 import type { ExclusiveHold } from './exclusive-hold.ts'
-import { type Fence, type FencedTxnRequest, fenceCompare, staleToken } from './fencing.ts'
+import { type Fence, fenceCompare, staleToken } from './fencing.ts'
 
 /** What a program has of a right that the store knows of: a lock, permits, a leadership, a run of a schedule. */
 export interface Right {
@@ -12,14 +13,14 @@ export interface Right {
   /** Monotonic time until which it is held as far as is known now. */
   validUntilMs(): number
   /** A transaction of `operations` that the store refuses once this is not held. */
-  guard(operations: readonly Operation[]): TxnRequest
-  /** Applies the request under the fence. Rejects with `stale-token`, nothing changed, when this is not held any more. */
-  txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  guard(operations: EndWrites): TxnRequest
+  /** Applies a `store.transaction()` or a request under the fence. Rejects with `stale-token`, nothing changed, when this is not held any more. */
+  txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply>
 }
 
 /** A right that is one key in the store. */
 export interface KeyRight extends Right {
-  /** Key and token, for {@link fencedTxn} and for resources of one's own. */
+  /** Key and token, for the option `fence` of a write and for resources of one's own. */
   readonly fence: Fence
   /** Added to any transaction on the same store, makes the store refuse it once this is not held. */
   compare(): Compare
@@ -58,11 +59,12 @@ export class RightHandle implements KeyRight {
     return fenceCompare(this.fence)
   }
 
-  guard(operations: readonly Operation[]): TxnRequest {
-    return { compare: [this.compare()], then: operations }
+  guard(operations: EndWrites): TxnRequest {
+    const { compare, then } = endTxn(operations)
+    return { compare: [this.compare(), ...compare], then }
   }
 
-  async txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> {
+  async txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.assertNotGivenUp()
     return await this.#hold.txn(request, options)
   }

@@ -1,5 +1,6 @@
 import { bytesFromText } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
+import { resultJson } from '../contracts/values.ts'
 import { dataText } from './message.ts'
 
 /** Leaves room for the record around it in a value of any engine. */
@@ -7,7 +8,16 @@ const bytesMaxDefault = 512 * 1024
 
 /** A user's value as JSON; no bytes for `undefined`. Throws `invalid-argument` or `too-large`. */
 export function boundedJson(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
-  const bytes = bytesFromText(dataText(value, field))
+  return bounded(field, dataText(value, field), bytesMax)
+}
+
+/** The same for what a handler has returned. */
+export function boundedResult(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
+  return bounded(field, resultJson(field, value), bytesMax)
+}
+
+function bounded(field: string, text: string, bytesMax: number): Uint8Array {
+  const bytes = bytesFromText(text)
   if (bytes.length <= bytesMax) return bytes
   const message = `${field} has ${bytes.length} bytes as JSON, but may have at most ${bytesMax}; store it elsewhere and pass its name`
   throw refusal('too-large', message, { field, limit: bytesMax })

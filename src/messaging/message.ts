@@ -1,9 +1,9 @@
 import { durationArgument } from '../contracts/duration-argument.ts'
 import type { Duration } from '../base/duration.ts'
-import { errorText } from '../base/error-text.ts'
-import { AlthingError, invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../contracts/errors.ts'
 import { formatTraceparent } from '../contracts/trace-context.ts'
 import { currentTrace } from '../contracts/tracing.ts'
+import { valueJson } from '../contracts/values.ts'
 import { shortText, wholeNumber } from '../coordination/names.ts'
 import { currentScope } from '../resilience/call-scope.ts'
 
@@ -108,12 +108,5 @@ export function checkedHeaders(field: string, headers: Headers): Headers {
 
 /** What is sent, as JSON; empty for `undefined`. Throws `invalid-argument`. */
 export function dataText(data: unknown, field = 'data'): string {
-  try {
-    return JSON.stringify(data) ?? ''
-  } catch (cause) {
-    throw new AlthingError('invalid-argument', `${field} cannot be written as JSON: ${errorText(cause)}`, {
-      cause,
-      outcome: 'none',
-    })
-  }
+  return valueJson(field, data)
 }

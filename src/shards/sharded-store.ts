@@ -7,6 +7,7 @@ import {
   withOutcome,
 } from '../contracts/errors.ts'
 import type { Blobs } from '../contracts/blobs.ts'
+import { writeTxn } from '../contracts/fenced-txn.ts'
 import type { Log } from '../contracts/log.ts'
 import type { ShardAdmin } from '../contracts/shards.ts'
 import {
@@ -27,6 +28,7 @@ import {
   type TxnRequest,
   type Watch,
   type WatchRequest,
+  type WriteOptions,
 } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { clusterCapabilities } from '../engines/cluster/cluster-capabilities.ts'
@@ -89,7 +91,8 @@ export class ShardedStore implements Store {
     return { revision, kvs, count, more }
   }
 
-  async txn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnReply> {
+  async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
+    if (options.fence !== undefined) return await writeTxn(this, request, options)
     const { compare = [], then = [], else: otherwise = [] } = request
     const given = { type: 'txn', compare, then, else: otherwise } as const
     validateMutation(given)

@@ -46,18 +46,23 @@ describe('JSON', () => {
     expect(throughJson({ a: undefined, b: new Point() })).toStrictEqual({ b: { x: 1 } })
   })
 
+  test.each([
+    ['a Date', { at: [new Date(0)] }],
+    ['bytes', [Buffer.from('x'), Uint8Array.of(1)]],
+    ['an object with a form of its own', new URL('http://a.example')],
+    ['a gap in a list', [1, undefined, 2]],
+    ['a method', { a: () => 1 }],
+  ])('%s comes back as JSON gives it', (_, given) =>
+    expect(throughJson(given)).toStrictEqual(JSON.parse(JSON.stringify(given))),
+  )
+
   const circle: { list: unknown[] } = { list: [] }
   circle.list.push(circle)
   test.each([
-    ['a Date', { at: [new Date(0)] }, 'value.at[0] is "a Date"'],
     ['a Map', new Map([[1, 2]]), 'value is "a Map"'],
     ['a promise that nobody awaited', { a: Promise.resolve(1) }, 'value.a is "a Promise"'],
     ['an Error', { a: new Error('lost') }, 'value.a is "a Error"'],
-    ['a Buffer', Buffer.from('x'), 'value is "a Uint8Array"'],
-    ['an object with a form of its own', new URL('http://a.example'), 'value is "a URL"'],
     ['NaN', [Number.NaN], 'value[0] is "NaN"'],
-    ['a hole in a list', [1, , 2], 'value[1] is undefined'], // oxlint-disable-line no-sparse-arrays
-    ['a function', { a: () => 1 }, 'value.a is "a function"'],
     ['a small bigint', { a: 5n }, 'value.a is "5n", but must be the number 5'],
     ['a circle', circle, 'value.list[0] is "an object around it"'],
   ])('%s is refused by its place', (_, given, problem) => {
@@ -78,8 +83,9 @@ describe('bytes of other programs', () => {
   ])('%s', (text, value) => expect(read(text)).toStrictEqual(value))
 })
 
-test('texts and bytes take nothing else', () => {
-  for (const value of [5, '\ud800', undefined])
+test('texts and bytes refuse what they would garble', () => {
+  expect(textCodec.encode(5 as never)).toEqual(bytesFromText('5'))
+  for (const value of [{}, '\ud800', undefined])
     expect(() => textCodec.encode(value as string)).toThrow('value is')
   for (const value of ['text', [1]])
     expect(() => bytesCodec.encode(value as unknown as Uint8Array)).toThrow('a Uint8Array')

@@ -1,6 +1,7 @@
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
+import { parseExactJson } from '../base/exact-json.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { exactJsonText, exactJsonValue } from './exact-json.ts'
+import { valueJson } from '../contracts/values.ts'
 
 /** Turns values into bytes and back. */
 export interface Codec<Value> {
@@ -9,13 +10,14 @@ export interface Codec<Value> {
   decode(bytes: Uint8Array): Value
 }
 
-/**
- * Any JSON value, and nothing else. What JSON would change is refused: a `Date`, a `Map`, `NaN`. A whole number beyond 2^53 is a `bigint`, so ids keep all
- * their digits.
- */
+/** JSON. A whole number beyond 2^53 is a `bigint`, so ids keep all their digits. What JSON would lose is refused: a `Map`, `NaN`. */
 export const jsonCodec: Codec<unknown> = {
-  encode: (value) => bytesFromText(exactJsonText(value)),
-  decode: (bytes) => exactJsonValue(textFromBytes(bytes)),
+  encode: (value) => {
+    const text = valueJson('value', value, 'store')
+    if (text === '') throw invalidArgument('value', value, 'a JSON value')
+    return bytesFromText(text)
+  },
+  decode: (bytes) => parseExactJson(textFromBytes(bytes), 'store'),
 }
 
 /**
@@ -27,7 +29,7 @@ export const plainCodec: Codec<unknown> = {
   decode: (bytes) => {
     const text = textFromBytes(bytes)
     try {
-      return exactJsonValue(text)
+      return parseExactJson(text, 'store')
     } catch {
       return text
     }
@@ -35,7 +37,8 @@ export const plainCodec: Codec<unknown> = {
 }
 
 export const textCodec: Codec<string> = {
-  encode: (value) => {
+  encode: (value: unknown) => {
+    if (['number', 'bigint', 'boolean'].includes(typeof value)) return bytesFromText(String(value))
     if (typeof value !== 'string') throw invalidArgument('value', value, 'a text')
     // UTF-8 has no form for half a surrogate pair.
     if (/\p{Surrogate}/u.test(value)) throw invalidArgument('value', value, 'well-formed Unicode')

@@ -29,7 +29,10 @@ test('values that cannot be encoded, or not be read, are errors that name the ke
       details: { key: 'text' },
     })
     await store.raw.txn({ then: [{ op: 'put', key: 'raw\u00ff', value: new Uint8Array(1) }] })
-    await expect(store.list('raw')).rejects.toMatchObject({ code: 'corrupt' })
+    await expect(store.as(jsonCodec).list('raw')).rejects.toMatchObject({
+      code: 'corrupt',
+      details: { key: 'raw\udcff' },
+    })
   })
 })
 

@@ -1,9 +1,10 @@
+import { writeTxn } from '../contracts/fenced-txn.ts'
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
-import { type ByteString, byteStringFromText, prefixEnd, textFromByteString } from '../base/bytes.ts'
+import { prefixEnd } from '../base/bytes.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../contracts/errors.ts'
 import { traceMethods } from '../contracts/tracing.ts'
 import type {
   CallOptions,
@@ -20,16 +21,22 @@ import type {
   TxnReply,
   TxnRequest,
   WatchEvent,
+  WriteOptions,
 } from '../contracts/store.ts'
 import type { Clock } from '../contracts/world.ts'
 import { withArgumentName } from './argument-names.ts'
 import { type Codec, plainCodec } from './codecs.ts'
+import { keyFrom, storedKeyFrom, textOfKey } from './keys.ts'
 import { untilClosed } from './until-closed.ts'
 
 const updateAttemptsMax = 100
 const updateTimeoutMs = 5_000
 
-const loneSurrogate = /\p{Surrogate}/u
+const writeOptionNames = ['fence', 'session', 'quorum', 'replaces', 'signal', 'timeoutMs']
+const deleteOptionNames = ['ifRevision', ...writeOptionNames]
+const putOptionNames = ['lease', ...deleteOptionNames]
+
+type StoreWriteOptions = ReplicaOptions & WriteOptions
 
 /** A key and its value as the application sees them. See `KeyValue` for the revisions. */
 export interface Item<Value> {
@@ -42,14 +49,14 @@ export interface Item<Value> {
   readonly lease: LeaseId
 }
 
-export interface PutOptions extends ReplicaOptions {
+export interface PutOptions extends StoreWriteOptions {
   /** The key is deleted with this lease. */
   readonly lease?: LeaseId
   /** Only if the key's mod revision is this (0: only if it does not exist); otherwise `conflict`. */
   readonly ifRevision?: number
 }
 
-export interface DeleteOptions extends ReplicaOptions {
+export interface DeleteOptions extends StoreWriteOptions {
   /** Only if the key's mod revision is this; otherwise `conflict`. */
   readonly ifRevision?: number
 }
@@ -131,7 +138,7 @@ export class TypedStore<Value = unknown> {
   ): Promise<Item<Value> | undefined> {
     const { revision, ...read } = options
     try {
-      const reply = await this.raw.range({ key: keyFrom(key), revision }, read)
+      const reply = await this.raw.range({ key: storedKeyFrom(key), revision }, read)
       const [kv] = reply.kvs
       return kv === undefined ? undefined : this.#item(kv)
     } catch (error) {
@@ -143,7 +150,7 @@ export class TypedStore<Value = unknown> {
   async siblings(key: string, options: ReadOptions = {}): Promise<Siblings<Value>> {
     if (this.raw.siblings === undefined)
       throw refusal('missing-guarantee', 'this store orders its writes, so a key has no siblings: use get')
-    const bytes = keyFrom(key)
+    const bytes = storedKeyFrom(key)
     const found = await this.raw.siblings(bytes, options)
     const blank = { key: bytes, createRevision: 0, modRevision: 0, version: 0, lease: 0 }
     return { ...found, values: found.values.map((value) => this.#item({ ...blank, value }).value) }
@@ -168,15 +175,7 @@ export class TypedStore<Value = unknown> {
 
   /** Returns the new mod revision. */
   put(key: string, value: Value, options: PutOptions = {}): Promise<number> {
-    warnOfUnknownOptions(options, [
-      'lease',
-      'ifRevision',
-      'session',
-      'quorum',
-      'replaces',
-      'signal',
-      'timeoutMs',
-    ])
+    warnOfUnknownOptions(options, putOptionNames)
     return this.#put(key, value, options)
   }
 
@@ -193,7 +192,7 @@ export class TypedStore<Value = unknown> {
       lease,
     }
     try {
-      const reply = await this.raw.txn({ compare: revisionIs(key, ifRevision), then: [put] }, call)
+      const reply = await writeTxn(this.raw, { compare: revisionIs(key, ifRevision), then: [put] }, call)
       assertTaken(reply, key, ifRevision)
       return reply.revision
     } catch (error) {
@@ -203,10 +202,12 @@ export class TypedStore<Value = unknown> {
 
   /** Returns whether there was such a key. */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
+    warnOfUnknownOptions(options, deleteOptionNames)
     const { ifRevision, ...call } = options
     try {
-      const reply = await this.raw.txn(
-        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: keyFrom(key) }] },
+      const reply = await writeTxn(
+        this.raw,
+        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: storedKeyFrom(key) }] },
         call,
       )
       assertTaken(reply, key, ifRevision)
@@ -217,9 +218,10 @@ export class TypedStore<Value = unknown> {
   }
 
   /** Deletes all keys with the prefix in one revision. Returns their number. */
-  async deletePrefix(prefix: string, options: ReplicaOptions = {}): Promise<number> {
+  async deletePrefix(prefix: string, options: StoreWriteOptions = {}): Promise<number> {
+    warnOfUnknownOptions(options, writeOptionNames)
     try {
-      const reply = await this.raw.txn({ then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
+      const reply = await writeTxn(this.raw, { then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
       return deletedBy(reply)
     } catch (error) {
       throw withArgumentName(error, 'prefix')
@@ -234,8 +236,9 @@ export class TypedStore<Value = unknown> {
   async update(
     key: string,
     change: (current: Value | undefined) => Value | undefined,
-    options: ReplicaOptions = {},
+    options: StoreWriteOptions = {},
   ): Promise<Value | undefined> {
+    warnOfUnknownOptions(options, writeOptionNames)
     const remaining = this.#withinTime(key, options)
     for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
       const item = await this.get(key, remaining())
@@ -255,7 +258,7 @@ export class TypedStore<Value = unknown> {
   }
 
   /** The options of the next of several calls that share one time limit. Throws `timeout` when it is over. */
-  #withinTime(key: string, options: ReplicaOptions): () => ReplicaOptions {
+  #withinTime(key: string, options: StoreWriteOptions): () => StoreWriteOptions {
     const clock = this.#clock
     if (clock === undefined) return () => options
     const limitMs = options.timeoutMs ?? updateTimeoutMs
@@ -275,7 +278,7 @@ export class TypedStore<Value = unknown> {
 
   /** Changes of one key, in order, each once. The watch is set when the loop begins, and ends when the signal fires, the store is closed or the loop is left. */
   watch(key: string, options: WatchOptions = {}): AsyncIterable<Change<Value>> {
-    return this.#watch({ key: keyFrom(key) }, options)
+    return this.#watch({ key: storedKeyFrom(key) }, options)
   }
 
   /** Changes of all keys with the prefix. */
@@ -313,17 +316,22 @@ export class TypedStore<Value = unknown> {
   }
 }
 
-/** A transaction being put together. Nothing happens before {@link commit}. */
+/** A transaction being put together. Nothing happens before {@link commit}. It is a `TxnRequest`, so every call that takes one takes this too. */
 export class Transaction<Value> {
   readonly #store: Store
   readonly #codec: Codec<Value>
-  readonly #compare: Compare[] = []
-  readonly #then: Operation[] = []
-  readonly #else: Operation[] = []
+  readonly compare: Compare[] = []
+  readonly then: Operation[] = []
+  readonly else: Operation[] = []
 
   constructor(store: Store, codec: Codec<Value>) {
     this.#store = store
     this.#codec = codec
+  }
+
+  /** The store that the transaction was made for. */
+  static storeOf(transaction: Transaction<unknown>): Store {
+    return transaction.#store
   }
 
   /** All conditions must hold for `then` to be done. */
@@ -336,13 +344,13 @@ export class Transaction<Value> {
   ): this
   if(key: string, target: Condition['target'], op: CompareOp, value: unknown): this {
     if (target === 'value')
-      this.#compare.push({
+      this.compare.push({
         target,
-        key: keyFrom(key),
+        key: storedKeyFrom(key),
         op,
         value: encodeValue(this.#codec, key, value as Value),
       })
-    else this.#compare.push({ target, key: keyFrom(key), op, value: value as number })
+    else this.compare.push({ target, key: storedKeyFrom(key), op, value: value as number })
     return this
   }
 
@@ -355,42 +363,42 @@ export class Transaction<Value> {
   }
 
   thenPut(key: string, value: Value, lease: LeaseId = 0): this {
-    this.#then.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value), lease })
+    this.then.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value), lease })
     return this
   }
 
   thenDelete(key: string): this {
-    this.#then.push({ op: 'delete', key: keyFrom(key) })
+    this.then.push({ op: 'delete', key: storedKeyFrom(key) })
     return this
   }
 
   thenGet(key: string): this {
-    this.#then.push({ op: 'range', key: keyFrom(key) })
+    this.then.push({ op: 'range', key: storedKeyFrom(key) })
     return this
   }
 
   elsePut(key: string, value: Value): this {
-    this.#else.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value) })
+    this.else.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value) })
     return this
   }
 
   elseGet(key: string): this {
-    this.#else.push({ op: 'range', key: keyFrom(key) })
+    this.else.push({ op: 'range', key: storedKeyFrom(key) })
     return this
   }
 
   /** The transaction as `althing.raw.txn` takes it. */
   get request(): TxnRequest {
-    return { compare: this.#compare, then: this.#then, else: this.#else }
+    return { compare: this.compare, then: this.then, else: this.else }
   }
 
   /** Returns which branch was taken and, for each `get` of it in order, the item (or `undefined`). */
-  async commit(options: ReplicaOptions = {}): Promise<{
+  async commit(options: StoreWriteOptions = {}): Promise<{
     readonly succeeded: boolean
     readonly revision: number
     readonly items: readonly (Item<Value> | undefined)[]
   }> {
-    const reply = await this.#store.txn(this.request, options)
+    const reply = await writeTxn(this.#store, this.request, options)
     const items = reply.replies.flatMap((each) => {
       if (each.op !== 'range') return []
       const [kv] = each.kvs
@@ -415,24 +423,6 @@ export function itemFrom<Value>(kv: KeyValue, codec: Codec<Value>): Item<Value> 
   return { key, value, createRevision, modRevision, version, lease }
 }
 
-export function keyFrom(key: string): string {
-  if (typeof key !== 'string') throw invalidArgument('key', key, 'a text')
-  // UTF-8 has no form for half a surrogate pair: two such keys would become one.
-  if (loneSurrogate.test(key)) throw invalidArgument('key', key, 'well-formed Unicode (no lone surrogates)')
-  return byteStringFromText(key)
-}
-
-function textOfKey(key: ByteString): string {
-  try {
-    return textFromByteString(key)
-  } catch (cause) {
-    const hex = Buffer.from(key, 'latin1').toString('hex')
-    throw new AlthingError('corrupt', `the key 0x${hex} is not UTF-8: it was not written by a typed store`, {
-      cause,
-    })
-  }
-}
-
 export function encodeValue<Value>(codec: Codec<Value>, key: string, value: Value): Uint8Array {
   try {
     return codec.encode(value)
@@ -454,7 +444,7 @@ function prefixRange(prefix: string): KeyRange {
 function listRange(prefix: string, order: ListOptions['order'], from: string | undefined): KeyRange {
   const { key, end = null } = prefixRange(prefix)
   if (from === undefined) return { key, end }
-  const first = keyFrom(from)
+  const first = storedKeyFrom(from)
   if (order !== 'descending') return { key: first > key ? first : key, end }
   const after = `${first}\0`
   return { key, end: end === null || after < end ? after : end }
@@ -463,7 +453,7 @@ function listRange(prefix: string, order: ListOptions['order'], from: string | u
 function revisionIs(key: string, revision: number | undefined): readonly Compare[] {
   return revision === undefined
     ? []
-    : [{ target: 'modRevision', key: keyFrom(key), op: '=', value: revision }]
+    : [{ target: 'modRevision', key: storedKeyFrom(key), op: '=', value: revision }]
 }
 
 function assertTaken(reply: TxnReply, key: string, ifRevision: number | undefined): void {

@@ -412,8 +412,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'multi-on-what-others-have-changed',
     file: 'coordination/tree/tree-commit.ts',
-    find: 'store.txn({ compare, then }, options)',
-    replace: 'store.txn({ compare: compare.slice(0, 0), then }, options)',
+    find: 'writeTxn(store, { compare, then },',
+    replace: 'writeTxn(store, { compare: compare.slice(0, 0), then },',
     source: 'a version that was checked before the write, and not with it',
     expected: ['tree-numbers', 'tree-multi', 'counted-once', 'held-is-in-store'],
     recipe: 'tree',

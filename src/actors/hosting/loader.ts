@@ -1,4 +1,5 @@
 import { byteStringFromText, textFromBytes } from '../../base/bytes.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { type KeyValue, limitsOf } from '../../contracts/store.ts'
 import { insist } from '../../coordination/insist.ts'
@@ -94,7 +95,7 @@ export class Loader {
       const kv = kvs[index++]
       if (kv === undefined) continue
       try {
-        state[part] = frozenJson(part, JSON.parse(textFromBytes(kv.value)))
+        state[part] = frozenJson(part, parseExactJson(textFromBytes(kv.value)))
       } catch {
         throw refusal('corrupt', `the actor cannot wake, because the value of ${kv.key} is not JSON`)
       }

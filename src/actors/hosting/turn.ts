@@ -1,6 +1,7 @@
 import { byteStringFromText } from '../../base/bytes.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { unchangedJson } from '../../contracts/values.ts'
 import { checkedName } from '../../coordination/names.ts'
 import type { MailRecord } from '../actor-keys.ts'
 import { type ActorKind, type AnyState, frozenJson } from '../actor-kind.ts'
@@ -67,7 +68,7 @@ export class Turn implements Actor<AnyState, unknown> {
     const { parts, defaults, watched } = this.#rules.kind
     const start = parts.get(part)
     if (start === undefined) throw invalidArgument('part', part, `one of ${[...parts.keys()].join(', ')}`)
-    const json = value === undefined ? undefined : JSON.stringify(frozenJson(part, value))
+    const json = value === undefined ? undefined : unchangedJson(part, frozenJson(part, value))
     this.#put(`the part '${part}'`, start + byteStringFromText(this.id), json)
     if (watched.includes(part)) (this.#write as Write).isWatched = true
     const state = { ...this.#state }

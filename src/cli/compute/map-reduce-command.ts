@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { exactJson } from '../../base/exact-json.ts'
 import { textLines } from '../../base/text-lines.ts'
 import { visibleJson } from '../../base/visible-text.ts'
 import { progressBar } from '../../compute/map-reduce/progress-bar.ts'
@@ -67,7 +68,7 @@ export function registerMapReduceCommand(compute: Command): void {
           }
           for await (const batch of results.batches()) {
             if (stopping.signal.aborted) throw abortedError(stopping.signal)
-            await write(batch.map((pair) => `${visibleJson(JSON.stringify(pair))}\n`).join(''))
+            await write(batch.map((pair) => `${visibleJson(exactJson(pair, 'store'))}\n`).join(''))
           }
         } finally {
           progress.end()

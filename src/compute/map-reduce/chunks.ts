@@ -1,6 +1,7 @@
 // Intermediate data: pairs in chunks of JSON. A chunk's first byte says whether the rest is deflated.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { textFromBytes } from '../../base/bytes.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { dataText } from '../../messaging/message.ts'
 import type { ShelfFile, TaskServices } from '../workers/machine.ts'
@@ -107,7 +108,7 @@ export async function* readSegment(fetch: TaskServices['fetch'], segment: Segmen
     const chunk = await next
     if (chunk === undefined) throw new LostData(segment.address)
     next = ask(++index)
-    yield JSON.parse(
+    yield parseExactJson(
       textFromBytes(chunk[0] === 'z'.charCodeAt(0) ? inflateRawSync(chunk.subarray(1)) : chunk),
     ) as Pairs
   }

@@ -1,3 +1,4 @@
+import { exactJson } from '../../base/exact-json.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
 import type { FileInfo, WriteFileOptions } from '../../files/file-types.ts'
@@ -67,7 +68,8 @@ export class DataSet<K extends Key = string, Value = unknown> {
   }
 
   async *#lines(): AsyncGenerator<string> {
-    for await (const batch of this.batches()) yield batch.map((pair) => `${JSON.stringify(pair)}\n`).join('')
+    for await (const batch of this.batches())
+      yield batch.map((pair) => `${exactJson(pair, 'store')}\n`).join('')
   }
 
   /** Frees its room on the workers. Data sets made from it stay usable. Idempotent. */

@@ -1,5 +1,5 @@
 // What a worker needs of the machine that it runs on. The real one is in `src/node/compute`; `world-machine.ts` serves in the simulator.
-import type { Operation } from '../../contracts/store.ts'
+import type { Operation, Compare } from '../../contracts/store.ts'
 import type { Disk, Network } from '../../contracts/world.ts'
 import type { ReadFileOptions } from '../../files/file-types.ts'
 import type { Measured, TaskFailure, TaskRecord } from '../records.ts'
@@ -64,7 +64,12 @@ export interface TaskCall {
 
 export type TaskOutcome =
   /** `result` is JSON. */
-  { readonly result: Uint8Array; readonly writes: readonly Operation[] } | { readonly failure: TaskFailure }
+  | {
+      readonly result: Uint8Array
+      readonly writes: readonly Operation[]
+      readonly compare?: readonly Compare[]
+    }
+  | { readonly failure: TaskFailure }
 
 /** Where the chunks of one attempt lie. */
 export interface ShelfFile {

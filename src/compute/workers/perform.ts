@@ -1,12 +1,13 @@
 import { stackOf } from '../../base/error-text.ts'
-import type { Operation } from '../../contracts/store.ts'
+import type { Operation, Compare } from '../../contracts/store.ts'
 import { pause, untilFired } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { Fence } from '../../coordination/fencing.ts'
 import { nameOfSegment } from '../../coordination/names.ts'
-import { boundedJson } from '../../messaging/bounded-json.ts'
+import { boundedResult } from '../../messaging/bounded-json.ts'
 import { jsonIn } from '../../messaging/queues/job-record.ts'
 import { failureText } from '../../base/failure-text.ts'
+import { endTxn, type EndWrites, assertSameStore } from '../../store/user-txn.ts'
 import { type Checkpoint, checkpointOver } from '../checkpoint.ts'
 import { runKey } from '../compute-keys.ts'
 import { isJob } from '../map-reduce/job-definition.ts'
@@ -24,8 +25,8 @@ export interface TaskContext<State = unknown> {
   /** Its token grows from attempt to attempt. */
   readonly fence: Fence
   readonly checkpoint: Checkpoint<State>
-  /** Writes to the store together with the result: exactly once, however many attempts there are. */
-  atEnd(operations: readonly Operation[]): void
+  /** Writes to the store together with the result: exactly once, however many attempts there are. If a condition does not hold, the attempt fails. */
+  atEnd(operations: EndWrites): void
 }
 
 /** Where functions are called: in the worker itself, or in one of its threads or processes. */
@@ -70,10 +71,12 @@ export async function perform(
         host: call.host,
         signal,
       }
-      return { result: boundedJson('result', await performStep(input as StepInput, parts)), writes }
+      return { result: boundedResult('result', await performStep(input as StepInput, parts)), writes }
     }
     if (typeof exported !== 'function')
       throw new Error(`${task.name} is no function; start a map-reduce job with mapReduce()`)
+    const compare: Compare[] = []
+    const checks: (Promise<void> | undefined)[] = []
     const context: TaskContext = {
       id: nameOfSegment(id),
       attempt: (task.retry?.failures ?? 0) + 1,
@@ -81,9 +84,16 @@ export async function perform(
       signal,
       fence: { key: runKey(worker, id), token },
       checkpoint: checkpointOver(call.saved, (state) => services.save(state)),
-      atEnd: (operations) => void writes.push(...operations),
+      atEnd: (operations) => {
+        const request = endTxn(operations)
+        compare.push(...request.compare)
+        writes.push(...request.then)
+        checks.push(assertSameStore(operations, context.fence))
+      },
     }
-    return { result: boundedJson('result', await exported(input, context)), writes }
+    const result = boundedResult('result', await exported(input, context))
+    for (const check of checks) await check
+    return { result, writes, compare }
   } catch (error) {
     return failed(error, performer)
   }

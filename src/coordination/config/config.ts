@@ -1,7 +1,8 @@
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, Store } from '../../contracts/store.ts'
+import type { CallOptions, Store, WriteOptions } from '../../contracts/store.ts'
 import { registryName } from '../discovery/instance-entry.ts'
 import type { Requirements } from '../guarantees.ts'
 import { deleteKey } from '../key-operations.ts'
@@ -356,9 +357,9 @@ export class ConfigService extends Service {
   }
 
   /** Forgets a scope with its history. Readers keep what fits their schema. Returns whether there was one. */
-  async remove(scope: string, options: CallOptions = {}): Promise<boolean> {
+  async remove(scope: string, options: WriteOptions = {}): Promise<boolean> {
     const then = [deleteKey(currentKey(scope)), { op: 'delete', ...historyRange(scope) } as const]
-    const reply = await this.#openStore.txn({ then }, options)
+    const reply = await writeTxn(this.#openStore, { then }, options)
     const [current] = reply.replies
     return current?.op === 'delete' && current.deleted > 0
   }

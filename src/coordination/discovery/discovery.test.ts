@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { bytesFromText } from '../../base/bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { KeyValue } from '../../contracts/store.ts'
@@ -371,10 +371,12 @@ describe('discovery', () => {
     })
   })
 
-  test('refuses an address that the gateway could not send to, and shows the form', async () => {
+  test('lists any address but an empty one', async ({ onTestFinished }) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
     await withBed(async ({ store, world, accept }) => {
       const discovery = new Discovery({ store, world, accept })
-      const wrong = [
+      const unroutable = [
         'http://10.0.0.1:80',
         '10.0.0.1',
         'web',
@@ -386,12 +388,11 @@ describe('discovery', () => {
         'unix:/run/web',
         `${'x'.repeat(254)}:80`,
       ]
-      for (const address of wrong)
-        await expect(discovery.register({ service: 'web', address })).rejects.toThrow(
-          /^address is ".*, but must be HOST:PORT, such as '127.0.0.1:8080'/,
-        )
+      for (const address of unroutable) await discovery.register({ service: 'other', address })
+      const listed = (await discovery.instances('other')).map(({ address }) => address)
+      expect(listed.toSorted()).toEqual(unroutable.toSorted())
       const right = await discovery.register({ service: 'web', address: '[fd00::1]:80' })
-      await expect(right.update({ address: 'https://web' })).rejects.toMatchObject({
+      await expect(right.update({ address: '' })).rejects.toMatchObject({
         code: 'invalid-argument',
       })
       expect((await discovery.instances('web')).map(({ address }) => address)).toEqual(['[fd00::1]:80'])

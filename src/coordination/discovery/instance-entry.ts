@@ -3,6 +3,7 @@ import { jsonBytes } from '../../base/json-bytes.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { hostPortForm, parseHostPort } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
+import { warnOnce } from '../../contracts/known-options.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { shortText } from '../names.ts'
 import type { CheckSpec } from './check-types.ts'
@@ -39,6 +40,7 @@ export const instanceDefaults = { zone: '', version: '', weight: 100, ttl: '15s'
 const namePattern = /^[A-Za-z0-9._-]{1,128}$/
 /** Of a name in DNS. */
 const hostCharsMax = 253
+const addressCharsMax = 1_024
 const metadataEntriesMax = 64
 const metadataCharsMax = 4_096
 
@@ -123,16 +125,22 @@ export function registryName(field: string, name: string): string {
   return name
 }
 
-/** Refuses what the gateway could not send to: it makes a URL of it. */
+/** Programs may list any address, such as a URL or a socket's path. The gateway can only send to `HOST:PORT`. */
 function checkAddress(address: string): void {
-  const parts = typeof address === 'string' ? parseHostPort(address) : undefined
+  if (typeof address !== 'string' || address === '' || address.length > addressCharsMax)
+    throw invalidArgument('address', address, `1..${addressCharsMax} characters, usually ${hostPortForm}`)
+  const parts = parseHostPort(address)
   if (
     parts === undefined ||
     parts.port < 1 ||
     parts.host.length > hostCharsMax ||
     !URL.canParse(`http://${address}`)
   )
-    throw invalidArgument('address', address, hostPortForm)
+    warnOnce(
+      'ALTHING_UNROUTABLE_ADDRESS',
+      'address',
+      `the gateway, calls and DNS reach an instance only if its address is ${hostPortForm}`,
+    )
 }
 
 function checkMetadata(metadata: Readonly<Record<string, string>>): void {

@@ -1,4 +1,5 @@
 import type { Duration } from '../../base/duration.ts'
+import type { Fence } from '../../contracts/store.ts'
 import type { ForcedRelease } from './forced-release.ts'
 import type { Hold, SingleHold } from './hold-types.ts'
 import type { Party } from './party.ts'
@@ -35,6 +36,8 @@ export interface MultiLock extends Hold {
   /** As asked for, each once, in the order of their names. */
   readonly names: readonly string[]
   readonly fences: readonly { readonly name: string; readonly key: string; readonly token: number }[]
+  /** All of them, for the option `fence` of a write. */
+  readonly fence: readonly Fence[]
 }
 
 export interface LockParty extends Party {

@@ -1,9 +1,10 @@
 import { anySignal } from '../../base/any-signal.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import type { CallOptions, Operation, Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
+import type { CallOptions, Store, TxnReply, TxnRequest, Fence } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
+import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../store/user-txn.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
-import { type FencedTxnRequest, type FenceStamp, fenceCompare, fencedTxn, staleToken } from '../fencing.ts'
+import { type FenceStamp, fenceCompare, fencedTxn, staleToken } from '../fencing.ts'
 import { keySegment } from '../names.ts'
 import { Announcement } from './announcement.ts'
 import type { LockEntry } from './lock-entry.ts'
@@ -53,6 +54,10 @@ export class MultiLockHandle implements MultiLock {
     this.#onEnd = onEnd
   }
 
+  get fence(): readonly Fence[] {
+    return this.fences
+  }
+
   get token(): number {
     return this.fences[0]?.token ?? 0
   }
@@ -65,15 +70,17 @@ export class MultiLockHandle implements MultiLock {
     return Math.min(...this.#holds.map((hold) => hold.validUntilMs()))
   }
 
-  guard(operations: readonly Operation[]): TxnRequest {
-    return { compare: this.fences.map(fenceCompare), then: operations }
+  guard(operations: EndWrites): TxnRequest {
+    const { compare, then } = endTxn(operations)
+    return { compare: [...this.fences.map(fenceCompare), ...compare], then }
   }
 
-  async txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> {
+  async txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     if (this.lost.aborted) throw this.lost.reason
     const ended = this.fences.find((_, i) => this.#isReleased || this.#holds[i]?.isHeld !== true)
     if (ended !== undefined) throw staleToken(ended)
-    return await fencedTxn(this.#store, this.fences, request, options)
+    await assertSameStore(request, this.fences[0] as Fence, this.#store, options)
+    return await fencedTxn(this.#store, this.fences, userTxn(request), options)
   }
 
   async release(): Promise<void> {

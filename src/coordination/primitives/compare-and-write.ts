@@ -1,11 +1,8 @@
 import { AlthingError } from '../../contracts/errors.ts'
-import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../contracts/store.ts'
-import { type Fence, fencedTxn } from '../fencing.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
+import type { Compare, KeyValue, Operation, Store, WriteOptions } from '../../contracts/store.ts'
 
-export interface WriteOptions extends CallOptions {
-  /** The store refuses the write (`stale-token`, nothing changed) once the right of this lock, leadership or run has ended. */
-  readonly fence?: Fence
-}
+export type { WriteOptions }
 
 /** What a change makes of what it finds: the value to write, or `undefined` to leave all as it is. */
 export type Change<T> = (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: T }
@@ -24,17 +21,13 @@ export async function compareAndWrite<T>(
   options: WriteOptions = {},
   guess?: KeyValue,
 ): Promise<{ readonly result: T; readonly revision: number; readonly attempts: number }> {
-  const { fence, ...call } = options
-  let found = guess ?? (await store.range({ key }, call)).kvs[0]
+  let found = guess ?? (await store.range({ key }, options)).kvs[0]
   for (let attempts = 1; attempts <= attemptsMax; attempts++) {
     const { write, result } = change(found)
     const compare: Compare = { target: 'modRevision', key, op: '=', value: found?.modRevision ?? 0 }
     const then = write === undefined ? [] : [write]
     const otherwise = [{ op: 'range' as const, key }]
-    const reply =
-      fence === undefined
-        ? await store.txn({ compare: [compare], then, else: otherwise }, call)
-        : await fencedTxn(store, fence, { compare: [compare], then, else: otherwise }, call)
+    const reply = await writeTxn(store, { compare: [compare], then, else: otherwise }, options)
     if (reply.succeeded) return { result, revision: reply.revision, attempts }
     const [read] = reply.replies
     found = read?.op === 'range' ? read.kvs[0] : undefined

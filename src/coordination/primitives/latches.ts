@@ -2,9 +2,9 @@ import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, Compare, KeyValue, Operation, ReadOptions } from '../../contracts/store.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
+import type { Compare, KeyValue, Operation, ReadOptions } from '../../contracts/store.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
-import { fencedTxn } from '../fencing.ts'
 import type { Requirements } from '../guarantees.ts'
 import { readKeys } from '../key-operations.ts'
 import { keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
@@ -26,7 +26,7 @@ export interface LatchState {
   readonly initial: number
 }
 
-export interface CreateLatchOptions extends CallOptions {
+export interface CreateLatchOptions extends WriteOptions {
   /** After this time it is taken out of the store, open or not. Default: it stays until `delete`. */
   readonly keepFor?: Duration
 }
@@ -56,7 +56,8 @@ export class Latches extends Service {
     this.assertOpen()
     const lease = ttlMs === undefined ? 0 : (await this.store.grantLease({ ttlMs }, call)).lease
     const made = jsonBytes({ count, initial: count })
-    const reply = await this.store.txn(
+    const reply = await writeTxn(
+      this.store,
       {
         compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
         then: [{ op: 'put', key, value: made, lease }],
@@ -115,10 +116,11 @@ export class Latches extends Service {
   }
 
   /** Takes it out of the store, with all that it knows of its parties. False when there was none. */
-  async delete(name: string, options?: CallOptions): Promise<boolean> {
+  async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const key = latchKey(name)
     this.assertOpen()
-    const reply = await this.store.txn(
+    const reply = await writeTxn(
+      this.store,
       {
         then: [
           { op: 'delete', key },
@@ -142,7 +144,7 @@ export class Latches extends Service {
 
   async #countOnce(name: string, partyKey: string, by: number, options: WriteOptions): Promise<number> {
     const key = latchKey(name)
-    const { fence, ...call } = options
+    const { fence: _, ...call } = options
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const [latch, party] = await readKeys(this.store, [key, partyKey], call)
       const state = latchOf(name, latch)
@@ -154,10 +156,7 @@ export class Latches extends Service {
       ]
       const mark: Operation = { op: 'put', key: partyKey, value: new Uint8Array(0), lease: latch?.lease ?? 0 }
       const request = { compare, then: [putLatch(key, next), mark] }
-      const reply =
-        fence === undefined
-          ? await this.store.txn(request, call)
-          : await fencedTxn(this.store, fence, request, call)
+      const reply = await writeTxn(this.store, request, options)
       if (reply.succeeded) return next.count
     }
     throw new AlthingError('conflict', `latch "${name}" was changed by others ${attemptsMax} times`, {

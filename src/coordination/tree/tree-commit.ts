@@ -1,6 +1,14 @@
 /** Plans on linearizable reads, for callers that have no copy of the store: two rounds for each change. */
 import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, LeaseId, Operation, ReadOptions, Store } from '../../contracts/store.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
+import type {
+  CallOptions,
+  LeaseId,
+  Operation,
+  ReadOptions,
+  Store,
+  WriteOptions,
+} from '../../contracts/store.ts'
 import { limitsOf } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { nodeFrom, type PathRead, pathRead } from './tree-node.ts'
@@ -54,7 +62,7 @@ export async function readPaths(
 export async function commitSteps(
   { store, world }: TreePlace,
   steps: readonly CommittedStep[],
-  options: CallOptions = {},
+  { fence, ...options }: WriteOptions = {},
 ): Promise<readonly TreeResult[]> {
   const named = steps.flatMap(pathsOf)
   let paths = [...new Set(named)]
@@ -69,10 +77,12 @@ export async function commitSteps(
     const leased = await withLeases(store, steps, reads, options)
     const { plan, made } = planOf(leased.steps)
     const { compare, then } = transactionOf(plan, { commutes: attempt > 0 })
-    const reply = await store.txn({ compare, then }, options).catch(async (error: unknown) => {
-      if (isAlthingError(error) && error.outcome === 'none') await revoke(store, leased.granted)
-      throw error
-    })
+    const reply = await writeTxn(store, { compare, then }, { ...options, fence }).catch(
+      async (error: unknown) => {
+        if (isAlthingError(error) && error.outcome === 'none') await revoke(store, leased.granted)
+        throw error
+      },
+    )
     await revoke(store, reply.succeeded ? leased.former : leased.granted)
     if (reply.succeeded) return made.map((path) => ({ path, revision: reply.revision }))
     // The name of a sequential node may have been taken by hand: the next round reads it too.

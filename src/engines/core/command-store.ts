@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, type Outcome } from '../../contracts/errors.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import type {
   CallOptions,
   GrantLeaseRequest,
@@ -7,6 +8,7 @@ import type {
   ReadOptions,
   TxnReply,
   TxnRequest,
+  WriteOptions,
 } from '../../contracts/store.ts'
 import { readsOwnCopy } from '../../contracts/store.ts'
 import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
@@ -22,7 +24,8 @@ export abstract class CommandStore {
   /** A transaction that only reads, from the node's own copy. */
   protected abstract readSerializable(txn: TxnMutation, options: CallOptions): Promise<TxnReply>
 
-  async txn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnReply> {
+  async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
+    if (options.fence !== undefined) return await writeTxn(this, request, options)
     const { compare = [], then = [], else: otherwise = [] } = request
     const txn = { type: 'txn', compare, then, else: otherwise } as const
     if (options.consistency !== undefined && options.consistency !== 'linearizable') {

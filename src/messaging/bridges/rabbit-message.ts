@@ -1,5 +1,7 @@
 import { textFromBytes } from '../../base/bytes.ts'
-import { dataText, type Headers } from '../message.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
+import { valueJson } from '../../contracts/values.ts'
+import type { Headers } from '../message.ts'
 import type { BridgedMessage } from './bridge-end.ts'
 
 /** What is used of the properties of AMQP 0-9-1. */
@@ -122,7 +124,7 @@ function dataIn(
   }
   if (kind === 'text') return { data: text, contentType }
   try {
-    return { data: JSON.parse(text) as unknown, contentType }
+    return { data: parseExactJson(text, 'shared'), contentType }
   } catch {
     return { data: text, contentType: 'text/plain' }
   }
@@ -131,7 +133,7 @@ function dataIn(
 function contentOf(data: unknown, properties: RabbitProperties): Buffer {
   const kind = kindOf(properties)
   // Another sender may have named a type of text or bytes for a value that is neither.
-  if (kind === 'json' || typeof data !== 'string') return Buffer.from(dataText(data))
+  if (kind === 'json' || typeof data !== 'string') return Buffer.from(valueJson('data', data, 'shared'))
   return Buffer.from(data, kind === 'text' ? 'utf8' : 'base64')
 }
 

@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
 import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment } from '../../coordination/names.ts'
@@ -91,7 +92,7 @@ export class Exchange {
 
   /** Adds a message to each queue that is bound to it, in one transaction. Its jobs say the subject in their header. */
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
-    const { headers = {}, signal, timeoutMs } = options
+    const { headers = {}, signal, timeoutMs, fence } = options
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)
     const key = exchangeKey(this.name)
@@ -107,15 +108,19 @@ export class Exchange {
       }
       const writes: (JobWrites & { readonly queue: string })[] = []
       for (const queue of queues)
-        writes.push({ queue, ...(await this.#queue(queue).writes(data, { ...options, subject })) })
+        writes.push({
+          queue,
+          ...(await this.#queue(queue).writes(data, { ...options, subject, fence: undefined })),
+        })
       const isSame = writtenAt(key, known.modRevision)
-      const { succeeded, replies } = await this.#store.txn(
+      const { succeeded, replies } = await writeTxn(
+        this.#store,
         {
           compare: [isSame, ...writes.flatMap(({ compare }) => compare)],
           then: writes.flatMap(({ then }) => then),
           else: [{ op: 'range', key }],
         },
-        { signal, timeoutMs },
+        { signal, timeoutMs, fence },
       )
       if (succeeded) return { status: 'added', jobs: writes.map(({ queue, id }) => ({ queue, id })) }
       const [found] = replies

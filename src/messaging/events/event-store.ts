@@ -4,7 +4,7 @@ import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Log } from '../../contracts/log.ts'
 import { checkWhole } from '../../contracts/log-arguments.ts'
-import type { CallOptions } from '../../contracts/store.ts'
+import type { CallOptions, WriteOptions } from '../../contracts/store.ts'
 import { retry } from '../../contracts/waiting.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
 import type { TopicAccess } from '../topic-access.ts'
@@ -22,7 +22,7 @@ import {
 import { Projection, type ProjectionOptions, type ProjectionParts } from './projection.ts'
 import { ReadModel } from './read-model.ts'
 import { type Loaded, Snapshot, type SnapshotOptions } from './snapshots.ts'
-import { type Head, Streams } from './streams.ts'
+import { appendCodec, type Head, Streams } from './streams.ts'
 
 export interface EventStoreOptions<Types extends EventTypes>
   extends Pick<TopicOptions<never>, 'partitions' | 'compression'> {
@@ -37,7 +37,7 @@ export interface Fold<Types extends EventTypes, State> {
   readonly snapshot?: SnapshotOptions
 }
 
-export interface ExecuteOptions extends CallOptions {
+export interface ExecuteOptions extends WriteOptions {
   /** Names the change. A call that is repeated with the same id gets the first one's result. Default: random. */
   readonly id?: string
 }
@@ -76,7 +76,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   constructor(access: TopicAccess, name: string, options: EventStoreOptions<Types>) {
     assertKnownOptions(options, ['types', 'partitions', 'compression'])
     const { types, ...settings } = options
-    const topic = access.topic<Append>(name, settings)
+    const topic = access.topic<Append>(name, { ...settings, codec: appendCodec })
     const prefix = `${topicPrefix(name)}events/`
     this.name = name
     this.#access = access
@@ -89,12 +89,12 @@ export class EventStore<Types extends EventTypes = EventTypes> {
 
   /** Stores all events or none, and resolves with the stream's new version. Rejects with `conflict` (`details.actual`) when the stream has another version than expected. */
   async append(stream: string, events: readonly NewEvent<Types>[], options: AppendOptions): Promise<number> {
-    assertKnownOptions(options, ['expectedVersion', 'id', ...callOptionNames])
-    const { expectedVersion, id, ...call } = options
+    assertKnownOptions(options, ['expectedVersion', 'id', 'fence', ...callOptionNames])
+    const { expectedVersion, id, fence, ...call } = options
     checkWhole('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
     const change = { stream: checkedName('stream', stream), id: this.#idOf(id), expectedVersion }
-    return await this.#whileOpen(call, (open) => this.#append(change, events, open))
+    return await this.#whileOpen(call, (open) => this.#append(change, events, { ...open, fence }))
   }
 
   /** The events that the stream has when the loop begins, oldest first. */
@@ -129,9 +129,9 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     decide: Decide<Types, State>,
     options: ExecuteOptions = {},
   ): Promise<number> {
-    assertKnownOptions(options, ['id', ...callOptionNames])
+    assertKnownOptions(options, ['id', 'fence', ...callOptionNames])
     if (typeof decide !== 'function') throw invalidArgument('decide', decide, 'a function')
-    const { id: given, ...rest } = options
+    const { id: given, fence, ...rest } = options
     const id = this.#idOf(given)
     const attempt = async (call: CallOptions): Promise<number> => {
       const { state, head } = await this.#load(stream, fold, call)
@@ -139,7 +139,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
       if (made !== undefined) return made
       const events = await decide(state, head.version)
       if (Array.isArray(events) && events.length === 0) return head.version
-      return await this.#append({ stream, id, expectedVersion: head.version }, events, call)
+      return await this.#append({ stream, id, expectedVersion: head.version }, events, { ...call, fence })
     }
     const mayRepeat = (error: unknown): boolean =>
       isAlthingError(error, 'conflict') && error.details?.stream === stream
@@ -169,11 +169,14 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   async #append(
     { stream, id, expectedVersion }: { stream: string; id: string; expectedVersion: number },
     given: readonly NewEvent<Types>[],
-    call: CallOptions,
+    { fence, ...call }: WriteOptions,
   ): Promise<number> {
     const events = await this.#codec.encode(given, call)
     const timeMs = Math.floor(this.#access.world.clock.wallMs())
-    return await this.#streams.append({ stream, version: expectedVersion + 1, id, timeMs, events }, call)
+    return await this.#streams.append(
+      { stream, version: expectedVersion + 1, id, timeMs, events },
+      { ...call, fence },
+    )
   }
 
   async #load<State>(

@@ -1,8 +1,10 @@
 import type { ByteString } from '../../base/bytes.ts'
+import { bytesFromText } from '../../base/bytes.ts'
 import { failureText } from '../../base/failure-text.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { unchangedJson } from '../../contracts/values.ts'
 import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, wholeNumber } from '../../coordination/names.ts'
 import { jsonCodec } from '../../store/codecs.ts'
@@ -65,7 +67,7 @@ export class Snapshot<State> {
     const { store, world } = this.#parts
     const key = this.#key
     try {
-      const value = jsonCodec.encode({ ...loaded, fold: this.#fold })
+      const value = bytesFromText(unchangedJson('value', { ...loaded, fold: this.#fold }, 'store'))
       await store.txn({ compare: [writtenAt(key, this.#revision)], then: [{ op: 'put', key, value }] }, call)
     } catch (error) {
       const level = isAlthingError(error) && error.retryable ? 'debug' : 'warn'

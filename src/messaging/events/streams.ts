@@ -6,17 +6,20 @@
 //
 // Anyone may finish steps 2 and 3 for a writer that died, and the next append waits for them. So this needs no transactions of the log. The
 // topic may hold a message twice, but the first copies of a stream's messages are in order.
-import { type ByteString, prefixRange } from '../../base/bytes.ts'
+import { type ByteString, prefixRange, textFromBytes } from '../../base/bytes.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { failureText } from '../../base/failure-text.ts'
-import { objectFromBytes } from '../../base/json-bytes.ts'
+import { objectFromBytes, jsonBytes } from '../../base/json-bytes.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../contracts/errors.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import type { Log } from '../../contracts/log.ts'
-import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
+import type { CallOptions, KeyValue, Store, WriteOptions } from '../../contracts/store.ts'
 import { pollUntil } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../coordination/names.ts'
 import { readWholeRange } from '../../coordination/range-pages.ts'
+import type { Codec } from '../../store/codecs.ts'
 import { boundedJson } from '../bounded-json.ts'
 import type { Topic } from '../topics/topic.ts'
 import { type Append, lastVersionOf } from './event-types.ts'
@@ -72,7 +75,7 @@ export class Streams {
   }
 
   /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
-  async append(append: Append, call: CallOptions): Promise<number> {
+  async append(append: Append, { fence, ...call }: WriteOptions): Promise<number> {
     boundedJson('events', append.events)
     const { stream, id } = append
     const expected = append.version - 1
@@ -83,7 +86,7 @@ export class Streams {
         if (made?.id === id && made.version === append.version) return lastVersionOf(made)
         throw wrongVersion(stream, expected, head.version)
       }
-      const committed = await this.#commit(head, append, call)
+      const committed = await this.#commit(head, append, { ...call, fence })
       if (committed === undefined) continue
       await this.#publish(committed, call).catch((error: unknown) => {
         const fields = { stream, error: failureText(error) }
@@ -138,12 +141,13 @@ export class Streams {
   }
 
   /** `undefined` when another writer was faster. */
-  async #commit(head: Head, append: Append, call: CallOptions): Promise<Head | undefined> {
+  async #commit(head: Head, append: Append, call: WriteOptions): Promise<Head | undefined> {
     const { stream, partition, block } = head
     const [headKey, pendingKey] = this.#keysOf(stream)
     const record: HeadRecord = { version: lastVersionOf(append), partition, block }
     const pending: LinkedAppend = block.length < blockLinks ? append : { ...append, before: block }
-    const { succeeded, revision } = await this.#parts.store.txn(
+    const { succeeded, revision } = await writeTxn(
+      this.#parts.store,
       {
         compare: [writtenAt(headKey, head.revision)],
         then: [putJson(headKey, record), putJson(pendingKey, pending)],
@@ -198,4 +202,10 @@ function unchanged(error: unknown): never {
 function wrongVersion(stream: string, expected: number, actual: number): AlthingError {
   const message = `stream ${stream} is at version ${actual}, not ${expected}: load it and decide again`
   return refusal('conflict', message, { stream, expected, actual })
+}
+
+/** Only Althing writes a topic of events, so a long number in an old event stays a number. */
+export const appendCodec: Codec<Append> = {
+  encode: jsonBytes,
+  decode: (bytes) => parseExactJson(textFromBytes(bytes)) as Append,
 }

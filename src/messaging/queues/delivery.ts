@@ -2,7 +2,6 @@ import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { ByteString } from '../../base/bytes.ts'
 import { createDeferred } from '../../base/deferred.ts'
 import type { Duration } from '../../base/duration.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
 import {
   type CallOptions,
   type Compare,
@@ -13,8 +12,9 @@ import {
   type TxnRequest,
 } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
-import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
+import { type Fence, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
 import { putJson } from '../../coordination/key-operations.ts'
+import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../store/user-txn.ts'
 import { dataText } from '../message.ts'
 import { type ActiveRecord, activeRecord, assertFits, encodeRecord, type JobHeader } from './job-record.ts'
 
@@ -31,7 +31,7 @@ export interface Delivery<Payload = unknown> {
   readonly signal: AbortSignal
   /** Resolves once the store has how it ended; rejects with `stale-token` when it was not with this delivery any more. */
   readonly settled: Promise<void>
-  /** For {@link fencedTxn}, and for resources outside the store: refused once this delivery has ended. */
+  /** For the option `fence` of a write, and for resources outside the store: refused once this delivery has ended. */
   readonly fence: Fence
   /** Tells others how far it is: any JSON. */
   progress(this: void, value: unknown): Promise<void>
@@ -40,15 +40,13 @@ export interface Delivery<Payload = unknown> {
   /** Gives the handler so much time from now, where it has a `timeout`. */
   extend(this: void, by: Duration): void
   /** Writes at once, if the job is still with this delivery; otherwise rejects with `stale-token`. */
-  txn(this: void, request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(this: void, request: TxnRequest, options?: CallOptions): Promise<TxnReply>
   /**
    * Writes together with the end of the job, once the handler has returned: both are done, or neither. Takes a `store.transaction()` that you do not commit,
-   * or operations of `althing.raw`. If a condition does not hold, the attempt fails. May be called several times.
+   * the result of `queue.writes()`, or operations. If a condition does not hold, the attempt fails. May be called several times.
    */
   atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
 }
-
-type EndWrites = readonly Operation[] | { readonly request: TxnRequest }
 
 export interface GivenJob<Payload> {
   readonly id: string
@@ -75,6 +73,8 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
   readonly end = createDeferred<void>()
   readonly operations: Operation[] = []
   readonly compare: Compare[] = []
+  /** The attempt fails if one of these rejects. */
+  readonly checks: Promise<void>[] = []
   /** By the monotonic clock: when the handler has taken too long. */
   endMs = Infinity
   readonly #store: Store
@@ -127,25 +127,17 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
     if (this.endMs !== Infinity) this.endMs = this.#clock.monotonicMs() + byMs
   }
 
-  readonly txn = async (request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> => {
-    return await fencedTxn(this.#store, this.fence, request, options)
+  readonly txn = async (request: TxnRequest, options?: CallOptions): Promise<TxnReply> => {
+    const check = assertSameStore(request, this.fence, this.#store, options)
+    if (check !== undefined) await check
+    return await fencedTxn(this.#store, this.fence, userTxn(request), options)
   }
 
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
-    const request = requestOf(writes)
-    this.operations.push(...(request.then ?? []))
-    this.compare.push(...(request.compare ?? []), ...compare)
+    const request = endTxn(writes)
+    this.compare.push(...request.compare, ...endTxn({ compare }).compare)
+    this.operations.push(...request.then)
+    const check = assertSameStore(writes, this.fence, this.#store)
+    if (check !== undefined) this.checks.push(check)
   }
-}
-
-function requestOf(writes: EndWrites): TxnRequest {
-  if (typeof writes === 'object' && writes !== null) {
-    if (Symbol.iterator in writes) return { then: writes }
-    if ('request' in writes && (writes.request.else ?? []).length === 0) return writes.request
-  }
-  throw invalidArgument(
-    'writes',
-    writes,
-    'a list of operations, or a store.transaction() without an else branch',
-  )
 }

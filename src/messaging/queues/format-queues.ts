@@ -1,4 +1,5 @@
 import { formatDurationMs } from '../../base/duration.ts'
+import { exactJson } from '../../base/exact-json.ts'
 import { formatTable } from '../../base/format-table.ts'
 import { formatTime } from '../../base/format-time.ts'
 import { textLines } from '../../base/text-lines.ts'
@@ -77,5 +78,5 @@ function ageText(atMs: number, nowMs: number): string {
 }
 
 function jsonText(value: unknown): string | undefined {
-  return typeof value === 'string' ? value : JSON.stringify(value)
+  return typeof value === 'string' || value === undefined ? value : exactJson(value, 'store')
 }

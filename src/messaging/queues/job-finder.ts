@@ -1,4 +1,5 @@
 import { textFromBytes } from '../../base/bytes.ts'
+import { exactJson } from '../../base/exact-json.ts'
 import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
 import { readKeys } from '../../coordination/key-operations.ts'
@@ -269,6 +270,6 @@ function summaryOf({
 
 function hasText({ id, key, data, failure }: JobDetails, text: string): boolean {
   if (text === '') return true
-  const places = [id, key, failure?.message, typeof data === 'string' ? data : JSON.stringify(data)]
+  const places = [id, key, failure?.message, typeof data === 'string' ? data : exactJson(data)]
   return places.some((place) => place?.includes(text) === true)
 }

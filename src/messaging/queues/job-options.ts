@@ -1,14 +1,14 @@
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import type { Duration } from '../../base/duration.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import type { CallOptions } from '../../contracts/store.ts'
+import type { WriteOptions } from '../../contracts/store.ts'
 import { checkedName, keySegment, wholeNumber } from '../../coordination/names.ts'
 import { currentScope } from '../../resilience/call-scope.ts'
 import { currentTraceparent, messageHeader, type MessageOptions, sendOptionNames } from '../message.ts'
 import type { JobHeader } from './job-record.ts'
 import { type BackoffOption, backoffFrom } from './queue-settings.ts'
 
-export interface JobOptions extends MessageOptions, CallOptions {
+export interface JobOptions extends MessageOptions, WriteOptions {
   /** Suppresses others of the same id, until this one has ended and for ten minutes from when it was added. Default: a new one. */
   readonly id?: string
   /** Jobs of one key share its limits. */
@@ -29,7 +29,7 @@ export interface JobOptions extends MessageOptions, CallOptions {
 }
 
 export const jobOptionNames = [
-  ...['id', 'key', 'delay', 'at', 'after', 'afterAny', 'attempts', 'backoff', 'lossesMax'],
+  ...['id', 'key', 'delay', 'at', 'after', 'afterAny', 'attempts', 'backoff', 'lossesMax', 'fence'],
   ...sendOptionNames,
 ]
 

@@ -1,5 +1,6 @@
 import type { BackoffRange } from '../../base/backoff.ts'
 import { textFromBytes } from '../../base/bytes.ts'
+import { parseExactJson, exactJson } from '../../base/exact-json.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { StoreLimits } from '../../contracts/store.ts'
 import type { MessageHeader } from '../message.ts'
@@ -75,7 +76,7 @@ export function activeRecord(attempt: number, isRetry: boolean): ActiveRecord {
 
 /** A record is a line of JSON, which is all that most readers need, and what comes with it: JSON has no line end of its own. */
 export function encodeRecord(header: object, body: Uint8Array | string = ''): Uint8Array {
-  const head = `${JSON.stringify(header)}\n`
+  const head = `${exactJson(header)}\n`
   // One allocation: this is done for each job.
   return typeof body === 'string' ? Buffer.from(head + body) : Buffer.concat([Buffer.from(head), body])
 }
@@ -83,7 +84,7 @@ export function encodeRecord(header: object, body: Uint8Array | string = ''): Ui
 export function headerOf<Header>(record: Uint8Array): Header {
   const end = record.indexOf(lineEnd)
   try {
-    return JSON.parse(textFromBytes(record.subarray(0, end))) as Header
+    return parseExactJson(textFromBytes(record.subarray(0, end))) as Header
   } catch (cause) {
     throw new AlthingError('corrupt', 'a record of a queue is not of its form', { cause })
   }
@@ -95,7 +96,7 @@ export function bodyOf(record: Uint8Array): Uint8Array {
 
 /** `undefined` where nothing was returned. */
 export function jsonIn(body: Uint8Array): unknown {
-  return body.length === 0 ? undefined : JSON.parse(textFromBytes(body))
+  return body.length === 0 ? undefined : parseExactJson(textFromBytes(body))
 }
 
 /** What a failure adds to a job: its message, stack and numbers. */

@@ -1,4 +1,5 @@
 import { type ByteString, prefixRange } from '../../base/bytes.ts'
+import { exactJson } from '../../base/exact-json.ts'
 import { grouped } from '../../base/grouped.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { KeyValue, Store, WatchEvent } from '../../contracts/store.ts'
@@ -122,7 +123,7 @@ class EventReader {
       case 'active': {
         const { attempt, progress } = jsonIn(value) as { attempt: number; progress?: unknown }
         if (isNew) return { type: 'active', worker: first, attempt }
-        const text = JSON.stringify(progress)
+        const text = exactJson(progress)
         if (text === undefined || this.#progress.get(id) === text) return undefined
         this.#progress.set(id, text)
         return { type: 'progress', progress }

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { jsonMistake } from '../../base/json-mistake.ts'
 import { textLines } from '../../base/text-lines.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
@@ -223,7 +224,7 @@ function momentFrom(given: string): number {
 function dataFrom(given: string | undefined): unknown {
   if (given === undefined) return undefined
   try {
-    return JSON.parse(given)
+    return parseExactJson(given, 'shared')
   } catch {
     throw invalidArgument('data', given, `JSON: ${jsonMistake(given)}`)
   }

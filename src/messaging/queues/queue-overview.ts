@@ -1,5 +1,6 @@
 import { prefixRange } from '../../base/bytes.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import { checkOneOf, checkWhole } from '../../contracts/log-arguments.ts'
 import {
   type CallOptions,
@@ -8,6 +9,7 @@ import {
   limitsOf,
   type Operation,
   type Store,
+  type WriteOptions,
 } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { writtenAt } from '../../coordination/key-operations.ts'
@@ -47,7 +49,7 @@ export interface QueueSummary {
 }
 
 /** Which jobs to change. */
-export interface Selection extends CallOptions {
+export interface Selection extends WriteOptions {
   /** Only this job. */
   readonly id?: string | undefined
   /** Only those with this text in their id, key, data or last error. */
@@ -117,7 +119,8 @@ export class QueueOverview {
 
   async setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
     const { paused: key } = new QueueKeys(queue)
-    await this.#store.txn(
+    await writeTxn(
+      this.#store,
       { then: [isPaused ? { op: 'put', key, value: new Uint8Array() } : { op: 'delete', key }] },
       options,
     )
@@ -188,7 +191,7 @@ export class QueueOverview {
     queue: string,
     state: JobState,
     change: Change,
-    { id, contains, limit = Infinity, dryRun = false, signal }: Selection,
+    { id, contains, limit = Infinity, dryRun = false, signal, fence }: Selection,
   ): Promise<readonly string[]> {
     if (limit !== Infinity) checkWhole('limit', limit, 0)
     const keys = new QueueKeys(queue)
@@ -197,7 +200,7 @@ export class QueueOverview {
     const apply = async (ids: readonly string[]): Promise<void> => {
       const segments = ids.map((each) => keySegment('id', each))
       const kind = state === 'dead' ? 'dead' : 'jobs'
-      const done = dryRun ? segments : await this.#change(keys, kind, segments, change, { signal })
+      const done = dryRun ? segments : await this.#change(keys, kind, segments, change, { signal, fence })
       changed.push(...done.map(nameOfSegment))
     }
     if (limit === 0) return changed
@@ -225,7 +228,7 @@ export class QueueOverview {
     kind: 'jobs' | 'dead',
     ids: readonly string[],
     change: Change,
-    options: CallOptions,
+    options: WriteOptions,
   ): Promise<readonly string[]> {
     const { txnOperationsMax, txnBytesMax } = limitsOf(this.#store.capabilities)
     const most = Math.floor(txnOperationsMax / 4)
@@ -253,7 +256,7 @@ export class QueueOverview {
         meant.push(id)
       }
       // Where one has changed meanwhile, these are read again.
-      if (then.length > 0 && !(await this.#store.txn({ compare, then }, options)).succeeded) continue
+      if (then.length > 0 && !(await writeTxn(this.#store, { compare, then }, options)).succeeded) continue
       changed.push(...meant)
       from += looked
     }

@@ -1,11 +1,13 @@
 import { textFromBytes } from '../../base/bytes.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { logLimits, type NewRecord, type TopicSettings } from '../../contracts/log.ts'
 import { recordBytes } from '../../contracts/log-arguments.ts'
 import { isTraced } from '../../contracts/tracing.ts'
+import { valueJson } from '../../contracts/values.ts'
 import type { Random } from '../../contracts/world.ts'
 import type { Codec } from '../../store/codecs.ts'
-import { currentTraceparent, dataText } from '../message.ts'
+import { currentTraceparent } from '../message.ts'
 import { acceptedData } from '../types/checked-data.ts'
 import { partitionOfKey } from './murmur2.ts'
 import { checkedPartition } from './positions.ts'
@@ -29,13 +31,13 @@ const loneSurrogate = /\p{Surrogate}/u
 
 const json: Codec<unknown> = {
   encode: (data) => {
-    const text = dataText(data)
+    const text = valueJson('data', data, 'shared')
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
     // Takes small buffers from a pool, which TextEncoder does not.
     return Buffer.from(text)
   },
   // Producers on .NET may begin with a byte order mark.
-  decode: (bytes) => JSON.parse(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes)) as unknown,
+  decode: (bytes) => parseExactJson(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes), 'shared'),
 }
 
 function hasBom(bytes: Uint8Array): boolean {

@@ -1,3 +1,4 @@
+import { parseExactJson } from '../../base/exact-json.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { StandardSchema } from '../../coordination/config/standard-schema.ts'
 import { keySegment, wholeNumber } from '../../coordination/names.ts'
@@ -54,7 +55,7 @@ export class MessageType<Data = unknown> {
   /** What to store or send. Throws `invalid-argument`, naming the field, for data that readers would refuse. */
   async encode(data: Data): Promise<Required<TypedData>> {
     const text = dataText(data)
-    const sent: unknown = text === '' ? undefined : JSON.parse(text)
+    const sent: unknown = text === '' ? undefined : parseExactJson(text)
     await checkedData(this.schema, sent)
     return { data: sent, type: this.name, version: this.version }
   }

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { type Context, Hono, type MiddlewareHandler } from 'hono'
+import { exactJson } from '../../base/exact-json.ts'
 import { formatAddress, hostOf } from '../../contracts/address.ts'
 import { AlthingError, asAlthingError, withOutcome } from '../../contracts/errors.ts'
 import { beginServed, endHttp } from '../../contracts/http-tracing.ts'
@@ -130,7 +131,7 @@ function mount(app: App, route: Route, http: HttpContext): void {
       const value = await serve(route, context, http, changesState)
       if (value instanceof Response) return value
       if (!context.res.headers.has('Cache-Control')) context.header('Cache-Control', 'no-store')
-      return context.json(value as object)
+      return context.body(exactJson(value, 'shared'), undefined, { 'Content-Type': 'application/json' })
     } catch (error) {
       const failure = asAlthingError(error)
       if (changesState && failure.outcome === undefined) throw withOutcome(failure, 'unknown')

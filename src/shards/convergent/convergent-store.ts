@@ -7,6 +7,7 @@ import {
   withOutcome,
 } from '../../contracts/errors.ts'
 import type { Blobs } from '../../contracts/blobs.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
 import type { Log } from '../../contracts/log.ts'
 import type { ShardAdmin, ShardSettings } from '../../contracts/shards.ts'
 import {
@@ -23,6 +24,7 @@ import {
   type TxnReply,
   type TxnRequest,
   type Watch,
+  type WriteOptions,
 } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { clusterCapabilities } from '../../engines/cluster/cluster-capabilities.ts'
@@ -110,7 +112,8 @@ export class ConvergentStore implements Store {
     return { values, hasDelete: values.length > 0 && values.length < found.length, context: contextOf(found) }
   }
 
-  async txn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnReply> {
+  async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
+    if (options.fence !== undefined) return await writeTxn(this, request, options)
     const { compare = [], then = [], else: otherwise = [] } = request
     const given = { type: 'txn', compare, then, else: otherwise } as const
     validateMutation(given)

@@ -1,4 +1,5 @@
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { valueJson } from '../../contracts/values.ts'
 import { messageCharactersMax, messageFrame } from './session-protocol.ts'
 
 export interface KeptMessagesLimits {
@@ -78,12 +79,7 @@ export class KeptMessages {
 }
 
 function jsonOf(data: unknown): string {
-  let text: string | undefined
-  try {
-    text = JSON.stringify(data)
-  } catch {
-    // A circle, or a bigint.
-  }
-  if (text === undefined) throw invalidArgument('data', data, 'a value that JSON can hold')
+  const text = valueJson('data', data)
+  if (text === '') throw invalidArgument('data', data, 'a value that JSON can hold')
   return text
 }

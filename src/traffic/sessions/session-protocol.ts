@@ -9,6 +9,8 @@
  *
  * Both sides number their messages from 1, keep them until the other has `received` them, and send the rest again on the next connection.
  */
+import { parseExactJson } from '../../base/exact-json.ts'
+
 export const protocolVersion = 1
 
 export const messageCharactersMax = 65_536
@@ -95,7 +97,7 @@ export function messageFrame(number: number, data: string): string {
 function frameFrom(text: unknown): { readonly type?: unknown } | undefined {
   if (typeof text !== 'string' || text.length > frameCharactersMax) return undefined
   try {
-    const frame: unknown = JSON.parse(text)
+    const frame: unknown = parseExactJson(text)
     return typeof frame === 'object' && frame !== null ? frame : undefined
   } catch {
     return undefined

@@ -1,9 +1,9 @@
 import { anySignal } from '../../base/any-signal.ts'
-import { equalBytes } from '../../base/bytes.ts'
-import { errorText } from '../../base/error-text.ts'
+import { equalBytes, bytesFromText } from '../../base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
-import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
+import { resultJson } from '../../contracts/values.ts'
 import { retry } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LeaseShare, SharedLeases } from '../../coordination/discovery/shared-leases.ts'
@@ -240,11 +240,7 @@ export class SessionStore {
 
 /** Throws `invalid-argument`. */
 function recordBytes(record: SessionRecord): Uint8Array {
-  try {
-    return jsonBytes(record)
-  } catch (error) {
-    throw invalidArgument('state', errorText(error), 'JSON')
-  }
+  return bytesFromText(resultJson('state', record))
 }
 
 /** Such a session must end. From an older record, its client would repeat the same message and fail again, for ever. */

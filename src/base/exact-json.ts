@@ -1,0 +1,177 @@
+// JSON that keeps all digits of a `bigint`, and notices what `JSON.stringify` would lose.
+
+/**
+ * How a text tells a `bigint` from a number beyond 2^53. Other parsers take the tab for white space.
+ *
+ * - `internal`: only Althing writes it. Plain digits are a number; a `bigint` ends with a tab.
+ * - `shared`: other programs write it too. Plain digits are a `bigint`; a number ends with a tab.
+ * - `store`: as `shared`, but a number has an exponent, and -0 is kept. Conditions compare these bytes, so they must never change.
+ */
+export type JsonDialect = 'internal' | 'shared' | 'store'
+
+/** A part of a value that would not come back as it is. */
+export interface Misfit {
+  /** `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it. */
+  readonly kind: 'converted' | 'lost' | 'unwritable'
+  /** `.orders[3].at` */
+  readonly place: string
+  readonly part: unknown
+  readonly shown: string
+  readonly allowed: string
+}
+
+const plainDepthMax = 64
+const boxes: ReadonlySet<string> = new Set(['Number', 'String', 'Boolean', 'BigInt'])
+
+/** Empty where `JSON.stringify` gives `undefined`. `onMisfit` refuses a part by throwing. An unwritable part throws a `TypeError` otherwise. */
+export function exactJson(
+  value: unknown,
+  dialect: JsonDialect = 'internal',
+  onMisfit?: (misfit: Misfit) => void,
+): string {
+  return (isPlainJson(value) ? JSON.stringify(value) : new JsonWriter(dialect, onMisfit).textOf(value)) ?? ''
+}
+
+/** The fast path: most values need nothing but `JSON.stringify`. */
+function isPlainJson(value: unknown, depth = 0): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0)
+  if (typeof value !== 'object')
+    return typeof value === 'string' || typeof value === 'boolean' || value === undefined
+  if (value === null) return true
+  if (depth > plainDepthMax || hasToJson(value)) return false
+  if (Array.isArray(value)) {
+    for (const item of value) if (item === undefined || !isPlainJson(item, depth + 1)) return false
+    return true
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false
+  for (const name in value)
+    if (!isPlainJson((value as Record<string, unknown>)[name], depth + 1)) return false
+  return true
+}
+
+function hasToJson(value: unknown): value is { toJSON(name: string): unknown } {
+  return typeof (value as { toJSON?: unknown } | undefined)?.toJSON === 'function'
+}
+
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1)
+}
+
+class JsonWriter {
+  readonly #dialect: JsonDialect
+  readonly #onMisfit: ((misfit: Misfit) => void) | undefined
+  readonly #containers: object[] = []
+  readonly #names: (string | number)[] = []
+
+  constructor(dialect: JsonDialect, onMisfit?: (misfit: Misfit) => void) {
+    this.#dialect = dialect
+    this.#onMisfit = onMisfit
+  }
+
+  textOf(given: unknown): string | undefined {
+    let value = given
+    if (hasToJson(given)) {
+      this.#report('converted', given, `a ${tagOf(given)}`, 'plain data, such as what its toJSON() gives')
+      value = given.toJSON(String(this.#names.at(-1) ?? ''))
+    }
+    if (typeof value === 'number') return this.#number(value)
+    if (typeof value === 'bigint') return this.#bigint(value)
+    if (typeof value === 'object' && value !== null) return this.#container(value)
+    if (typeof value === 'function' || typeof value === 'symbol')
+      this.#report('converted', value, `a ${typeof value}`, 'a JSON value')
+    return JSON.stringify(value)
+  }
+
+  #number(value: number): string {
+    if (!Number.isFinite(value)) this.#report('lost', value, String(value), 'a finite number')
+    if (this.#dialect === 'store' && Object.is(value, -0)) return '-0'
+    const text = JSON.stringify(value)
+    if (this.#dialect === 'internal' || !isLongInteger(text)) return text
+    return this.#dialect === 'store' ? value.toExponential() : `${text}\t`
+  }
+
+  #bigint(value: bigint): string {
+    if (Number.isSafeInteger(Number(value)))
+      this.#report('unwritable', value, `${value}n`, `the number ${value}`)
+    if (!Number.isFinite(Number(value)))
+      this.#report('unwritable', value, `${value}n`, 'below 2^1024, or a text')
+    return this.#dialect === 'internal' ? `${value}\t` : String(value)
+  }
+
+  #container(value: object): string | undefined {
+    if (this.#containers.includes(value))
+      this.#report('unwritable', value, 'an object around it', 'a value that does not contain itself')
+    // Array.from, since map passes over holes.
+    if (Array.isArray(value))
+      return `[${Array.from(value, (item, i) => this.#part(value, i, item) ?? 'null').join(',')}]`
+    if ((JSON as { isRawJSON?(value: object): boolean }).isRawJSON?.(value) === true)
+      return JSON.stringify(value)
+    const tag = tagOf(value)
+    if (boxes.has(tag)) return this.textOf(value.valueOf())
+    let text = ''
+    for (const [name, item] of Object.entries(value)) {
+      const part = this.#part(value, name, item)
+      if (part !== undefined) text += `${text === '' ? '' : ','}${JSON.stringify(name)}:${part}`
+    }
+    if (tag !== 'Object') {
+      const kind = text === '' && !(value instanceof Uint8Array) ? 'lost' : 'converted'
+      this.#report(
+        kind,
+        value,
+        `a ${tag}`,
+        'plain data, such as Object.fromEntries(map), [...set] or error.message',
+      )
+    }
+    return `{${text}}`
+  }
+
+  #part(container: object, name: string | number, part: unknown): string | undefined {
+    this.#containers.push(container)
+    this.#names.push(name)
+    if (part === undefined && typeof name === 'number')
+      this.#report('converted', part, 'undefined', 'a JSON value')
+    const text = this.textOf(part)
+    this.#containers.pop()
+    this.#names.pop()
+    return text
+  }
+
+  #report(kind: Misfit['kind'], part: unknown, shown: string, allowed: string): void {
+    const place = this.#names.map((name) => (typeof name === 'number' ? `[${name}]` : `.${name}`)).join('')
+    this.#onMisfit?.({ kind, place, part, shown, allowed })
+    if (kind === 'unwritable') throw new TypeError(`value${place} is ${shown}, but must be ${allowed}`)
+  }
+}
+
+function isLongInteger(text: string): boolean {
+  return text.length >= 16 && /^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))
+}
+
+/** A number, or a text with the colon that makes a name of it. */
+const token = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
+/** Only these can be numbers that JavaScript cannot hold. */
+const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
+
+/** A fraction is the nearest number, as everywhere in JavaScript. Throws a `SyntaxError`, and a `RangeError` for a number that would become `Infinity`. */
+export function parseExactJson(text: string, dialect: JsonDialect = 'internal'): unknown {
+  const value = JSON.parse(text) as unknown
+  const mayHaveBigints = dialect === 'internal' ? text.includes('\t') : suspicious.test(text)
+  return mayHaveBigints ? withBigints(text, dialect) : value
+}
+
+/** Sends such numbers past `JSON.parse` as texts that begin with a NUL; a text that has one there itself gets a second. */
+function withBigints(text: string, dialect: JsonDialect): unknown {
+  const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
+    if (colon !== undefined) return part
+    if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
+    if (!Number.isFinite(Number(part))) throw new RangeError(`${part} is too large for a number`)
+    if (!isLongInteger(part)) return part
+    const hasTab = text[at + part.length] === '\t'
+    const isNumber = dialect === 'internal' ? !hasTab : hasTab && String(Number(part)) === part
+    return isNumber ? part : `"\\u0000${part}"`
+  })
+  return JSON.parse(marked, (_, part: unknown) => {
+    if (typeof part !== 'string' || !part.startsWith('\0')) return part
+    return part.startsWith('\0\0') ? part.slice(1) : BigInt(part.slice(1))
+  })
+}

@@ -1,0 +1,86 @@
+import { type AlthingError, invalidArgument, refusal } from './errors.ts'
+import type {
+  CallOptions,
+  Compare,
+  Fence,
+  Operation,
+  ReadOptions,
+  Store,
+  TxnReply,
+  TxnRequest,
+  WriteOptions,
+} from './store.ts'
+
+/** A transaction with this comparison is refused by the store itself once the right has ended. */
+export function fenceCompare(fence: Fence): Compare {
+  return { target: 'createRevision', key: fence.key, op: '=', value: fence.token }
+}
+
+/** A transaction under a fence. `else` is taken only by who still holds the right, and may only read. */
+export interface FencedTxnRequest {
+  readonly compare?: readonly Compare[]
+  readonly then?: readonly Operation[]
+  readonly else?: readonly Extract<Operation, { op: 'range' }>[]
+}
+
+/**
+ * Applies `request` if the right is held (all of them, where several are given), by the store's own order. Rejects with `stale-token` (nothing changed) when it
+ * is not; a comparison of the request's own that fails is no error: `succeeded` is false.
+ */
+export async function fencedTxn(
+  store: Pick<Store, 'txn'>,
+  fence: Fence | readonly Fence[],
+  request: TxnRequest,
+  options?: CallOptions,
+): Promise<TxnReply> {
+  if (request.else?.some((operation) => operation.op !== 'range') === true) {
+    throw invalidArgument('else', request.else, 'reads only in a fenced transaction')
+  }
+  const fences = fencesOf(fence)
+  const reply = await store.txn(
+    {
+      compare: [...fences.map(fenceCompare), ...(request.compare ?? [])],
+      then: request.then ?? [],
+      else: [
+        ...fences.map(({ key }) => ({ op: 'range', key, keysOnly: true }) as const),
+        ...(request.else ?? []),
+      ],
+    },
+    options,
+  )
+  if (reply.succeeded) return reply
+  for (const [i, each] of fences.entries()) {
+    const own = reply.replies[i]
+    const isHeld = own?.op === 'range' && own.kvs[0]?.createRevision === each.token
+    if (!isHeld) throw staleToken(each)
+  }
+  return { ...reply, replies: reply.replies.slice(fences.length) }
+}
+
+export function staleToken(fence: Fence): AlthingError {
+  return refusal(
+    'stale-token',
+    `the right with token ${fence.token} (${fence.key}) has ended: the store refused the transaction, nothing was changed`,
+    { token: fence.token, key: fence.key },
+  )
+}
+
+/** Every write that takes `{ fence }` goes through here. */
+export function writeTxn(
+  store: Pick<Store, 'txn'>,
+  request: TxnRequest,
+  options?: ReadOptions & WriteOptions,
+): Promise<TxnReply> {
+  if (options?.fence === undefined) return store.txn(request, options)
+  const { fence, ...call } = options
+  return fencedTxn(store, fence, request, call)
+}
+
+/** Throws `invalid-argument`, also for a lock or a token in place of its fence. */
+export function fencesOf(fence: Fence | readonly Fence[]): readonly Fence[] {
+  const fences = (Array.isArray(fence) ? fence : [fence]) as readonly Fence[]
+  if (fences.length === 0) throw invalidArgument('fence', fence, 'at least one fence')
+  // Token 0 would hold for every key that does not exist.
+  if (fences.every((each) => typeof each?.key === 'string' && each.token > 0)) return fences
+  throw invalidArgument('fence', fence, 'a key with its token, such as lock.fence')
+}
