@@ -12,9 +12,8 @@ const invoices = await althing.cron.schedule({
   timeout: '1h',
   run: async (run) => {
     run.signal.throwIfAborted()
-    const sent = new TextEncoder().encode(run.id)
     // The store refuses this if another instance has taken over the run.
-    await run.txn({ then: [{ op: 'put', key: 'invoices/last', value: sent }] })
+    await althing.store.put('invoices/last', run.id, { fence: run.fence })
     return { sent: 42 }
   },
 })

@@ -24,15 +24,17 @@ app.post('/orders', createIdempotency({ althing, caller: user }), async (request
 })
 app.post(
   '/accounts/:id/deposits',
-  withLock({ althing, name: account }, async (request, response: Response) => {
+  withLock({ althing, name: account }, async (request, response: Response, { fence }) => {
     const { store } = request.althing
     const balance = Number((await store.get(account(request)))?.value ?? 0) + 1
-    await store.put(account(request), balance)
+    await store.put(account(request), balance, { fence })
     response.json({ balance })
   }),
 )
 
-orders.process(({ data }) => althing.store.put(`receipts/${data.id}`, data.item), { concurrency: 10 })
+orders.process(({ data, fence }) => althing.store.put(`receipts/${data.id}`, data.item, { fence }), {
+  concurrency: 10,
+})
 await althing.cron.schedule({ name: 'report', schedule: '@daily', run: () => console.log('a new day') })
 
 const server = app.listen(port, '127.0.0.1')

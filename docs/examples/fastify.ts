@@ -27,16 +27,18 @@ app.post<{ Body: { id: string; item: string } }>(
 )
 app.post(
   '/accounts/:id/deposits',
-  withLock({ althing, name: account }, async (request) => {
+  withLock({ althing, name: account }, async (request, _, { fence }) => {
     const { store } = request.server.althing
     const balance = Number((await store.get(account(request)))?.value ?? 0) + 1
-    await store.put(account(request), balance)
+    await store.put(account(request), balance, { fence })
     return { balance }
   }),
 )
 
 await app.ready()
-orders.process(({ data }) => althing.store.put(`receipts/${data.id}`, data.item), { concurrency: 10 })
+orders.process(({ data, fence }) => althing.store.put(`receipts/${data.id}`, data.item, { fence }), {
+  concurrency: 10,
+})
 await althing.cron.schedule({ name: 'report', schedule: '@daily', run: () => console.log('a new day') })
 
 shutdown({ althing, servers: [app.server], close: [app] })

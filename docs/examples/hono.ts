@@ -25,15 +25,17 @@ app.post('/orders', createIdempotency({ althing, caller: user }), async (context
 )
 app.post(
   '/accounts/:id/deposits',
-  withLock({ althing, name: account }, async (context) => {
+  withLock({ althing, name: account }, async (context, { fence }) => {
     const { store } = context.var.althing
     const balance = Number((await store.get(account(context)))?.value ?? 0) + 1
-    await store.put(account(context), balance)
+    await store.put(account(context), balance, { fence })
     return context.json({ balance })
   }),
 )
 
-orders.process(({ data }) => althing.store.put(`receipts/${data.id}`, data.item), { concurrency: 10 })
+orders.process(({ data, fence }) => althing.store.put(`receipts/${data.id}`, data.item, { fence }), {
+  concurrency: 10,
+})
 await althing.cron.schedule({ name: 'report', schedule: '@daily', run: () => console.log('a new day') })
 
 const server = serve({ fetch: app.fetch, port, hostname: '127.0.0.1' })

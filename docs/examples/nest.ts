@@ -31,8 +31,8 @@ class Shop {
   @Post('accounts/:id/deposits')
   @Locked((id: string) => `accounts/${id}`)
   async deposit(@Param('id') id: string) {
-    const balance = Number((await this.althing.store.get(`accounts/${id}`))?.value ?? 0) + 1
-    await this.althing.store.put(`accounts/${id}`, balance)
+    // One atomic step, so it stays right if the lock is lost.
+    const balance = await this.althing.store.update(`accounts/${id}`, (now) => Number(now ?? 0) + 1)
     return { balance }
   }
 }
@@ -42,8 +42,8 @@ class Receipts {
   @Inject(Althing) private readonly althing!: Althing
 
   @Process('orders', { concurrency: 10 })
-  async write({ data }: Delivery<Order>) {
-    await this.althing.store.put(`receipts/${data.id}`, data.item)
+  async write({ data, fence }: Delivery<Order>) {
+    await this.althing.store.put(`receipts/${data.id}`, data.item, { fence })
   }
 
   @Cron({ name: 'report', schedule: '@daily' })

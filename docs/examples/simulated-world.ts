@@ -12,8 +12,7 @@ import {
 async function nextNumber({ locks, store }: Althing): Promise<number> {
   return locks.with('orders', { ttl: '1s' }, async (lock) => {
     const next = Number((await store.get('last'))?.value ?? 0) + 1
-    const value = new TextEncoder().encode(String(next))
-    await lock.txn({ then: [{ op: 'put', key: 'last', value }] })
+    await lock.txn(store.transaction().thenPut('last', next))
     return next
   })
 }

@@ -6,8 +6,8 @@ await althing.store.put('stock', 7)
 const order = (customer: string) =>
   trace('order', async () => {
     annotate({ 'order.customer': customer })
-    return await althing.locks.with('stock', {}, () =>
-      althing.store.update('stock', (left) => Number(left) - 1),
+    return await althing.locks.with('stock', {}, ({ fence }) =>
+      althing.store.update('stock', (left) => Number(left) - 1, { fence }),
     )
   })
 

@@ -1,7 +1,7 @@
 // What the service does. It knows nothing of HTTP, so the simulator can run it unchanged.
 import type { Althing } from 'althing'
 import type { Cache } from 'althing/cache'
-import type { Queue } from 'althing/messaging'
+import type { Delivery, Queue } from 'althing/messaging'
 import type { Order } from './order.ts'
 
 export interface Sales {
@@ -41,11 +41,11 @@ export class Shop {
 
   /** Books orders until the process shuts down. */
   startWorker(): void {
-    this.#orders.process(({ data }) => this.#book(data), { concurrency: 10 })
+    this.#orders.process((job) => this.#book(job), { concurrency: 10 })
   }
 
   /** A job comes again if its worker dies before it has reported the end. So this must be safe to repeat. */
-  async #book({ id, item, quantity }: Order): Promise<void> {
+  async #book({ data: { id, item, quantity }, fence }: Delivery<Order>): Promise<void> {
     const sold = await this.#store.get(soldKey(item))
     const { succeeded } = await this.#store
       .transaction()
@@ -53,7 +53,7 @@ export class Shop {
       .if(soldKey(item), 'modRevision', '=', sold?.modRevision ?? 0)
       .thenPut(orderKey(id), { item, quantity })
       .thenPut(soldKey(item), Number(sold?.value ?? 0) + quantity)
-      .commit()
+      .commit({ fence }) // The store refuses this once the job has gone to another worker.
     if (succeeded) console.log(`booked order ${id}: ${quantity} ${item}`)
     // The queue repeats a job that throws.
     else if (!(await this.#store.get(orderKey(id)))) throw new Error(`the sales of ${item} changed meanwhile`)

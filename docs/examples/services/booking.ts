@@ -1,5 +1,5 @@
 // A hotel's bookings. A cache answers who has a room, and a lock lets one process at a time book it.
-import { type Althing, jsonCodec } from 'althing'
+import type { Althing } from 'althing'
 
 /** `GET /ROOM` names the guest. `PUT /ROOM` books it for the guest in the body: 201, or 409 if another has it. */
 export function createBooking({ store, locks, caches }: Althing, { isMended = false } = {}) {
@@ -11,7 +11,7 @@ export function createBooking({ store, locks, caches }: Althing, { isMended = fa
       // THE BUG: the check asks the cache. If a booking stops before `guests.delete`, the cache still says "free".
       const holder = isMended ? await load(room) : await guests.get(room)
       if (holder !== null && holder !== guest) return false
-      await lock.txn({ then: [{ op: 'put', key: `guests/${room}`, value: jsonCodec.encode(guest) }] })
+      await lock.txn(store.transaction().thenPut(`guests/${room}`, guest))
       await confirm(room, guest)
       await guests.delete(room)
       return true
