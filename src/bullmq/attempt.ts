@@ -1,8 +1,8 @@
 import { errorText } from '../base/error-text.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { logUserError } from '../contracts/log-user-error.ts'
+import { resultJson } from '../contracts/values.ts'
 import type { Delivery } from '../messaging/queues/delivery.ts'
-import { dataText } from '../messaging/message.ts'
 import type { Any } from './any.ts'
 import { Job, type JobAtWork, type JobHome } from './job.ts'
 import { endedChild, JobChildren } from './job-children.ts'
@@ -84,7 +84,7 @@ export class Attempt implements JobAtWork {
 
   /** The processor has returned: the writes that go with the end of the job. Throws what JSON cannot hold. */
   completed(result: unknown): void {
-    const text = dataText(result)
+    const text = resultJson('result', result)
     const { job } = this
     job.returnvalue = result as Any
     job.attemptsMade = this.#delivery.attempt

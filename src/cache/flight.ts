@@ -3,6 +3,7 @@ import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { isAbortOf, logUserError } from '../contracts/log-user-error.ts'
+import { asStored } from '../contracts/values.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
@@ -229,6 +230,7 @@ export class Flight<Value> {
       if (spared !== undefined) return spared
       throw error
     }
+    value = asStored(value)
     await this.#keep(value, keep, claim, startedMs)
     return { value, from: 'load' }
   }

@@ -1,7 +1,7 @@
 import { warnOfUnknownOptions } from '../contracts/known-options.ts'
 import { Backoff } from '../base/backoff.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../contracts/errors.ts'
-import type { CallOptions } from '../contracts/store.ts'
+import type { WriteOptions } from '../contracts/store.ts'
 import { abortedError, pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { wholeNumber } from '../coordination/names.ts'
@@ -101,39 +101,40 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     return (await this.#fetched(key, load, options)) as Value | Loaded
   }
 
-  async set(key: string, value: Value, options: SetOptions = {}): Promise<void> {
+  async set(key: string, value: Value, options: SetOptions & WriteOptions = {}): Promise<void> {
     this.#assertOpen()
-    warnOfUnknownOptions(options, setOptionNames)
-    const { signal } = options
+    warnOfUnknownOptions(options, [...setOptionNames, 'fence'])
+    const { signal, fence } = options
     const { world, shared } = this.#parts
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
     const behind = this.#behind
     const { save } = this.#settings
-    if (behind !== undefined) await this.#changing(key, () => behind.put(key, entry, { signal }))
-    else if (save !== undefined) await this.#changing(key, () => this.#save(key, entry, save, signal))
-    else if (entry.ttlMs < 1) await this.delete(key, { signal })
-    else await this.#changing(key, () => shared.put(key, entry, undefined, { signal }))
+    if (behind !== undefined) await this.#changing(key, () => behind.put(key, entry, { signal, fence }))
+    else if (save !== undefined)
+      await this.#changing(key, () => this.#save(key, entry, save, { signal, fence }))
+    else if (entry.ttlMs < 1) await this.delete(key, { signal, fence })
+    else await this.#changing(key, () => shared.put(key, entry, undefined, { signal, fence }))
   }
 
-  async delete(key: string, { signal }: GetOptions = {}): Promise<boolean> {
+  async delete(key: string, { signal, fence }: WriteOptions = {}): Promise<boolean> {
     this.#assertOpen()
     let isDeleted = false
     await this.#changing(key, async () => {
-      const { revision, deleted } = await this.#parts.shared.delete(key, { signal })
+      const { revision, deleted } = await this.#parts.shared.delete(key, { signal, fence })
       isDeleted = deleted > 0
       return revision
     })
     return isDeleted
   }
 
-  async invalidateTag(tag: string, { signal }: GetOptions = {}): Promise<number> {
+  async invalidateTag(tag: string, { signal, fence }: WriteOptions = {}): Promise<number> {
     this.#assertOpen()
-    return await this.#changingAll(() => this.#parts.shared.deleteTagged(tag, { signal }))
+    return await this.#changingAll(() => this.#parts.shared.deleteTagged(tag, { signal, fence }))
   }
 
-  async clear({ signal }: GetOptions = {}): Promise<void> {
+  async clear({ signal, fence }: WriteOptions = {}): Promise<void> {
     this.#assertOpen()
-    await this.#changingAll(() => this.#parts.shared.clear({ signal }))
+    await this.#changingAll(() => this.#parts.shared.clear({ signal, fence }))
   }
 
   async warm(keys: Iterable<string>, options: WarmOptions = {}): Promise<void> {
@@ -243,9 +244,14 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   /** Nobody else loads or saves this key meanwhile: so the cache has what was saved last. */
-  async #save(key: string, entry: NewEntry, save: Save<Value>, signal?: AbortSignal): Promise<number> {
+  async #save(
+    key: string,
+    entry: NewEntry,
+    save: Save<Value>,
+    { signal, fence }: WriteOptions,
+  ): Promise<number> {
     const { shared } = this.#parts
-    const claim = await this.#claimWrite(key, { signal })
+    const claim = await this.#claimWrite(key, { signal, fence })
     try {
       await save(key, entry.value as Value, {
         signal: signal ?? new AbortController().signal,
@@ -258,7 +264,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     return (await shared.put(key, entry, claim)) ?? (await shared.delete(key)).revision
   }
 
-  async #claimWrite(key: string, call: CallOptions): Promise<KeyClaim> {
+  async #claimWrite(key: string, call: WriteOptions): Promise<KeyClaim> {
     const { world, shared } = this.#parts
     const { waitTimeoutMs } = this.#settings
     const backoff = new Backoff(world.random, writerLooks)

@@ -8,10 +8,12 @@ import type {
   Operation,
   Store,
   TxnReply,
+  TxnRequest,
   Watch,
   WatchEvent,
 } from '../contracts/store.ts'
 import type { Timer, World } from '../contracts/world.ts'
+import { userTxn, assertSameStore } from '../store/user-txn.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn, staleToken } from './fencing.ts'
 import type { KeptLease } from './leases/kept-lease.ts'
 import type { LeaseKeeper } from './leases/lease-keeper.ts'
@@ -75,12 +77,15 @@ export class ExclusiveHold {
     return Math.min(...this.#leases.map((lease) => lease.validUntilMs()))
   }
 
-  async txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply> {
+  async txn(given: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.#assertHeld()
+    const request = userTxn(given)
+    const check = assertSameStore(given, this.fence, this.#options.store, options)
+    if (check !== undefined) await check
     try {
       return await fencedTxn(this.#options.store, this.fence, request, options)
     } catch (error) {
-      if (isAlthingError(error, 'stale-token')) {
+      if (isAlthingError(error, 'stale-token') && error.details?.['key'] === this.fence.key) {
         noteRefusedToken(this.#options.store, this.#options.world, this.fence)
         this.#onRemoved(undefined)
       }

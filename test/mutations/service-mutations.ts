@@ -91,7 +91,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'task-ends-without-its-fence',
     file: 'compute/workers/attempt.ts',
-    find: '[writtenAt(key, token), isSame]',
+    find: '[writtenAt(key, token), isSame, ...compare]',
     replace: '[]',
     source: 'an attempt whose task has gone to another worker must not count',
     expected: ['scheduler-rules'],

@@ -1,4 +1,5 @@
 import { detached } from '../../base/async-context.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { logUserError } from '../../contracts/log-user-error.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
@@ -211,7 +212,7 @@ export class Stage {
     if (request.isRepeat || request.key !== undefined) {
       const json = cell.partition.receipts.get(receiptName(request))
       if (json !== undefined) {
-        const value: unknown = json === '' ? undefined : JSON.parse(json)
+        const value: unknown = json === '' ? undefined : parseExactJson(json)
         return this.#writer.answer(cell, { request, isThrown: false, value, json, receipt: undefined })
       }
     }

@@ -1,8 +1,10 @@
 import { createDeferred } from '../../base/deferred.ts'
 import type { Duration } from '../../base/duration.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
 import { callListener, logUserError } from '../../contracts/log-user-error.ts'
+import { valueJson } from '../../contracts/values.ts'
 import { abortedError, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import { keySegment, randomId, wholeNumber } from '../../coordination/names.ts'
@@ -357,23 +359,23 @@ export class ReplicatedCache<V, Read = V> {
 }
 
 function valueOf(version: Version | undefined): unknown {
-  return version?.text === undefined ? undefined : JSON.parse(version.text)
+  return version?.text === undefined ? undefined : parseExactJson(version.text)
 }
 
 function checkKey(key: string): void {
   const { keyBytesMax } = replicatedCacheLimits
-  if (typeof key !== 'string' || key === '' || Buffer.byteLength(key) > keyBytesMax)
+  if (
+    typeof key !== 'string' ||
+    key === '' ||
+    /\p{Surrogate}/u.test(key) ||
+    Buffer.byteLength(key) > keyBytesMax
+  )
     throw invalidArgument('key', key, `a text of 1 to ${keyBytesMax} bytes`)
 }
 
 function jsonOf(value: unknown): string {
-  let text: string | undefined
-  try {
-    text = JSON.stringify(value)
-  } catch {
-    // A circle, or a bigint: as good as nothing.
-  }
-  if (text === undefined) throw invalidArgument('value', value, 'something that JSON can hold')
+  const text = valueJson('value', value)
+  if (text === '') throw invalidArgument('value', value, 'something that JSON can hold')
   const bytes = Buffer.byteLength(text)
   const { valueBytesMax } = replicatedCacheLimits
   if (bytes > valueBytesMax)

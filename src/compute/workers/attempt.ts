@@ -133,10 +133,13 @@ export class Attempt {
       result: jsonIn(outcome.result),
     } as const
     try {
-      return await this.#write(
-        [writtenAt(key, token), isSame],
+      const { compare = [] } = outcome
+      const isWritten = await this.#write(
+        [writtenAt(key, token), isSame, ...compare],
         [deleteKey(key), ...ending(this.#id, task, end), ...outcome.writes],
       )
+      if (isWritten || compare.length === 0) return isWritten
+      return await this.#fail({ reason: 'failed', message: 'a condition of atEnd did not hold' })
     } catch (error) {
       return await this.#fail({
         reason: 'failed',

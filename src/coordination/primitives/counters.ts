@@ -2,7 +2,8 @@ import { detached } from '../../base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, KeyValue, Operation, ReadOptions } from '../../contracts/store.ts'
+import { writeTxn } from '../../contracts/fenced-txn.ts'
+import type { KeyValue, Operation, ReadOptions } from '../../contracts/store.ts'
 import { abortedError, untilAborted } from '../../contracts/waiting.ts'
 import type { Requirements } from '../guarantees.ts'
 import { keySegment } from '../names.ts'
@@ -93,10 +94,10 @@ export class Counters extends Service {
   }
 
   /** Takes it out of the store: it is 0 again. False when it was not there. */
-  async delete(name: string, options?: CallOptions): Promise<boolean> {
+  async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const key = counterKey(name)
     this.assertOpen()
-    const reply = await this.store.txn({ then: [{ op: 'delete', key }] }, options)
+    const reply = await writeTxn(this.store, { then: [{ op: 'delete', key }] }, options)
     const [first] = reply.replies
     return first?.op === 'delete' && first.deleted > 0
   }

@@ -4,7 +4,7 @@ import { detached } from '../../base/async-context.ts'
 import { prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { type AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, ReadOptions } from '../../contracts/store.ts'
+import type { CallOptions, ReadOptions, WriteOptions } from '../../contracts/store.ts'
 import { untilAborted } from '../../contracts/waiting.ts'
 import type { Timer } from '../../contracts/world.ts'
 import type { Requirements } from '../guarantees.ts'
@@ -80,10 +80,10 @@ export class Tree extends Service {
   async create(
     path: string,
     data: Uint8Array = new Uint8Array(0),
-    options: CreateOptions & CallOptions = {},
+    options: CreateOptions & WriteOptions = {},
   ): Promise<string> {
-    const { signal, timeoutMs, ...rest } = options
-    const [result] = await this.multi([{ op: 'create', path, data, ...rest }], { signal, timeoutMs })
+    const { signal, timeoutMs, fence, ...rest } = options
+    const [result] = await this.multi([{ op: 'create', path, data, ...rest }], { signal, timeoutMs, fence })
     return result?.path as string
   }
 
@@ -98,7 +98,7 @@ export class Tree extends Service {
   async setData(
     path: string,
     data: Uint8Array,
-    options: { readonly version?: number } & CallOptions = {},
+    options: { readonly version?: number } & WriteOptions = {},
   ): Promise<number> {
     const { version, ...call } = options
     const [result] = await this.multi([{ op: 'set', path, data, ...versionOf(version) }], call)
@@ -129,7 +129,7 @@ export class Tree extends Service {
   }
 
   /** Rejects with `not-found`, and `conflict` while it has children, or another version than `version`. */
-  async delete(path: string, options: { readonly version?: number } & CallOptions = {}): Promise<void> {
+  async delete(path: string, options: { readonly version?: number } & WriteOptions = {}): Promise<void> {
     const { version, ...call } = options
     await this.multi([{ op: 'delete', path, ...versionOf(version) }], call)
     // The node is gone, whether this works or not; the next sweep sees to it.
@@ -139,7 +139,7 @@ export class Tree extends Service {
   /** All operations, one after the other, in one transaction, or none. Rejects with `too-large` if they do not fit into one; 20 always do. */
   async multi(
     operations: readonly TreeOperation[],
-    options: CallOptions = {},
+    options: WriteOptions = {},
   ): Promise<readonly TreeResult[]> {
     if (operations.length === 0 || operations.length > operationsMax)
       throw invalidArgument('operations', operations.length, `1 to ${operationsMax}`)

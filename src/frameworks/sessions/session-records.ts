@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../../base/bytes.ts'
-import { errorText } from '../../base/error-text.ts'
 import { objectFromBytes } from '../../base/json-bytes.ts'
+import { resultJson } from '../../contracts/values.ts'
 import { EntryLeases } from '../../coordination/leases/entry-leases.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../contracts/store.ts'
@@ -178,13 +178,7 @@ export class SessionRecords {
 
   #bytesOf(record: SessionRecord): Uint8Array {
     const { bytesMax } = this.#rules
-    let text: string
-    try {
-      text = JSON.stringify(record)
-    } catch (error) {
-      throw invalidArgument('session', errorText(error), 'what JSON.stringify takes')
-    }
-    const bytes = bytesFromText(text)
+    const bytes = bytesFromText(resultJson('session', record))
     if (bytes.length <= bytesMax) return bytes
     const message = `the session has ${bytes.length} bytes, and may have ${bytesMax}: keep large data elsewhere, and their key in the session`
     throw refusal('too-large', message, { bytes: bytes.length, bytesMax })

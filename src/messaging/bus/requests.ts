@@ -8,10 +8,11 @@ import {
   refusal,
 } from '../../contracts/errors.ts'
 import { logUserError } from '../../contracts/log-user-error.ts'
+import { resultJson } from '../../contracts/values.ts'
 import { untilAborted, WaitLimit } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { currentScope } from '../../resilience/call-scope.ts'
-import { dataText, type MessageHeader } from '../message.ts'
+import type { MessageHeader } from '../message.ts'
 import { type BusHeader, type BusMessage, dataOf } from './bus-message.ts'
 import type { Inbox } from './inbox.ts'
 import type { Repliers } from './repliers.ts'
@@ -112,7 +113,7 @@ export class Requests {
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
   async answer(question: BusMessage, reply: () => unknown): Promise<void> {
     try {
-      await this.#answer(question, dataText(await reply()))
+      await this.#answer(question, resultJson('data', await reply()))
     } catch (error) {
       const { subject, id } = question.header
       logUserError(this.#parts.world, 'warn', 'a replier failed', error, { subject, id })

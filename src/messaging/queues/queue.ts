@@ -1,10 +1,11 @@
 import { durationArgument } from '../../contracts/duration-argument.ts'
+import { writeTxn, fencesOf, fenceCompare } from '../../contracts/fenced-txn.ts'
 import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import { withAnySignal } from '../../base/any-signal.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
-import type { CallOptions, Compare, Operation, Store } from '../../contracts/store.ts'
+import type { CallOptions, Compare, Operation, Store, WriteOptions } from '../../contracts/store.ts'
 import { limitsOf } from '../../contracts/store.ts'
 import { isTraced } from '../../contracts/tracing.ts'
 import { abortedError, keepingAlive, pause } from '../../contracts/waiting.ts'
@@ -49,6 +50,8 @@ export interface ProcessOptions {
 /** A job that was added. */
 export interface AddedJob {
   readonly id: string
+  /** The name of its queue. */
+  readonly queue?: string
   /** False: one of this id was there already, and nothing was added. */
   readonly isNew: boolean
   /** What its handler returned, once it has. Rejects when the job has failed for good, or was cancelled. */
@@ -124,8 +127,8 @@ export class Queue<Payload = unknown> {
 
   /** Stores a job; once this resolves, it is not lost. */
   async add(data: Payload, options: JobOptions = {}): Promise<AddedJob> {
-    const { signal, timeoutMs } = options
-    if (signal !== undefined || timeoutMs !== undefined) {
+    const { signal, timeoutMs, fence } = options
+    if (signal !== undefined || timeoutMs !== undefined || fence !== undefined) {
       const [job] = await this.addMany([{ data, ...options }], options)
       return job as AddedJob
     }
@@ -142,8 +145,13 @@ export class Queue<Payload = unknown> {
   /** Stores jobs, as many in one transaction as the engine allows; of each transaction all or none. */
   async addMany(
     jobs: readonly (JobOptions & { readonly data: Payload })[],
-    { signal, timeoutMs }: CallOptions = {},
+    call: WriteOptions = {},
   ): Promise<readonly AddedJob[]> {
+    const { signal, timeoutMs } = call
+    const fences = [
+      ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
+    ]
+    const fence = fences.length === 0 ? undefined : fences
     const writes: JobWrites[] = []
     for (const { data, ...options } of jobs)
       writes.push(await this.#writes(data, options, jobs.length > 1 && isTraced()))
@@ -162,7 +170,7 @@ export class Queue<Payload = unknown> {
         compare: batch.flatMap(({ compare }) => compare),
         then: batch.flatMap(({ then }) => then),
       }
-      const txn = this.#parts.store.txn(write, { signal, timeoutMs })
+      const txn = writeTxn(this.#parts.store, write, { signal, timeoutMs, fence })
       const addedAt = await this.#parts.follow(
         txn.then(({ succeeded, revision }) => (succeeded ? revision : undefined)),
       )
@@ -176,7 +184,9 @@ export class Queue<Payload = unknown> {
    * not hold for it.
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
-    return await this.#writes(data, options, false)
+    const writes = await this.#writes(data, options, false)
+    if (options.fence === undefined) return writes
+    return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
 
   async #writes(data: Payload, options: JobOptions, isOneOfMany: boolean): Promise<JobWrites> {
@@ -206,6 +216,12 @@ export class Queue<Payload = unknown> {
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
     const { text, typed } = await this.#encoded(data)
     const said = headerFrom({ ...options, ...typed }, atMs)
+    for (const job of options.after ?? []) {
+      // Its id is unknown here, so it would count as done.
+      const { queue = this.name } = job as Partial<AddedJob>
+      if (queue !== this.name)
+        throw invalidArgument('after', `a job of ${queue}`, `jobs of the queue ${this.name}`)
+    }
     const header = isOneOfMany ? { ...said, isOneOfMany } : said
     const record = encodeRecord(header, text)
     assertFits('data', record.length, limitsOf(this.#parts.store.capabilities))
@@ -231,11 +247,11 @@ export class Queue<Payload = unknown> {
   }
 
   /** False when there was none of this id. Jobs that it has added stay. */
-  async stopRepeating(id: string, options?: CallOptions): Promise<boolean> {
+  async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
     this.#assertOpen()
     const { keys, store } = this.#parts
     const key = keys.of('repeats', keySegment('id', id))
-    return (await store.txn({ compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
+    return (await writeTxn(store, { compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
   }
 
   async repeats(options?: CallOptions): Promise<readonly RepeatedJob[]> {
@@ -273,7 +289,7 @@ export class Queue<Payload = unknown> {
   }
 
   /** True: the job will not be completed any more, and a handler at work on it is told by its signal. False: it has ended already. */
-  async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
+  async cancel(id: string, options: WriteOptions = {}): Promise<boolean> {
     this.#assertOpen()
     try {
       return await this.#overview.cancel(this.name, id, options)
@@ -285,12 +301,12 @@ export class Queue<Payload = unknown> {
   }
 
   /** Starts no more jobs until {@link resume}; those at work go on. */
-  async pause(options?: CallOptions): Promise<void> {
+  async pause(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
     await this.#overview.setPaused(this.name, true, options)
   }
 
-  async resume(options?: CallOptions): Promise<void> {
+  async resume(options?: WriteOptions): Promise<void> {
     this.#assertOpen()
     await this.#overview.setPaused(this.name, false, options)
   }
@@ -341,7 +357,7 @@ export class Queue<Payload = unknown> {
   }
 
   #added(segment: string, isNew: boolean): AddedJob {
-    return { id: segment, isNew, result: (options) => this.result(segment, options) }
+    return { id: segment, queue: this.name, isNew, result: (options) => this.result(segment, options) }
   }
 
   /** Checked, and with its type and version. */

@@ -13,6 +13,7 @@ import {
   type WatchEvent,
 } from '../../contracts/store.ts'
 import { keepingAlive, pause, retry, settledWithin, untilAborted } from '../../contracts/waiting.ts'
+import { resultJson } from '../../contracts/values.ts'
 import type { World } from '../../contracts/world.ts'
 import { deleteKey, isPresent } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
@@ -21,7 +22,6 @@ import { randomId, wholeNumber } from '../../coordination/names.ts'
 import { type Fence, fenceCompare, staleToken } from '../../coordination/fencing.ts'
 import { withinScope } from '../../resilience/call-scope.ts'
 import { ActiveDelivery, type Delivery } from './delivery.ts'
-import { dataText } from '../message.ts'
 import { type HandledMessage, handleTraced } from '../traced-handler.ts'
 import type { MessageType } from '../types/message-type.ts'
 import type { Dispatcher, NearWorker } from './dispatcher.ts'
@@ -307,6 +307,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     let operations: readonly Operation[]
     try {
       const text = resultText(await this.#handled(delivery), store)
+      for (const check of delivery.checks) await check
       const ended = { ...endedNow(id, delivery, nowMs()), token: delivery.fence.token }
       operations = [...completion(keys, settings, ended, text), ...delivery.operations]
     } catch (error) {
@@ -447,7 +448,7 @@ async function refusalOf(
 /** A result that cannot be kept ends the job with the dead: another attempt could not help. */
 function resultText(result: unknown, store: Store): string {
   try {
-    const text = dataText(result)
+    const text = resultJson('result', result)
     assertFits('result', Buffer.byteLength(text), limitsOf(store.capabilities))
     return text
   } catch (error) {

@@ -1,6 +1,7 @@
 import { types } from 'node:util'
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { HttpHeaders } from '../../contracts/http.ts'
+import { valueJson } from '../../contracts/values.ts'
 
 export interface SentBody {
   readonly bytes: string | Uint8Array
@@ -14,7 +15,7 @@ export async function bodyOf(body: unknown): Promise<SentBody | undefined> {
   if (Symbol.asyncIterator in Object(body))
     throw invalidArgument('body', 'a stream', 'read first, since another attempt may need it again')
   if (!isFormOrBytes(body))
-    return { bytes: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
+    return { bytes: valueJson('body', body, 'shared'), headers: { 'content-type': 'application/json' } }
   const encoded = new Response(body as Blob)
   return { bytes: new Uint8Array(await encoded.arrayBuffer()), headers: Object.fromEntries(encoded.headers) }
 }

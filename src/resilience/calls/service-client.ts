@@ -1,6 +1,7 @@
 import { channel } from 'node:diagnostics_channel'
 import { withAnySignal } from '../../base/any-signal.ts'
 import { errorText } from '../../base/error-text.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../contracts/http-client.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
@@ -192,7 +193,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
 
   #parsed(text: string): unknown {
     try {
-      return JSON.parse(text)
+      return parseExactJson(text, 'shared')
     } catch (cause) {
       const message = `${this.service} sent an answer that is no JSON, though it says so: ${errorText(cause)}`
       throw new AlthingError('corrupt', message, { cause, outcome: 'unknown' })

@@ -1,4 +1,5 @@
 import { detached } from '../../base/async-context.ts'
+import { exactJson } from '../../base/exact-json.ts'
 import { LazySignal } from '../../base/lazy-signal.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { logUserError } from '../../contracts/log-user-error.ts'
@@ -280,7 +281,7 @@ export class LiveSession<State> implements Session<State> {
 /** `undefined` for a value that `JSON.parse` could read, but that is too deep to be written. */
 function jsonLength(data: unknown): number | undefined {
   try {
-    return JSON.stringify(data).length
+    return exactJson(data).length
   } catch {
     return undefined
   }

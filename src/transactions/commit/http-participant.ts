@@ -49,7 +49,10 @@ export function participantAt<Payload>(
         ...(traceparent === undefined ? {} : { traceparent }),
         ...headers,
       },
-      body: JSON.stringify({ call, branch, payload }),
+      // The other end's framework parses this, and would round a long number.
+      body: JSON.stringify({ call, branch, payload }, (_, part: unknown) =>
+        typeof part === 'bigint' ? String(part) : part,
+      ),
       // A login page must not pass for a yes.
       redirect: 'manual',
       signal,

@@ -1,5 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts'
-import { byteStringFromText, prefixRange } from '../../base/bytes.ts'
+import { prefixRange } from '../../base/bytes.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { Compare, Operation, Store } from '../../contracts/store.ts'
 import { pause } from '../../contracts/waiting.ts'
@@ -8,6 +8,8 @@ import { Expiry } from '../../coordination/expiry.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment } from '../../coordination/names.ts'
 import { plainCodec } from '../../store/codecs.ts'
+import { keyFrom } from '../../store/keys.ts'
+import { endTxn, type EndWrites } from '../../store/user-txn.ts'
 import { transactionsPrefix } from '../sagas/saga-record.ts'
 import { fenceKeptMs, isDecided, type Ledger, type LedgerEntry, undecidedMax } from './ledger-participant.ts'
 import type { Branch } from './participant.ts'
@@ -30,7 +32,7 @@ export class StoreChanges {
   }
 
   async get<Value = unknown>(name: string): Promise<Value | undefined> {
-    const key = byteStringFromText(name)
+    const key = keyFrom(name)
     if (!this.#values.has(key)) {
       const [kv] = (await this.#store.range({ key })).kvs
       this.#compare.push(writtenAt(key, kv?.modRevision ?? 0))
@@ -41,23 +43,20 @@ export class StoreChanges {
   }
 
   put(name: string, value: unknown): void {
-    this.add({ then: [{ op: 'put', key: byteStringFromText(name), value: plainCodec.encode(value) }] })
+    this.add({ then: [{ op: 'put', key: keyFrom(name), value: plainCodec.encode(value) }] })
   }
 
   delete(name: string): void {
-    this.add({ then: [deleteKey(byteStringFromText(name))] })
+    this.add({ then: [deleteKey(keyFrom(name))] })
   }
 
-  /** Raw conditions and writes, such as those of `queue.writes()`. */
-  add({
-    compare = [],
-    then = [],
-  }: {
-    readonly compare?: readonly Compare[]
-    readonly then?: readonly Operation[]
-  }): void {
+  /** Takes a `store.transaction()`, or conditions and writes such as those of `queue.writes()`. */
+  add(writes: EndWrites): void {
+    const { compare, then } = endTxn(writes)
     this.#compare.push(...compare)
     for (const write of then) {
+      // A read would replace the write of its key.
+      if (write.op === 'range') continue
       this.#writes.set(write.key, write)
       this.#values.set(write.key, write.op === 'put' ? write.value : undefined)
     }

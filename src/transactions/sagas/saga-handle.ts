@@ -7,7 +7,7 @@ import { abortedError } from '../../contracts/waiting.ts'
 import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../coordination/key-operations.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
 import { boundedJson } from '../../messaging/bounded-json.ts'
-import { jsonText } from '../json-text.ts'
+import { inputText } from '../json-text.ts'
 import type { JournalParts } from './journal.ts'
 import { keys, mayBeCancelled, pathOf, type SagaRecord, signalsIn, valueIn } from './saga-record.ts'
 import { valueBytesMax } from './saga-run.ts'
@@ -69,7 +69,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
       nonce,
       queue,
       atMs,
-      input: jsonText('input', input, valueBytesMax),
+      input: inputText('input', input, valueBytesMax),
       deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
       keepMs: durationArgument('keepFor', keepFor, 1_000),
       state: 'running',
@@ -110,7 +110,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   /** Answers its `waitFor(name)`. False: it has this signal already, has stopped waiting for it, or has ended. */
   async signal(id: string, name: string, value?: unknown, options?: CallOptions): Promise<boolean> {
     checkedName('signal', name)
-    const text = jsonText('value', value, valueBytesMax)
+    const text = inputText('value', value, valueBytesMax)
     return await this.#steer(id, options, ({ steps, state }, signals) => {
       const isLate = state !== 'running' || steps.some((step) => step.name === name && step.state !== 'open')
       if (isLate || signals.has(name)) return undefined

@@ -1,3 +1,4 @@
+import { parseExactJson } from '../../base/exact-json.ts'
 import type { KeyValue, Operation } from '../../contracts/store.ts'
 import { Expiry } from '../../coordination/expiry.ts'
 import { recordIn } from '../../coordination/key-operations.ts'
@@ -98,7 +99,7 @@ export function signalsIn(kv: KeyValue | undefined): Map<string, string> {
 }
 
 export function valueIn(text: string | undefined): unknown {
-  return text === undefined || text === '' ? undefined : JSON.parse(text)
+  return text === undefined || text === '' ? undefined : parseExactJson(text)
 }
 
 export function mayBeCancelled({ state, isFinal }: SagaRecord): boolean {

@@ -1,8 +1,9 @@
+import { parseExactJson } from '../../base/exact-json.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
 import { currentTraceparent } from '../../messaging/message.ts'
 import { digestOf } from '../digest.ts'
-import { jsonText } from '../json-text.ts'
+import { inputText } from '../json-text.ts'
 import type { OutboxMessage, OutboxRow, RelayOptions } from './relay.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
@@ -52,7 +53,7 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    const text = jsonText('data', message)
+    const text = inputText('data', message)
     await table.query(
       connection,
       'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
@@ -69,7 +70,7 @@ export class Outbox<Connection> {
       'select message, error from TABLE where due_ms = ? order by seq limit 100',
       neverMs,
     )
-    return rows.map(({ message, error }) => ({ ...(JSON.parse(message) as OutboxMessage), error }))
+    return rows.map(({ message, error }) => ({ ...(parseExactJson(message) as OutboxMessage), error }))
   }
 
   /** Sends all parked messages again. Resolves with their number. */

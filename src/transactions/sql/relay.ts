@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts'
 import type { Duration } from '../../base/duration.ts'
+import { parseExactJson } from '../../base/exact-json.ts'
 import { grouped } from '../../base/grouped.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
@@ -101,7 +102,7 @@ export class Relay<Connection> {
   async #sendInOrder(rows: readonly OutboxRow[], ended: AbortSignal): Promise<readonly OutboxRow[]> {
     for (const [sent, row] of rows.entries()) {
       try {
-        const message = JSON.parse(row.message) as OutboxMessage
+        const message = parseExactJson(row.message) as OutboxMessage
         await withinTime(this.#table.world, sendMs, ended, (signal) => this.#sink.send(message, { signal }))
       } catch (error) {
         if (!ended.aborted) await this.#putOff(row, error)

@@ -1,3 +1,4 @@
+import { parseExactJson, exactJson } from '../../base/exact-json.ts'
 import {
   fenceKeptMs,
   isDecided,
@@ -28,7 +29,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
       table.withRow(lock(id), async (connection, known) => {
         const entry = await decide(known, connection)
         const dueMs = isDecided(entry) ? table.inMs(fenceKeptMs) : neverMs
-        await table.query(connection, update, JSON.stringify(entry), dueMs, id)
+        await table.query(connection, update, exactJson(entry), dueMs, id)
       }),
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
     undecided: async () =>
@@ -39,5 +40,5 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
 }
 
 function entryIn({ entry }: Row): LedgerEntry[] {
-  return entry === null ? [] : [JSON.parse(entry) as LedgerEntry]
+  return entry === null ? [] : [parseExactJson(entry) as LedgerEntry]
 }
