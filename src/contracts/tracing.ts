@@ -152,11 +152,6 @@ export function currentOperation(): Operation | undefined {
   return current.getStore()
 }
 
-/** Does work that belongs to no operation: what tracing itself sends. */
-export function untraced<T>(work: () => T): T {
-  return current.getStore() === undefined ? work() : current.exit(work)
-}
-
 /** The place in its trace of what is under way, to be sent along with what it asks of others. */
 export function currentTrace(): TraceContext | undefined {
   return current.getStore()?.context
