@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type ByteString, type KeySpan, prefixRange } from '../base/bytes.ts'
 import { objectFromBytes } from '../base/json-bytes.ts'
+import { nameRank } from '../base/name-rank.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { keySegment } from '../coordination/names.ts'
 
@@ -67,6 +68,14 @@ export function keyOfArguments(...given: readonly unknown[]): string {
     const hasEntries = value instanceof Map || value instanceof Set || value instanceof URLSearchParams
     return hasEntries ? { [value.constructor.name]: [...value] } : value
   })
+}
+
+/** The first function that a cache wraps has its arguments as the key. Others add a hash of their code, so they share no results with it. */
+export function defaultKeyOf(cache: object, call: (...given: never) => unknown): typeof keyOfArguments {
+  const code = `${call.name} ${String(call)}`
+  if (nameRank(cache, 'wrap', code) === 0) return keyOfArguments
+  const prefix = createHash('sha256').update(code).digest('hex').slice(0, 16)
+  return (...given) => prefix + keyOfArguments(...given)
 }
 
 /** What changed of a cache, told to all that have it open. */

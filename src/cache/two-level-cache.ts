@@ -6,7 +6,7 @@ import { abortedError, pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { wholeNumber } from '../coordination/names.ts'
 import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
-import { type CacheChange, keyOfArguments } from './cache-keys.ts'
+import { type CacheChange, defaultKeyOf } from './cache-keys.ts'
 import type {
   Cache,
   CacheOptions,
@@ -155,7 +155,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   wrap<Arguments extends readonly unknown[], Result extends Value | undefined>(
     call: (...given: Arguments) => Result | Promise<Result>,
-    { key = keyOfArguments, ...keep }: WrapOptions<Arguments> = {},
+    { key = defaultKeyOf(this, call), ...keep }: WrapOptions<Arguments> = {},
   ): (...given: Arguments) => Promise<Result> {
     return async (...given) =>
       (await this.getOrLoad<Result>(key(...given), () => call(...given), keep)) as Result
