@@ -98,7 +98,7 @@ async function onEngine(
 async function outboxCost(rounds: number): Promise<Figure> {
   const server = await PostgresServer.start()
   const pool = new pg.Pool({ connectionString: server.url }).on('error', () => {})
-  const althing = await open('memory:', { accept: ['durable'] })
+  const althing = await open('memory:')
   try {
     const database = postgres(pool)
     const outbox = await althing.transactions.outbox('shop', database)

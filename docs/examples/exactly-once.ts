@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { accept: ['durable'] })
+const althing = await open('memory:')
 const orders = althing.topics.topic<number>('orders')
 const invoices = althing.topics.topic<string>('invoices')
 await orders.publish(7)

@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { reject } from 'althing/transactions'
 
-const althing = await open('memory:', { accept: ['durable'] })
+const althing = await open('memory:')
 
 const order = althing.transactions.saga('order', async (saga, item: string) => {
   await saga.step('reserve', () => console.log(`reserved ${item}`), {

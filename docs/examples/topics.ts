@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { accept: ['durable'] })
+const althing = await open('memory:')
 const orders = althing.topics.topic<{ total: number }>('orders', { partitions: 4 })
 
 await orders.publish({ total: 7 }, { key: 'ada' })

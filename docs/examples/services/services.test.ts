@@ -49,7 +49,7 @@ function expectReport(report: string, check: RegExp, lastNote: RegExp) {
 
 describe('checkout', () => {
   test('an ordinary test passes in spite of the bug, even with double clicks', async () => {
-    await using althing = await open('memory:', { accept: ['durable'] })
+    await using althing = await open('memory:')
     stubFetch(createPayments(althing))
     const checkout = createCheckout(althing)
 
@@ -99,7 +99,7 @@ describe('booking', () => {
 
 describe('mailer', () => {
   test('an ordinary test passes in spite of the bug: a rush of sign-ups is held back', async () => {
-    await using althing = await open('memory:', { accept: ['durable'] })
+    await using althing = await open('memory:')
     const mails = stubFetch()
     const stop = new AbortController()
     const mailer = runMailer(althing, { signal: stop.signal })
