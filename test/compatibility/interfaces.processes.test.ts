@@ -11,6 +11,7 @@ import { readJson, releases } from './stored-data.ts'
 
 let node: NodeOfRelease
 let forms: Readonly<Record<string, OperationForm>>
+let metrics: Readonly<Record<string, Metric>>
 let toCalls: Contents
 let toCommands: Contents
 
@@ -21,6 +22,7 @@ beforeAll(async () => {
   toCalls = await answersToCalls(node)
   toCommands = await answersToCommands(node)
   toCalls = { ...toCalls, ...(await answersToCalls(node, blockCalls)) }
+  metrics = await metricsOf(node)
 })
 
 afterAll(async () => {
@@ -40,18 +42,13 @@ describe.each(releases)('since %s, the HTTP API still has', (release) => {
 })
 
 describe.each(releases)('since %s, the metric is still there:', (release) => {
-  let now: Readonly<Record<string, Metric>>
-  beforeAll(async () => {
-    now = await metricsOf(node)
-  })
-
   test.each(Object.entries(readJson<Readonly<Record<string, Metric>>>(`${release}/metrics.json`)))(
     '%s',
     (name, { kind, labels }) => {
-      expect(now[name]?.kind).toBe(kind)
+      expect(metrics[name]?.kind).toBe(kind)
       // Some have no values yet.
-      if (now[name]?.labels.length !== 0)
-        expect(now[name]?.labels).toEqual(expect.arrayContaining([...labels]))
+      if (metrics[name]?.labels.length !== 0)
+        expect(metrics[name]?.labels).toEqual(expect.arrayContaining([...labels]))
     },
   )
 })

@@ -71,7 +71,7 @@ const postgres: ServerKind = {
       scenarios: { outbox: outboxIn(pool) },
       dump: async () => gzippedJson(dumpPostgres(server.url)),
       load: (dump) => server.query(fromGzippedJson<string>(dump)),
-      stop: () => pool.end().finally(() => server.stop()),
+      stop: () => pool.end().then(() => server.stop()),
     }
   },
 }

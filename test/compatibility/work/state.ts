@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { awkwardKeys, century, neverAgain, type Scenario } from './scenario.ts'
+import { awkwardKeys, century, type Scenario } from './scenario.ts'
 
 const values = ['Þingvellir 🦊', '7', 7, -1.5, null, { 10: [true], größe: {} }]
 
@@ -87,7 +87,7 @@ export const cache: Scenario = {
     for (const key of awkwardKeys) assert.deepEqual(await users.get(key), { key })
     await users.invalidateTag('süd')
     assert.deepEqual([await users.get('7'), await users.get('007')], [undefined, { key: '007' }])
-    assert.equal(await caches.open('squares', options).wrap(async (_: number) => neverAgain())(12), 144)
+    assert.equal(await caches.open('squares', options).wrap(async (n: number) => -n)(12), 144)
   },
 }
 
