@@ -16,7 +16,13 @@ export {
 } from '../frameworks/nest/nest-module.ts'
 export type { AlthingModuleOptions } from '../frameworks/nest/nest-root.ts'
 export { Cron, type CronOptions, Process } from '../frameworks/nest/nest-workers.ts'
-export { Cached, InjectCache, InjectQueue, Locked } from '../frameworks/nest/method-decorators.ts'
+export {
+  Cached,
+  currentLock,
+  InjectCache,
+  InjectQueue,
+  Locked,
+} from '../frameworks/nest/method-decorators.ts'
 export { Idempotent, RateLimit } from '../frameworks/nest/route-decorators.ts'
 export { cacheToken, queueToken } from '../frameworks/nest/tokens.ts'
 export type { LockRules } from '../frameworks/locks/route-lock.ts'

@@ -1,10 +1,12 @@
 // These wrap the method itself, so they work on providers and job handlers as well as on routes.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { HttpException, Inject } from '@nestjs/common'
 import { nameRank } from '../../base/name-rank.ts'
 import type { Cache, WrapOptions } from '../../cache/cache-types.ts'
 import { keyOfArguments } from '../../cache/cache-keys.ts'
 import { refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
+import type { Lock } from '../../coordination/locks/lock-types.ts'
 import { checkLockRules, type LockRules, RouteLock } from '../locks/route-lock.ts'
 import { metadata } from './metadata.ts'
 import type { NestRoot } from './nest-root.ts'
@@ -23,6 +25,7 @@ interface CachedMethod {
 }
 
 const cachedKey = 'althing/cached'
+const locks = new AsyncLocalStorage<Lock>()
 
 /** Injects a queue of `AlthingModule.forFeature`. */
 export function InjectQueue(name: string): PropertyDecorator & ParameterDecorator {
@@ -43,11 +46,21 @@ export function Locked<Given extends readonly unknown[]>(
   checkLockRules(name, rules)
   const nameOf = typeof name === 'string' ? name : (given: Given) => name(...given)
   return wrapping<NestRoot, Given>(rootToken, async ({ althing }, given, call) => {
-    const end = await new RouteLock({ ...rules, althing, name: nameOf }).run(given, call)
+    const end = await new RouteLock({ ...rules, althing, name: nameOf }).run(given, (lock) =>
+      locks.run(lock, call),
+    )
     if ('value' in end) return end.value
     const failure = new HttpException({ error: end.error.toJSON() }, end.status, { cause: end.error })
     throw Object.assign(failure, { message: end.error.message })
   })
+}
+
+/** The lock of the innermost `@Locked` method that is running, for its `fence`. Throws `invalid-argument` outside of one. */
+export function currentLock(): Lock {
+  const lock = locks.getStore()
+  if (lock === undefined)
+    throw refusal('invalid-argument', 'currentLock() was called outside of a @Locked method')
+  return lock
 }
 
 /** Keeps the method's results in a cache of `AlthingModule.forFeature`. The default key is the method's name with its arguments. */
