@@ -15,10 +15,16 @@ export function assertKnownOptions(options: object, known: readonly string[]): v
 export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
   const field = typeof options === 'object' ? unknownIn(options, known) : `a bare ${typeof options}`
   if (field === undefined) return
-  // Its caller would believe that the write is safe.
-  if (!known.includes('fence') && (options as { fence?: unknown }).fence !== undefined)
-    throw refusal('invalid-argument', textOf('fence', known), { field: 'fence' })
+  if (!known.includes('fence')) refuseFence(options)
   warnOnce('ALTHING_UNKNOWN_OPTION', field, textOf(field, known))
+}
+
+/** For a write that cannot check a fence: its caller would believe that it is safe. Throws `invalid-argument`. */
+export function refuseFence(options: object): void {
+  if ((options as { fence?: unknown } | undefined)?.fence === undefined) return
+  throw refusal('invalid-argument', 'this call cannot check a fence: leave out the option', {
+    field: 'fence',
+  })
 }
 
 /** A process warning, once for each code and subject. */

@@ -66,6 +66,10 @@ test('a call refuses a fence or a reference that it cannot honour', async () => 
   await expect(bus.publish('a', 1, options)).rejects.toMatchObject(invalid)
   await expect(async () => topics.topic('a').publish(1, options)).rejects.toMatchObject(invalid)
   await expect(lock.txn(queues.open('a').writes(1) as never)).rejects.toMatchObject(invalid)
+  const order = { by: 'ada', reason: 'a test', ...options }
+  await expect(althing.cron.pause('a', order)).rejects.toThrow('fence')
+  await expect(althing.semaphores.setLimit('a', 1, order)).rejects.toThrow('fence')
+  await expect(locks.forceRelease('a', order)).rejects.toThrow('fence')
   const after = [await queues.open('a').add(1)]
   await expect(queues.open('b').add(1, { after })).rejects.toMatchObject(invalid)
   await queues.open('a').add(1, { after })

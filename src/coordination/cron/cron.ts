@@ -1,5 +1,6 @@
 import { detached } from '../../base/async-context.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
+import { refuseFence } from '../../contracts/known-options.ts'
 import type { KeyValue } from '../../contracts/store.ts'
 import { abortedError, keepingAlive, untilAborted } from '../../contracts/waiting.ts'
 import type { Requirements } from '../guarantees.ts'
@@ -102,6 +103,7 @@ export class CronService extends Service {
 
   /** From now on nothing of it is started, until it is resumed; what comes meanwhile is not missed. `not-found`. */
   async pause(name: string, options: { readonly by?: string; readonly reason?: string } = {}): Promise<void> {
+    refuseFence(options)
     await this.#office.pause(name, { by: options.by ?? this.#instance, reason: options.reason })
   }
 

@@ -1,5 +1,6 @@
 import { type ByteString, prefixRange } from '../../base/bytes.ts'
 import { grouped } from '../../base/grouped.ts'
+import { refuseFence } from '../../contracts/known-options.ts'
 import type { KeyValue, ReadOptions, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { keySegment, nameOfSegment } from '../names.ts'
@@ -53,6 +54,7 @@ export class LineOverview<P extends Party, Explanation> {
   }
 
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedRelease<P>> {
+    refuseFence(options)
     const kind = this.#kind
     const target = {
       name,

@@ -1,5 +1,6 @@
 import { isAlthingError, refusal } from '../../contracts/errors.ts'
 import { prefixRange } from '../../base/bytes.ts'
+import { refuseFence } from '../../contracts/known-options.ts'
 import type { KeyValue, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { deleteKey, putJson, writtenAt } from '../key-operations.ts'
@@ -60,6 +61,7 @@ export class SemaphoreOverview extends LineOverview<PermitParty, SemaphoreExplan
   }
 
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {
+    refuseFence(options)
     const by = requiredText('by', options.by)
     const reason = requiredText('reason', options.reason)
     if (limit !== null) wholeNumber('limit', limit, 1, limitMax)
