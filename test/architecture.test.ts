@@ -43,8 +43,8 @@ describe('the architecture', () => {
     expect(nameViolations(all.map((file) => file.path))).toEqual([])
   })
 
-  test('nothing tracked names a path of one machine or a registry', () => {
-    expect(machineTraces(trackedFiles())).toEqual([])
+  test('nothing tracked names a path of one machine or a registry', ({ skip }) => {
+    expect(machineTraces(trackedFiles() ?? skip('this is not a git clone'))).toEqual([])
   })
 
   test('an attempt that is repeated cannot fail another test', () => {

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import path from 'node:path'
 import { readText, root } from './source-tree.ts'
@@ -15,11 +15,11 @@ const patterns: readonly { readonly pattern: RegExp; readonly what: string }[] =
   },
 ]
 
-/** Tracked files that exist (one may be deleted and not yet committed). */
-export function trackedFiles(): string[] {
-  return execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8' })
-    .split('\0')
-    .filter((file) => file !== '' && existsSync(path.join(root, file)))
+/** Tracked files that exist (one may be deleted and not yet committed). `undefined` without git, or outside of a clone. */
+export function trackedFiles(): string[] | undefined {
+  const { status, stdout } = spawnSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8' })
+  if (status !== 0) return undefined
+  return stdout.split('\0').filter((file) => file !== '' && existsSync(path.join(root, file)))
 }
 
 /** Lines of tracked text files that name something which exists on one machine only. */
