@@ -68,7 +68,7 @@ describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) =>
     const { post, state } = await served((run) => (run === 1 ? gate.promise : { run }))
     // On a slow machine the deadline may come before the handler.
     let first = await post('k', hurried)
-    while (state.runs === 0) first = await post('k', hurried)
+    for (let tries = 0; state.runs === 0 && tries < 100; tries++) first = await post('k', hurried)
     expect([first.status, await first.json()]).toMatchObject([504, { error: { outcome: 'unknown' } }])
     expect((await post('k')).status).toBe(409)
     if (end === 'fails') gate.reject(new Error('no bank'))

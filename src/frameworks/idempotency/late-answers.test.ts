@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import express from 'express'
 import { fastify } from 'fastify'
 import { Hono } from 'hono'
-import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { createDeferred } from '../../base/deferred.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import { type App, simulate, sleep } from '../../coordination/test-bed.test-support.ts'
@@ -65,8 +65,7 @@ test.each(Object.entries(apps))(
     )
     expect([(await pay()).status, (await pay()).status, logged[0]]).toEqual([504, 409, 504])
     gate.resolve()
-    let reply = await pay()
-    while (reply.status === 409) reply = await pay()
+    const reply = await vi.waitUntil(() => pay().then((each) => each.status !== 409 && each), 30_000)
     const { status, headers } = reply
     expect([status, headers.get('location'), headers.get('idempotent-replayed'), await reply.text()]).toEqual(
       [201, '/7', 'true', 'paid'],
