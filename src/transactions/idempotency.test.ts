@@ -39,6 +39,7 @@ test('a shutdown waits until the answer is stored', () =>
     const first = service.once('pay', { key: 'k' }, () => sleep(app.world, 5_000).then(() => 'first'))
     await sleep(app.world, 2_000)
     await Service.drain(service)
+    expect(await keysUnder(app.store, '/althing/transactions/idempotency/answers/')).toHaveLength(1)
     await service.close()
     expect([await new TransactionService(app).once('pay', { key: 'k' }, () => 'again'), await first]).toEqual(
       ['first', 'first'],
