@@ -52,9 +52,9 @@ export class TopicCatalog {
     let found = await look()
     if (found === undefined && wanted.create !== false) {
       const settings = { name, partitions: wanted.partitions ?? 1, ...settingsFrom(wanted) }
-      await log.create(settings, call).catch((error: unknown) => {
-        // Another program was first.
-        if (!isAlthingError(error, 'conflict')) throw error
+      await log.create(settings, call).catch(async (error: unknown) => {
+        // A conflict means that another program was first, or that there is no room for more partitions.
+        if (!isAlthingError(error, 'conflict') || (await look()) === undefined) throw error
       })
       found = await look()
     }
