@@ -1,0 +1,191 @@
+import type { Althing } from 'althing'
+import type { Saga, SqlDatabase } from 'althing/transactions'
+import { expect } from 'vitest'
+import { fileSplits } from '../../src/compute/map-reduce/job-input.ts'
+import { clientIn, inMemory, simulated } from './fixtures.test-support.ts'
+import {
+  atOnce,
+  type Fixture,
+  inTurn,
+  invalid,
+  json,
+  KiB,
+  limit,
+  MiB,
+  names,
+  never,
+  overloaded,
+  record,
+  refused,
+  table,
+  text,
+  tooLarge,
+} from './limit.test-support.ts'
+
+const tasks = table(simulated, [
+  limit("bytes of a task's input", { max: 512 * KiB }, tooLarge('input'), async ({ compute }, n) => {
+    await compute.work({ tasks: { echo: (input: string) => input } })
+    expect(await compute.run('echo', json(n))).toHaveLength(n - 2)
+  }),
+  limit(
+    "bytes of a task's result",
+    { max: 512 * KiB },
+    refused('failed', 'at most 524288'),
+    async ({ compute }, n) => {
+      await compute.work({ tasks: { json } })
+      await compute.run('json', n, { attempts: 1 })
+    },
+  ),
+  limit('bytes of a checkpoint', { max: 512 * KiB }, tooLarge('524288'), async ({ compute }, n) =>
+    (await compute.checkpoint('a')).save(json(n)),
+  ),
+  limit('tasks of a pool', { max: 100_000, isCostly: true }, overloaded('100000 tasks'), ({ compute }, n) =>
+    inTurn(n, () => compute.submit('a'), 1_000),
+  ),
+  limit('instances of a service', { max: 1_000 }, invalid('instances'), ({ compute }, n) =>
+    compute.deploy('web', 'serve', { instances: n }),
+  ),
+  limit("bytes of a service's input", { max: 64 * KiB }, tooLarge('input'), ({ compute }, n) =>
+    compute.deploy('web', 'serve', { instances: 1, input: json(n) }),
+  ),
+  limit('reduce tasks', { max: 256 }, invalid('partitions'), ({ compute }, n) =>
+    compute.mapReduce('a', { input: [], partitions: n }),
+  ),
+  limit("bytes of a job's params", { max: 64 * KiB }, tooLarge('params'), ({ compute }, n) =>
+    compute.mapReduce('a', { input: [], params: json(n) }),
+  ),
+  limit('map tasks', { max: 2_000 }, invalid('splitSize'), async (_, n) => {
+    const files = { list: async (path: string) => [{ path, bytes: n }], async *read() {} }
+    expect(await fileSplits(files, ['a'], 1)).toHaveLength(n)
+  }),
+])
+
+const commands = table(inMemory, [
+  limit(
+    "characters of a command's output",
+    { max: 32_768, isCostly: true },
+    'cut',
+    async ({ compute }, n) => {
+      await compute.work({ commands: [process.execPath] })
+      const command = [process.execPath, '-e', `process.stdout.write('x'.repeat(${n}))`]
+      return (await compute.run<{ stdout: string }>({ command })).stdout.length
+    },
+  ),
+])
+
+const notesOf = ({ actors }: Althing) =>
+  actors.open('notes', {
+    state: { note: '' },
+    partitions: 1,
+    methods: {
+      take: (_self, _input: string) => {},
+      fill: (self, size: number) => self.set('note', json(size)),
+      spread(self, count: number) {
+        for (const name of names(count)) self.tell('b', 'take', name)
+      },
+    },
+  })
+
+const hosted: Fixture<ReturnType<typeof notesOf>> = (use) =>
+  simulated(async (app) => {
+    await notesOf(clientIn(app.world)).host()
+    await use(notesOf(app))
+  })
+
+const actorCalls = table(hosted, [
+  limit("tells of an actor's call", { max: 126 }, tooLarge('126'), (notes, n) =>
+    notes.call('a', 'spread', n),
+  ),
+  limit("bytes of an actor's part", { max: MiB }, tooLarge('note'), (notes, n) => notes.call('a', 'fill', n)),
+  limit("bytes of an actor's input", { max: MiB }, tooLarge('input'), (notes, n) =>
+    notes.call('a', 'take', json(n)),
+  ),
+  limit("timeoutMs of an actor's call", { max: 60_000 }, invalid('timeoutMs'), (notes, n) =>
+    notes.call('a', 'take', '', { timeoutMs: n }),
+  ),
+  limit(
+    'actor calls of a process',
+    { max: 100_000, isCostly: true },
+    overloaded('100000 calls'),
+    (notes, n) => atOnce(n, (i) => notes.call(`${i % 100}`, 'take', '')),
+  ),
+])
+
+const actorKinds = table(simulated, [
+  limit('parts of an actor', { max: 32 }, invalid('parts'), ({ actors }, n) =>
+    actors.open('a', { state: record(n, 0), methods: {} }),
+  ),
+  limit('partitions of actors', { max: 1_024 }, invalid('partitions'), ({ actors }, n) =>
+    actors.open('a', { state: { a: 0 }, methods: {}, partitions: n }),
+  ),
+])
+
+const runSaga = (
+  { transactions }: Althing,
+  count: number,
+  each: (saga: Saga, name: string) => Promise<unknown>,
+) => transactions.saga('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`)))).run(null)
+const runSteps = (app: Althing, count: number, result: unknown) =>
+  runSaga(app, count, (saga, name) => saga.step(name, () => result))
+
+/** Accepts every statement. The outbox checks a message before the database sees it. */
+const database: SqlDatabase<object> = {
+  dialect: 'sqlite',
+  query: async () => ({ rows: [], changed: 1 }),
+  borrow: (work) => work({}),
+  transaction: async (work) => work({}),
+}
+
+const transactions = table(simulated, [
+  limit('steps of a saga', { max: 200 }, refused('failed', 'at most 200 steps'), (app, n) =>
+    runSteps(app, n, 1),
+  ),
+  limit('locks of a saga', { max: 64 }, refused('failed', 'at most 64 locks'), (app, n) =>
+    runSaga(app, n, (saga, name) => saga.lock(name)),
+  ),
+  limit("bytes of a saga's input", { max: 64 * KiB }, tooLarge('at most 65536'), ({ transactions }, n) =>
+    transactions.saga('a').start(json(n)),
+  ),
+  limit("bytes of a step's result", { max: 64 * KiB }, refused('failed', 'at most 65536'), (app, n) =>
+    runSteps(app, 1, json(n)),
+  ),
+  limit('KiB of all results', { max: 256, step: 32 }, refused('failed', 'its result has'), (app, n) =>
+    runSteps(app, n / 32, json(32_000)),
+  ),
+  limit(
+    'starts of an interrupted step',
+    { max: 25, isCostly: true },
+    refused('failed', 'interrupted 25 times'),
+    ({ simulation, transactions }, n) => {
+      const startWorker = (i: number): void => {
+        const worker = simulation.process(`worker${i}`, async (world) => {
+          const die = () => {
+            world.timers.after(100, () => {
+              startWorker(i + 1)
+              worker.crash()
+            })
+            return never()
+          }
+          clientIn(world).transactions.saga('a', (saga) => saga.step('a', async () => (i < n ? die() : 1)))
+        })
+      }
+      startWorker(1)
+      return transactions.saga('a').run(null)
+    },
+  ),
+  limit(
+    'bytes of an idempotent answer',
+    { max: 384 * KiB },
+    tooLarge('the work is done'),
+    ({ transactions }, n) => transactions.once('a', { key: 'k' }, () => json(n)),
+  ),
+  limit('parties of a commit', { max: 64 }, invalid('1 to 64 participants'), ({ transactions }, n) =>
+    transactions.coordinator('a', record(n, transactions.storeParticipant({ commit: () => {} }))),
+  ),
+  // The id and the topic count too.
+  limit('bytes of an outbox message', { max: 512 * KiB, step: 100 }, tooLarge('524288'), async (app, n) =>
+    (await app.transactions.outbox('a', database)).add({}, { topic: 'a', data: text(n - 100) }),
+  ),
+])
+
+export const compute = [tasks, commands, actorCalls, actorKinds, transactions]
