@@ -1,7 +1,8 @@
 import { channel } from 'node:diagnostics_channel'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixRange, textFromBytes } from '../base/bytes.ts'
 import { createDeferred } from '../base/deferred.ts'
+import { refusal } from '../contracts/errors.ts'
 import { type TracedOperation, traceOperation } from '../contracts/tracing.ts'
 import { putJson } from '../coordination/key-operations.ts'
 import {
@@ -349,4 +350,25 @@ test('each call of a shared transaction shows its wait for the store', async () 
     await Promise.all(['a', 'b'].map((name) => traceOperation({ name }, () => counters.call(name, 'add', 1))))
   })
   expect(causes).toEqual(['a', 'b'])
+})
+
+test('a host that cannot join again says why, once, and joins when it can', async () => {
+  await simulate(async (app) => {
+    const log = vi.spyOn(app.world.logger, 'log')
+    let isRefused = false
+    const store = overriding(app.store, {
+      txn: (...given) =>
+        isRefused ? Promise.reject(refusal('no-space', 'the store is full')) : app.store.txn(...given),
+    })
+    const counters = openCounters({ ...app, store })
+    await counters.host()
+    isRefused = true
+    await app.store.txn({ then: [{ op: 'delete', ...prefixRange('/althing/actors/counters/live/') }] })
+    await sleep(app.world, 5_000)
+    expect(log.mock.calls.filter(([, message]) => message.includes('cannot join'))).toMatchObject([
+      ['warn', expect.any(String), { error: expect.stringContaining('the store is full') }],
+    ])
+    isRefused = false
+    expect(await counters.call('a', 'add', 1)).toBe(1)
+  })
 })

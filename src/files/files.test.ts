@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { prefixRange } from '../base/bytes.ts'
 import { createDeferred } from '../base/deferred.ts'
 import type { BlobBody, PutBlobOptions } from '../contracts/blobs.ts'
 import { AlthingError } from '../contracts/errors.ts'
@@ -6,6 +7,7 @@ import type { Store, TxnRequest } from '../contracts/store.ts'
 import { aborted, eventually, failureOf, keysUnder, sleep } from '../coordination/test-bed.test-support.ts'
 import { BlobFolder } from '../engines/blobs/folder/blob-folder.ts'
 import { openLocalStore } from '../engines/local/local-store.ts'
+import { versionBytes } from '../models/store/store-size.ts'
 import { fileKeys } from './file-keys.ts'
 import { type FileBed, patterned, replacing, withFiles } from './files.test-support.ts'
 
@@ -492,4 +494,17 @@ test('check finds lost blobs and wrong counters', () =>
       { path: '/a/large', problem: expect.stringContaining('there is no blob') },
     ])
     expect(await failureOf(files.read('/a/large'))).toMatchObject({ code: 'corrupt' })
+  }))
+
+test('a small file counts about 430 bytes in the store', () =>
+  withFiles(async ({ another, store }) => {
+    const files = another({ blockSize: '1MiB' })
+    await files.mkdir('/photos')
+    await Promise.all(
+      Array.from({ length: 480 }, (_, i) => files.write(`/photos/image-${1_000 + i}.jpg`, 'bytes')),
+    )
+    const { kvs } = await store.range(prefixRange('/althing/files/'))
+    const each = kvs.reduce((sum, kv) => sum + versionBytes(kv), 0) / 480
+    expect(each).toBeGreaterThan(410)
+    expect(each).toBeLessThan(450)
   }))

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import {
   type App,
   eventually,
+  failureOf,
   keysUnder,
   overriding,
   withBed,
@@ -130,3 +131,12 @@ describe('an exchange', () => {
     })
   })
 })
+
+test('a headers exchange refuses null as a rule', () =>
+  withBed(async (app) => {
+    const binding = new BusService(app).exchange('some', { kind: 'headers' }).bind('q', null as never)
+    expect(await failureOf(binding)).toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringContaining('rule'),
+    })
+  }))

@@ -302,3 +302,19 @@ test('a saga and a choreography whose queues have one name keep to their own cod
     for (const _ of [1, 2, 3]) expect(await flow.run(null)).toEqual({ pay: 'step' })
     for (const _ of [1, 2, 3]) expect(await saga.run(null)).toBe('saga')
   }))
+
+test('a Map or Set that loses its entries is warned of, once, and fails nothing', () =>
+  simulate(async (app) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    const saga = new TransactionService(app).saga('a', async (own, size: number) => {
+      await own.step('find', () => ({ empty: {}, found: new Set(['a', 'b'].slice(0, size)) }))
+    })
+    await saga.run(0)
+    expect(warn).not.toHaveBeenCalled()
+    await saga.run(1)
+    await saga.run(2)
+    expect(warn.mock.calls).toMatchObject([
+      [expect.stringContaining('its result'), { code: 'ALTHING_LOST_ENTRIES' }],
+    ])
+    warn.mockRestore()
+  }))

@@ -221,3 +221,22 @@ describe('draining', () => {
     })
   })
 })
+
+test('a node that joins by a snapshot knows the groups, and warns of no watcher', async () => {
+  const warnings: string[] = []
+  const logging = (_: number, world: World): World => ({
+    ...world,
+    logger: { log: (level, text) => void (level === 'warn' && warnings.push(text)) },
+  })
+  const cluster = new GrowingCluster(4, 1, { snapshotEntries: 10, keepEntries: 0, keepRevisions: 2 }, logging)
+  await cluster.client(async (world) => {
+    await sleep(world, 100)
+    const store = cluster.store(world)
+    await cluster.operate(world, 'group.create', { name: 'orders' })
+    for (let i = 0; i < 30; i++) await put(store, 'a', String(i))
+    const id = await cluster.addVoter(world)
+    await eventually(world, 'it has a copy', () => cluster.nodes.get(id)?.groups.size === 2)
+    await store.close()
+  })
+  expect(warnings.filter((text) => text.includes('watcher'))).toEqual([])
+})

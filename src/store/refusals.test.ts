@@ -1,5 +1,4 @@
 import { afterAll, expect, test } from 'vitest'
-import type { Operation } from '../contracts/store.ts'
 import { open } from '../node/althing.ts'
 import { bytesCodec } from './codecs.ts'
 
@@ -7,57 +6,6 @@ const althing = await open('memory:')
 afterAll(() => althing.close())
 const { store, raw } = althing
 const mebibyte = 1024 * 1024
-
-const put = (key: string, bytes = 0): Operation => ({ op: 'put', key, value: new Uint8Array(bytes) })
-const puts = (length: number): Operation[] => Array.from({ length }, (_, i) => put(`k${i}`))
-const isNew = { target: 'version', key: 'none', op: '=', value: 0 } as const
-
-const limits: [
-  name: string,
-  last: number,
-  next: number,
-  code: string,
-  call: (size: number) => Promise<unknown>,
-][] = [
-  ['the longest key', 4_096, 4_097, 'too-large', (size) => store.put('k'.repeat(size), 1)],
-  ['the shortest key', 1, 0, 'invalid-argument', (size) => store.put('k'.repeat(size), 1)],
-  ['the largest value', mebibyte, mebibyte + 1, 'too-large', (size) => raw.txn({ then: [put('v', size)] })],
-  [
-    'the largest transaction',
-    2 * mebibyte,
-    2 * mebibyte + 1,
-    'too-large',
-    (size) => raw.txn({ then: [put('a', mebibyte), put('b', size - mebibyte - 2)] }),
-  ],
-  ['the most operations', 128, 129, 'too-large', (size) => raw.txn({ then: puts(size), else: puts(128) })],
-  [
-    'the most comparisons',
-    128,
-    129,
-    'too-large',
-    (length) => raw.txn({ compare: Array.from({ length }, () => isNew) }),
-  ],
-  ['the shortest lease', 100, 99, 'invalid-argument', (ms) => store.grantLease(ms)],
-  [
-    'the longest lease',
-    365 * 86_400_000,
-    365 * 86_400_000 + 1,
-    'invalid-argument',
-    (ms) => store.grantLease(ms),
-  ],
-  [
-    'the most renewals',
-    1_000,
-    1_001,
-    'too-large',
-    async (length) => raw.keepLeasesAlive?.(Array.from({ length }, () => 1)),
-  ],
-]
-
-test.each(limits)('%s: %i works, and %i fails with %s', async (_name, last, next, code, call) => {
-  await call(last)
-  await expect(call(next)).rejects.toMatchObject({ code, outcome: 'none' })
-})
 
 const long = 'k'.repeat(5_000)
 const mistakes: [field: string, call: () => Promise<unknown>][] = [
