@@ -7,6 +7,7 @@
 //     figures/HOST             how many actors are awake                  on the host's lease
 //     gates/HOST/LANE          the number of the last write               on the host's lease
 //     receipts/HOST/WRITE      keys and results of the calls in a write   on a lease that nobody renews
+//     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
 import { textHash } from '../base/text-hash.ts'
 import { keySegment } from '../coordination/names.ts'
@@ -56,6 +57,7 @@ export class ActorKeys {
   readonly figures: string
   readonly gates: string
   readonly receipts: string
+  readonly results: string
   readonly mail: string
 
   constructor(name: string) {
@@ -68,6 +70,7 @@ export class ActorKeys {
     this.figures = `${root}figures/`
     this.gates = `${root}gates/`
     this.receipts = `${root}receipts/`
+    this.results = `${root}results/`
     this.mail = `${root}mail/`
   }
 

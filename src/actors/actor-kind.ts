@@ -1,4 +1,5 @@
 import { byteStringFromText } from '../base/bytes.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import { checkedName, keySegment, wholeNumber } from '../coordination/names.ts'
@@ -20,6 +21,9 @@ export class ActorKind {
   /** `undefined`: the number that the store has, or the default. */
   readonly partitions: number | undefined
   readonly watched: readonly string[]
+  /** Otherwise only the keys of sagas outlast their receipts. */
+  readonly keepsAllKeys: boolean
+  readonly keepKeysMs: number
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
@@ -30,7 +34,16 @@ export class ActorKind {
   constructor(name: string, options: AnyOptions) {
     this.name = name
     this.keys = new ActorKeys(name)
-    assertKnownOptions(options, ['state', 'methods', 'wake', 'sleep', 'prefix', 'partitions', 'watched'])
+    assertKnownOptions(options, [
+      'state',
+      'methods',
+      'wake',
+      'sleep',
+      'prefix',
+      'partitions',
+      'watched',
+      'keepKeysFor',
+    ])
     const {
       state,
       methods,
@@ -49,6 +62,8 @@ export class ActorKind {
     if (!Array.isArray(watched) || !watched.every((part) => this.parts.has(part)))
       throw invalidArgument('watched', watched, `a list of parts: ${[...this.parts.keys()].join(', ')}`)
     this.watched = [...watched]
+    this.keepsAllKeys = options.keepKeysFor !== undefined
+    this.keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
     this.defaults = frozenJson('state', { ...state })
     if (!isRecord(methods)) throw invalidArgument('methods', methods, 'an object of functions')
     this.methods = new Map(Object.entries(methods))

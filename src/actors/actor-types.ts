@@ -33,6 +33,8 @@ export interface ActorsOptions<State extends object, Memory, Methods extends Act
   readonly sleep?: (self: Pick<Actor<State, Memory>, 'id' | 'state' | 'memory'>) => void
   /** A part lies at `PREFIX PART/ID` as JSON, where others may read and watch it. Default `/actors/NAME/`. */
   readonly prefix?: string
+  /** How long the `key` of a call is remembered, at a read and a record for each such call. Default: a minute, and a day for the keys of sagas. */
+  readonly keepKeysFor?: Duration
   /** Watchers see every value of these parts, at one write for each. Of other parts, values in quick succession may be stored as the last one. */
   readonly watched?: readonly (keyof State & string)[]
   /** Actors move between hosts in this many groups. Fixed at the first use of a name. Default 64. */
@@ -57,7 +59,7 @@ export interface ActorHostOptions {
 }
 
 export interface ActorCallOptions {
-  /** A repeated call with the same key, within a minute, gets the first result and changes nothing. Default: one for each call. */
+  /** A repeated call with the same key, within `keepKeysFor`, gets the first result and changes nothing. Default: one for each call. */
   readonly key?: string
   /** The call is tried again for so long, while its actor moves. Default 15,000, at most 60,000. */
   readonly timeoutMs?: number

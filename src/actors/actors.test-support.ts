@@ -14,6 +14,7 @@ interface Hooks {
   readonly run?: (self: Counter, input: string) => unknown
   readonly wake?: (self: { readonly id: string }) => undefined | Promise<undefined>
   readonly sleep?: (self: { readonly id: string }) => void
+  readonly keepKeysFor?: string
   readonly partitions?: number
   readonly watched?: readonly 'count'[]
 }

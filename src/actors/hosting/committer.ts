@@ -3,6 +3,7 @@ import { bytesFromText, equalBytes } from '../../base/bytes.ts'
 import { type AlthingError, asAlthingError } from '../../contracts/errors.ts'
 import type { Compare, LeaseId, Operation, TxnRequest } from '../../contracts/store.ts'
 import { pause } from '../../contracts/waiting.ts'
+import { EntryLeases } from '../../coordination/leases/entry-leases.ts'
 import { actorLimits, type ActorParts } from '../actor-parts.ts'
 import { laneCount } from './batcher.ts'
 import { receiptStepMs } from './receipts.ts'
@@ -12,6 +13,11 @@ export interface CommitterOptions {
   readonly host: string
   readonly lease: LeaseId
   readonly signal: AbortSignal
+}
+
+interface RecordLeases {
+  readonly receipts: LeaseId
+  readonly results: LeaseId | undefined
 }
 
 const pauses = { minMs: 20, maxMs: 500 }
@@ -26,6 +32,7 @@ export class Committer {
   readonly #parts: ActorParts
   readonly #options: CommitterOptions
   readonly #gates = Array.from({ length: laneCount }, () => 0)
+  readonly #resultLeases: EntryLeases
   #count = 0
   #receiptLease: { readonly id: LeaseId; readonly askedMs: number } | undefined
   #granting: Promise<LeaseId> | undefined
@@ -33,11 +40,13 @@ export class Committer {
   constructor(parts: ActorParts, options: CommitterOptions) {
     this.#parts = parts
     this.#options = options
+    this.#resultLeases = new EntryLeases(parts.store, parts.world)
   }
 
   /** Resolves to `stored`, to the store's refusal, or to the reason for giving up the lease. */
   async commit(writes: readonly Write[], lane: number): Promise<string | AlthingError> {
-    const { store, world } = this.#parts
+    const { store, world, kind } = this.#parts
+    const resultCount = countUnder(kind.keys.results, writes)
     const number = ++this.#count
     let backoff: Backoff | undefined
     let mayBeStored = false
@@ -45,9 +54,13 @@ export class Committer {
     while (!this.#options.signal.aborted) {
       let isSent = false
       try {
-        const lease = this.#freshReceiptLease() ?? (await this.#grantReceiptLease())
+        const results =
+          resultCount > 0 ? await this.#resultLeases.leaseFor(kind.keepKeysMs, resultCount) : undefined
+        const receipts = this.#freshReceiptLease() ?? (await this.#grantReceiptLease())
         isSent = true
-        const { succeeded, replies } = await store.txn(this.#transaction(writes, lane, number, lease))
+        const { succeeded, replies } = await store.txn(
+          this.#transaction(writes, lane, number, { receipts, results }),
+        )
         const gate = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
         if (!succeeded && !(gate !== undefined && equalBytes(gate.value, gateValue(number))))
           return 'the store names another owner'
@@ -56,8 +69,10 @@ export class Committer {
       } catch (thrown) {
         const error = asAlthingError(thrown)
         if (error.code === 'closed') return error.message
-        if (error.code === 'lease-not-found') this.#receiptLease = undefined
-        else if (isRefusal(error))
+        if (error.code === 'lease-not-found') {
+          this.#receiptLease = undefined
+          this.#resultLeases.forget()
+        } else if (isRefusal(error))
           return mayBeStored ? `a write may still be stored: ${error.message}` : error
         mayBeStored ||= isSent && error.outcome !== 'none'
         if (world.clock.monotonicMs() > endMs) return `a write keeps failing: ${error.message}`
@@ -68,7 +83,7 @@ export class Committer {
     return 'ended'
   }
 
-  #transaction(writes: readonly Write[], lane: number, number: number, receiptLease: LeaseId): TxnRequest {
+  #transaction(writes: readonly Write[], lane: number, number: number, leases: RecordLeases): TxnRequest {
     const { keys } = this.#parts.kind
     const { host, lease } = this.#options
     const key = `${keys.gates}${host}/${lane}`
@@ -84,12 +99,15 @@ export class Committer {
     let receipts = ''
     for (const write of writes) {
       receipts += write.receipts
-      for (const [key, value] of write.values)
-        then.push(value === undefined ? { op: 'delete', key } : { op: 'put', key, value })
+      for (const [key, value] of write.values) {
+        if (value === undefined) then.push({ op: 'delete', key })
+        else if (key.startsWith(keys.results)) then.push({ op: 'put', key, value, lease: leases.results })
+        else then.push({ op: 'put', key, value })
+      }
     }
     if (receipts !== '') {
       const value = bytesFromText(receipts)
-      then.push({ op: 'put', key: `${keys.receipts}${host}/${number}`, value, lease: receiptLease })
+      then.push({ op: 'put', key: `${keys.receipts}${host}/${number}`, value, lease: leases.receipts })
     }
     return { compare, then, else: [{ op: 'range', key }] }
   }
@@ -118,6 +136,12 @@ export class Committer {
       })
     return this.#granting
   }
+}
+
+function countUnder(prefix: string, writes: readonly Write[]): number {
+  let count = 0
+  for (const { values } of writes) for (const key of values.keys()) if (key.startsWith(prefix)) count++
+  return count
 }
 
 function isRefusal({ code, retryable, outcome }: AlthingError): boolean {

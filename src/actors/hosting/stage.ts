@@ -6,6 +6,7 @@ import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 import { Cell, type Partition } from './cell.ts'
+import { keptKeyOf, keptResult } from './kept-keys.ts'
 import { Loader } from './loader.ts'
 import { receiptName } from './receipts.ts'
 import { Turn, type TurnRules } from './turn.ts'
@@ -206,15 +207,14 @@ export class Stage {
     }
   }
 
-  #run(cell: Cell, request: Request): void {
+  #run(cell: Cell, request: Request, isLookedUp = false): void {
     // While the lease holds, no other host can have changed the actor. So a read needs no store.
     if (!cell.partition.isOpen || !this.#options.lease.isValid) return request.again(false)
     if (request.isRepeat || request.key !== undefined) {
       const json = cell.partition.receipts.get(receiptName(request))
-      if (json !== undefined) {
-        const value: unknown = json === '' ? undefined : parseExactJson(json)
-        return this.#writer.answer(cell, { request, isThrown: false, value, json, receipt: undefined })
-      }
+      if (json !== undefined) return this.#answerAgain(cell, request, json)
+      const keptKey = isLookedUp ? undefined : keptKeyOf(this.#parts.kind, request)
+      if (keptKey !== undefined) return this.#lookUp(cell, request, keptKey)
     }
     const method = this.#parts.kind.methods.get(request.method)
     if (method === undefined)
@@ -237,6 +237,32 @@ export class Stage {
     Promise.resolve(result).then(
       (value) => end(false, value),
       (error: unknown) => end(true, error),
+    )
+  }
+
+  #answerAgain(cell: Cell, request: Request, json: string): void {
+    const value: unknown = json === '' ? undefined : parseExactJson(json)
+    this.#writer.answer(cell, { request, isThrown: false, value, json, receipt: undefined })
+  }
+
+  /** The actor is busy meanwhile, so no call overtakes this one or stores the same key. */
+  #lookUp(cell: Cell, request: Request, keptKey: string): void {
+    cell.phase = 'busy'
+    const running = this.#note(cell, request)
+    const end = (next: () => void): void => {
+      if (!this.running.delete(running)) return
+      cell.phase = 'idle'
+      if (request.deadlineMs <= this.#parts.world.clock.monotonicMs()) request.again(false)
+      else next()
+      this.#runQueued(cell)
+    }
+    const { signal } = this.#options
+    detached(() => keptResult(this.#parts, keptKey, signal)).then(
+      (json) =>
+        end(() =>
+          json === undefined ? this.#run(cell, request, true) : this.#answerAgain(cell, request, json),
+        ),
+      (error: unknown) => end(() => (signal.aborted ? request.again(false) : request.refuse(error))),
     )
   }
 

@@ -80,6 +80,12 @@ export class Write implements Size {
     this.values.set(key, value)
   }
 
+  /** For a record that must not make a call fail that fits without it. */
+  putIfRoom(key: string, value: Uint8Array, room: Size): void {
+    const size = { operations: 1, bytes: key.length + overheadBytes + value.length, receiptBytes: 0 }
+    if (fitsBeside(this, size, room)) this.put(key, value)
+  }
+
   addReceipts(lines: string, bytes: number): void {
     this.receipts += lines
     this.receiptBytes += bytes

@@ -7,6 +7,7 @@ import { inTraceOf } from './batch-trace.ts'
 import { Batcher } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
+import { keptKeyOf } from './kept-keys.ts'
 import { receiptLine, receiptName } from './receipts.ts'
 import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
 
@@ -30,6 +31,7 @@ export class Writer {
   /** Answers that wait for a write. */
   waitingCount = 0
   unstoredBytes = 0
+  readonly #kind: ActorParts['kind']
   readonly #room: Size
   readonly #options: WriterOptions
   readonly #batcher: Batcher<Write>
@@ -39,6 +41,7 @@ export class Writer {
 
   constructor(parts: ActorParts, options: WriterOptions) {
     this.#committer = new Committer(parts, options)
+    this.#kind = parts.kind
     this.#options = options
     this.#room = roomOf(limitsOf(parts.store.capabilities))
     this.#batcher = new Batcher({
@@ -69,6 +72,8 @@ export class Writer {
       )
     }
     if (receipt !== undefined) receipts.set(receipt, json)
+    const keptKey = keptKeyOf(this.#kind, request)
+    if (keptKey !== undefined) write.putIfRoom(keptKey, Buffer.from(json), room)
     this.#add(write)
     return { request, isThrown: false, value, json, receipt }
   }

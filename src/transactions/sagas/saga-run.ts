@@ -419,6 +419,7 @@ export class SagaRun implements Saga {
   }
 }
 
+/** Actors know these keys by their shape, and remember them for a day. */
 function keyOf(nonce: string, { name }: StepRecord): string {
   return `${nonce}.${keySegment('step', name)}`
 }
