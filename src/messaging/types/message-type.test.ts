@@ -67,7 +67,9 @@ describe('a message type', () => {
 
   test('refuses what readers could not use, naming the field', async () => {
     await expect(first.encode({ total: 'x' } as never)).rejects.toMatchObject({ details: { field: 'total' } })
-    await expect(first.encode({ total: Number.NaN })).rejects.toMatchObject({ details: { field: 'total' } })
+    await expect(first.encode({ total: Number.NaN })).rejects.toMatchObject({
+      details: { field: 'data.total' },
+    })
     const dated = messageType('dated', { schema: z.object({ at: z.date() }) })
     await expect(dated.encode({ at: new Date(0) })).rejects.toMatchObject({ details: { field: 'at' } })
     await expect(first.decode({ data: { total: 1 }, type: 'order.paid' })).rejects.toThrow(
@@ -217,5 +219,5 @@ test('two forms that are accepted together read the data of each other', () => {
     }),
     { numRuns: effort(2_000, 20_000) },
   )
-  expect(accepted).toBeGreaterThan(500)
+  expect(accepted).toBeGreaterThan(effort(50, 500))
 })

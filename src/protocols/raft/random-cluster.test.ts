@@ -356,8 +356,9 @@ function playAll(play: Play, seeds: number, steps: number): Tally {
 }
 
 describe('a cluster under random faults', () => {
-  const seeds = effort(10, 100)
   for (const voters of [1, 2, 3, 5]) {
+    // Five voters rarely fall behind a snapshot.
+    const seeds = effort(voters === 5 ? 50 : 10, 100)
     test(`${voters} voters: elections, logs, commits and reads stay safe, and it recovers, for ${seeds} seeds`, () => {
       const { committed, reads, snapshots } = playAll({ voters }, seeds, 1_200)
       // The faults leave room for work: otherwise the checks would have checked nothing.
@@ -368,6 +369,7 @@ describe('a cluster under random faults', () => {
     })
   }
 
+  const seeds = effort(10, 100)
   for (const voters of [1, 3]) {
     const spares = 6 - voters
     test(`${voters} voters and ${spares} who wait: the same while members come, go and take over, for ${seeds} seeds`, () => {

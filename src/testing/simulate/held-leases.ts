@@ -42,7 +42,7 @@ export class HeldLeases {
 
   #applied(operations: readonly Operation[] = []): void {
     for (const operation of operations) {
-      if (operation.op !== 'put' || operation.lease === undefined) continue
+      if (operation.op !== 'put' || typeof operation.lease !== 'number') continue
       const lease = this.#leases.get(operation.lease)
       if (lease !== undefined)
         lease.kind = exclusiveKey.test(operation.key) ? 'exclusive' : (lease.kind ?? 'other')
