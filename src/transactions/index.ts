@@ -1,12 +1,14 @@
 /** Sagas, commit protocols, idempotency keys, outbox and inbox. Programs get the service as `althing.transactions`. */
+import { NodeLogger } from '../world/logger.ts'
+import { simulatedPlace } from '../world/simulated-place.ts'
 import { webFetch } from '../world/web-fetch.ts'
-import { type Fetch, participantAt } from './commit/http-participant.ts'
+import { type Fetch, participantAt, type ParticipantReply, replyOf } from './commit/http-participant.ts'
 import type { Participant } from './commit/participant.ts'
 
 export { reject, retryAfter } from '../messaging/queues/job-errors.ts'
 export type { BranchState } from '../protocols/commit/branch-rules.ts'
 export type { CommitProtocol, Participants, Payloads } from './commit/coordinator.ts'
-export { answerCoordinator, type ParticipantReply } from './commit/http-participant.ts'
+export type { ParticipantReply } from './commit/http-participant.ts'
 export type { BranchWork } from './commit/ledger-participant.ts'
 export type { Branch, Participant } from './commit/participant.ts'
 export type { StoreChanges } from './commit/store-ledger.ts'
@@ -40,4 +42,11 @@ export function httpParticipant<Payload = unknown>(
   options: { readonly headers?: Readonly<Record<string, string>>; readonly fetch?: Fetch } = {},
 ): Participant<Payload> {
   return participantAt(options.fetch ?? webFetch, url, options.headers)
+}
+
+const logger = new NodeLogger('warn')
+
+/** The other end: give it the parsed body of the request, after you have checked who calls. */
+export function answerCoordinator(participant: Participant<never>, body: unknown): Promise<ParticipantReply> {
+  return replyOf(simulatedPlace()?.world ?? { logger }, participant, body)
 }

@@ -1,9 +1,10 @@
 import { createServer } from 'node:http'
 import express from 'express'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { listening } from '../../frameworks/web-servers.test-support.ts'
 import { open } from '../../node/althing.ts'
 import { accountsPrefix, storeBank } from '../../testing/recipe-simulation/bank.ts'
+import { NodeLogger } from '../../world/logger.ts'
 import { answerCoordinator, httpParticipant } from '../index.ts'
 import { expectContract } from './participant-contract.test-support.ts'
 
@@ -34,4 +35,15 @@ test('a participant keeps its contract over HTTP, and no other page passes for i
     { call: 'abort', branch: { id: "a'", attempt: 1 } },
   ])
     expect((await answerCoordinator(bank, body)).status).toBe(400)
+})
+
+test("an error in the party's own code is logged with its stack and its branch", async () => {
+  const log = vi.spyOn(NodeLogger.prototype, 'log').mockImplementation(() => {})
+  async function bookSeat(): Promise<void> {
+    throw new TypeError('no seat map')
+  }
+  const party = { prepare: bookSeat, commit: bookSeat, abort: bookSeat }
+  const reply = await answerCoordinator(party, { call: 'prepare', branch: { id: 'a', attempt: 1 } })
+  expect(reply.status).toBe(503)
+  expect(log.mock.lastCall?.[2]).toMatchObject({ branch: 'a', stack: expect.stringContaining('bookSeat') })
 })

@@ -4,6 +4,8 @@ import { errorText } from '../../base/error-text.ts'
 import { readStart } from '../../base/read-start.ts'
 import { httpUrlArgument } from '../../contracts/address.ts'
 import { AlthingError } from '../../contracts/errors.ts'
+import { logUserError } from '../../contracts/log-user-error.ts'
+import type { World } from '../../contracts/world.ts'
 import { checkedDocument } from '../../coordination/checked-document.ts'
 import { currentTraceparent } from '../../messaging/message.ts'
 import { reject, wishOf } from '../../messaging/queues/job-errors.ts'
@@ -87,8 +89,9 @@ async function jsonOf({ body }: Response): Promise<unknown> {
   return JSON.parse(new TextDecoder().decode(await readStart(body, replyBytesMax)))
 }
 
-/** The other end: give it the parsed body of the request, after you have checked who calls. */
-export async function answerCoordinator(
+/** The other end of {@link participantAt}. */
+export async function replyOf(
+  world: Pick<World, 'logger' | 'isSimulated'>,
   participant: Participant<never>,
   body: unknown,
 ): Promise<ParticipantReply> {
@@ -101,6 +104,11 @@ export async function answerCoordinator(
     return { status: 200, body: call === 'state' ? { state: state as BranchState } : {} }
   } catch (error) {
     const status = asked === undefined ? 400 : wishOf(error).reason === 'rejected' ? 409 : 503
+    if (status === 503)
+      logUserError(world, 'warn', 'a participant failed', error, {
+        call: asked?.call,
+        branch: asked?.branch.id,
+      })
     return { status, body: { error: errorText(error) } }
   }
 }
