@@ -186,7 +186,7 @@ export {
   type DoubleBarrier,
 } from './primitives/barriers.ts'
 export type { WaitOptions } from './primitives/call-limit.ts'
-export type { WriteOptions } from './primitives/compare-and-write.ts'
+export type { SingleFenceOptions as WriteOptions } from './primitives/compare-and-write.ts'
 export { counterMax, counterMin, counterRequirements, Counters } from './primitives/counters.ts'
 export type { Passage } from './primitives/gathering.ts'
 export {

@@ -1,7 +1,7 @@
-import type { CallOptions, Compare, TxnReply, TxnRequest } from '../contracts/store.ts'
+import type { CallOptions, Compare, Operation, TxnReply, TxnRequest } from '../contracts/store.ts'
 import { endTxn, type EndWrites } from '../store/user-txn.ts'
 import type { ExclusiveHold } from './exclusive-hold.ts'
-import { type Fence, fenceCompare, staleToken } from './fencing.ts'
+import { type Fence, type FencedTxnRequest, fenceCompare, staleToken } from './fencing.ts'
 
 /** What a program has of a right that the store knows of: a lock, permits, a leadership, a run of a schedule. */
 export interface Right {
@@ -13,9 +13,11 @@ export interface Right {
   /** Monotonic time until which it is held as far as is known now. */
   validUntilMs(): number
   /** A transaction of `operations` that the store refuses once this is not held. */
-  guard(operations: EndWrites): TxnRequest
+  guard(operations: readonly Operation[]): TxnRequest
+  guard(writes: EndWrites): TxnRequest
   /** Applies a `store.transaction()` or a request under the fence. Rejects with `stale-token`, nothing changed, when this is not held any more. */
-  txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(transaction: TxnRequest, options?: CallOptions): Promise<TxnReply>
 }
 
 /** A right that is one key in the store. */

@@ -30,7 +30,7 @@ import type { Participant } from './commit/participant.ts'
 import { standIn } from './commit/stand-in.ts'
 import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-ledger.ts'
 import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
-import { checkOrder, choreographed, type ChoreographedStep, type StepResults } from './sagas/choreography.ts'
+import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
 import type { Saga } from './sagas/saga.ts'
 import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
 import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
@@ -97,7 +97,7 @@ export class TransactionService extends Service {
   choreography<Input = unknown>(
     name: string,
     order: readonly string[],
-    steps: Readonly<Record<string, ChoreographedStep<Input>>> = {},
+    steps: Readonly<Record<string, OwnStep<Input>>> = {},
     options: SagaOptions = {},
   ): SagaHandle<Input, StepResults> {
     checkOrder(order, steps)

@@ -37,6 +37,7 @@ const harmless: readonly (readonly [before: string, now: string])[] = [
   ['function f(): { a?: 1 }', 'function f(): { a: 1; b: 1 }'],
   ["type Code = 'x' | 'y'", "type Code = 'x' | 'y' | 'z'"],
   ['function f<T>(a: T): Promise<T>', 'function f<U>(a: U): Promise<U>'],
+  ['class C { m(c: C): { a: 1 } }', 'class C { m(c: C): { a: 1; b: 1 } }'],
   ['class C { m(): C }', 'class C { m(): C; n(): void }'],
   ["const names: readonly ['x', 'y']", "const names: readonly ['x', 'y', 'z']"],
 ]

@@ -56,6 +56,9 @@ export class TypeComparison {
 
   #types(before: ts.Type, now: ts.Type, use: Use, place: string): readonly string[] {
     if (before === now) return []
+    // A program that hands back an instance of one of our classes has not made it, and uses it as a result.
+    if (use === 'argument' && isOfClass(before) && isOfClass(now))
+      return this.#types(before, now, 'result', place)
     const pair = `${this.#idOf(before)} ${this.#idOf(now)} ${use}`
     const known = this.#found.get(pair)
     if (known !== undefined) return known
@@ -239,6 +242,11 @@ export class TypeComparison {
     this.#ids.set(type, id)
     return id
   }
+}
+
+/** Also true for an instance of a generic class. */
+function isOfClass(type: ts.Type): boolean {
+  return ((type as Partial<ts.TypeReference>).target ?? type).isClass()
 }
 
 function membersOf(type: ts.Type): readonly ts.Type[] {

@@ -72,8 +72,8 @@ export const actorMutations: readonly Mutation[] = [
   {
     ...stage,
     name: 'actor-runs-two-methods-at-once',
-    find: "cell.phase = 'busy'",
-    replace: '',
+    find: "cell.phase = 'busy'\n    let result",
+    replace: 'let result',
     source: 'a method that awaits overwrites what another stored meanwhile',
     expected: ['no-stale-write', 'acknowledged-writes', 'reads-are-stored'],
   },

@@ -5,10 +5,9 @@ import {
   type Operation,
   type Store,
   type TxnReply,
-  type WriteOptions,
 } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
-import { fencedTxn } from '../fencing.ts'
+import { type Fence, fencedTxn } from '../fencing.ts'
 import { putJson, readKeys, writtenAt } from '../key-operations.ts'
 import { randomId, shortText } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
@@ -38,7 +37,7 @@ export interface ConfigWriteOptions extends CallOptions {
   /** Only if this is still the newest version (0: none yet), staged or not; otherwise `conflict`. Default: on top of whatever there is. */
   readonly expectedVersion?: number
   /** Only while this right is held, by the store's own order; otherwise `stale-token`. */
-  readonly fence?: WriteOptions['fence']
+  readonly fence?: Fence
   /** Checks the merged view beside the schema that is stored. */
   readonly schema?: StandardSchema
 }

@@ -1,8 +1,13 @@
 import { AlthingError } from '../../contracts/errors.ts'
 import { writeTxn } from '../../contracts/fenced-txn.ts'
-import type { Compare, KeyValue, Operation, Store, WriteOptions } from '../../contracts/store.ts'
+import type { Compare, Fence, KeyValue, Operation, Store, WriteOptions } from '../../contracts/store.ts'
 
 export type { WriteOptions }
+
+/** `althing/coordination` exports this as `WriteOptions`: programs read its `fence` as a single one. */
+export interface SingleFenceOptions extends WriteOptions {
+  readonly fence?: Fence
+}
 
 /** What a change makes of what it finds: the value to write, or `undefined` to leave all as it is. */
 export type Change<T> = (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: T }

@@ -9,7 +9,7 @@ import type { Requirements } from '../guarantees.ts'
 import { readKeys } from '../key-operations.ts'
 import { keySegment, leaseTtlMs, wholeNumber } from '../names.ts'
 import { Service, type ServiceOptions } from '../service.ts'
-import { compareAndWrite, type WriteOptions } from './compare-and-write.ts'
+import { compareAndWrite, type SingleFenceOptions, type WriteOptions } from './compare-and-write.ts'
 import { type WaitOptions, waitLimit } from './call-limit.ts'
 
 export const latchRequirements: Requirements = {
@@ -31,7 +31,7 @@ export interface CreateLatchOptions extends WriteOptions {
   readonly keepFor?: Duration
 }
 
-export interface CountDownOptions extends WriteOptions {
+export interface CountDownOptions extends SingleFenceOptions {
   /** Default 1. */
   readonly by?: number
   /** Who counts down: each party counts once, however often it calls; so a call of unknown outcome can be made again. 1..256 characters. */

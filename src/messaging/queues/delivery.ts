@@ -12,7 +12,7 @@ import {
   type TxnRequest,
 } from '../../contracts/store.ts'
 import type { Clock } from '../../contracts/world.ts'
-import { type Fence, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
+import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn } from '../../coordination/fencing.ts'
 import { putJson } from '../../coordination/key-operations.ts'
 import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../store/user-txn.ts'
 import { dataText } from '../message.ts'
@@ -40,7 +40,8 @@ export interface Delivery<Payload = unknown> {
   /** Gives the handler so much time from now, where it has a `timeout`. */
   extend(this: void, by: Duration): void
   /** Writes at once, if the job is still with this delivery; otherwise rejects with `stale-token`. */
-  txn(this: void, request: TxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(this: void, request: FencedTxnRequest, options?: CallOptions): Promise<TxnReply>
+  txn(this: void, transaction: TxnRequest, options?: CallOptions): Promise<TxnReply>
   /**
    * Writes together with the end of the job, once the handler has returned: both are done, or neither. Takes a `store.transaction()` that you do not commit,
    * the result of `queue.writes()`, or operations. If a condition does not hold, the attempt fails. May be called several times.

@@ -12,13 +12,15 @@ export type StepResults = Readonly<Record<string, unknown>>
 export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'> {
   run(input: Input, context: StepContext & { readonly results: StepResults }): unknown
   /** `results` lacks this step's own if it failed or was interrupted. */
+  compensate?(input: Input, context: StepContext & { readonly results: StepResults }): unknown
+}
+
+/** A step as `choreography` takes it: the compensation also gets `stepKey`. */
+export interface OwnStep<Input> extends ChoreographedStep<Input> {
   compensate?(input: Input, context: CompensationContext & { readonly results: StepResults }): unknown
 }
 
-export function checkOrder(
-  order: readonly string[],
-  own: Readonly<Record<string, ChoreographedStep<never>>>,
-): void {
+export function checkOrder(order: readonly string[], own: Readonly<Record<string, OwnStep<never>>>): void {
   if (!Array.isArray(order) || order.length === 0 || new Set(order).size < order.length)
     throw invalidArgument('order', order, 'a list of different step names')
   for (const name of order) checkedName('order', name)
@@ -30,11 +32,7 @@ export function checkOrder(
 }
 
 /** Does one step, then sends the saga on to the queue of the next. No process has the code of all steps. */
-export function choreographed<Input>(
-  name: string,
-  step: ChoreographedStep<Input>,
-  nextQueue: string | undefined,
-) {
+export function choreographed<Input>(name: string, step: OwnStep<Input>, nextQueue: string | undefined) {
   return async (saga: SagaRun, input: Input): Promise<StepResults> => {
     const results = (): StepResults =>
       Object.fromEntries(

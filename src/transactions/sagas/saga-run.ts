@@ -15,7 +15,7 @@ import { withinTime } from '../within-time.ts'
 import { Branches } from './branches.ts'
 import { isBug, type Stage } from './bugs.ts'
 import type { Journal } from './journal.ts'
-import type { Saga, StepContext, StepOptions } from './saga.ts'
+import type { Saga, SagaStepOptions, StepContext } from './saga.ts'
 import {
   type Effort,
   keys,
@@ -110,7 +110,7 @@ export class SagaRun implements Saga {
   step<Result>(
     name: string,
     run: (context: StepContext) => Result | Promise<Result>,
-    options: StepOptions<Result> & Pick<Work, 'isBranch'> = {},
+    options: SagaStepOptions<Result> & Pick<Work, 'isBranch'> = {},
   ): Promise<Result> {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
     assertKnownOptions({ ...options, isBranch: undefined }, ['compensate', 'attempts', 'timeout'])

@@ -18,11 +18,16 @@ export interface CompensationContext extends StepContext {
 
 export interface StepOptions<Result = unknown> {
   /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
-  compensate?(result: Result | undefined, context: CompensationContext): unknown
+  compensate?(result: Result | undefined, context: StepContext): unknown
   /** Default 3. Throwing `reject(reason)` ends them at once. */
   readonly attempts?: number
   /** For each attempt. Default `'5m'`. */
   readonly timeout?: Duration
+}
+
+/** The options as `saga.step` takes them: the compensation also gets `stepKey`. */
+export interface SagaStepOptions<Result = unknown> extends StepOptions<Result> {
+  compensate?(result: Result | undefined, context: CompensationContext): unknown
 }
 
 /**
@@ -35,7 +40,7 @@ export interface Saga {
   step<Result>(
     name: string,
     run: (context: StepContext) => Result | Promise<Result>,
-    options?: StepOptions<Result>,
+    options?: SagaStepOptions<Result>,
   ): Promise<Result>
   /** Holds no process meanwhile. */
   sleep(name: string, duration: Duration): Promise<void>
