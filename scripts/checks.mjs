@@ -17,11 +17,13 @@ export const checks = [
     name: 'lint',
     hint: 'npm run fix mends some of it',
     run: () => capture(bin('oxlint'), ['--type-aware', '--deny-warnings']),
+    // The rules that need types take ten times as long as all others.
+    runQuickly: () => capture(bin('oxlint'), ['--deny-warnings']),
   },
   {
     name: 'architecture',
     hint: 'the messages say what to write instead',
-    run: () => capture(bin('vitest'), ['run', '--project', 'static']),
+    run: () => capture(bin('vitest'), ['run', '--project=static', '--reporter=dot']),
   },
   { name: 'package', hint: 'exports and files of package.json', run: checkPackage, needsBuild: true },
 ]

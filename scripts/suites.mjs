@@ -8,14 +8,21 @@ const computing = Math.min(availableParallelism(), 4)
 const waiting = Math.min(availableParallelism() + 1, 4)
 
 export const suites = [
-  { name: 'unit', projects: ['unit', 'unit-isolated'], workers: computing, isQuick: true },
-  { name: 'simulation', workers: computing, isQuick: true },
-  { name: 'processes', workers: waiting, isQuick: true },
+  { name: 'unit', projects: ['unit', 'unit-isolated'], workers: computing },
+  { name: 'simulation', workers: computing },
+  { name: 'processes', workers: waiting },
   { name: 'conformance', workers: waiting },
   { name: 'recipes', workers: computing },
   { name: 'browser', workers: computing },
   { name: 'installed', workers: computing, usesRegistry: true },
 ]
+
+/** The order of a level. The suites of one step run at the same time: one computes while the other waits. */
+export const steps = {
+  quick: [['unit'], ['simulation', 'processes']],
+  ci: [['unit'], ['simulation', 'recipes'], ['processes'], ['conformance'], ['browser'], ['installed']],
+  long: suites.map(({ name }) => [name]),
+}
 
 /** For a second version of Node.js: the unit tests that use sockets, files, threads or Intl. The simulator is the same on each. */
 export const runtimeFilters = [

@@ -4,7 +4,7 @@ import { ltsNode, ltsVersion } from './lts-node.mjs'
 import { build, install } from './prepare.mjs'
 import { capture, during } from './run.mjs'
 import { missingOf, missingText, programs } from './servers.mjs'
-import { runtimeFilters, suites } from './suites.mjs'
+import { runtimeFilters, steps, suites } from './suites.mjs'
 import { TestRun } from './test-run.mjs'
 
 const given = process.argv.slice(2)
@@ -15,11 +15,12 @@ const tests = new TestRun(level)
 
 const leftOut = {
   quick:
-    'slower unit tests, outside servers, most killed processes, the browser, the installed package (CI=true npm test), and the long tests',
+    'type-aware lint, slower unit tests, outside servers, most killed processes, the browser, the installed package (CI=true npm test), and the long tests',
   ci: 'many seeds, fuzzing, mutants, soaks, the full matrix of engines and the second Node.js (npm run test:long)',
 }
 
-const check = ({ name, run }) => tests.check(name, () => during(name, run))
+const check = ({ name, run, runQuickly = run }) =>
+  tests.check(name, () => during(name, level === 'quick' ? runQuickly : run))
 
 const script = (name, file, ...args) => ({
   name,
@@ -35,11 +36,11 @@ const longParts = [
   script('soak', 'soak'),
 ]
 
-const parts = [
-  ...suites
-    .filter(({ isQuick }) => isQuick || level !== 'quick')
-    .map((suite) => ({ name: suite.name, run: () => tests.suite(suite) })),
-  ...(level === 'long' ? longParts : []),
+const suiteNamed = (name) => suites.find((suite) => suite.name === name)
+
+const plan = [
+  ...steps[level].map((step) => step.map((name) => ({ name, run: () => tests.suite(suiteNamed(name)) }))),
+  ...(level === 'long' ? longParts.map((part) => [part]) : []),
 ]
 
 async function onSecondNode() {
@@ -47,11 +48,7 @@ async function onSecondNode() {
   const node = await ltsNode()
   if (node === undefined)
     await tests.check(name, async () => ({ code: 1, output: `Node.js ${ltsVersion} could not be fetched` }))
-  else
-    await tests.suite(
-      suites.find((suite) => suite.name === 'unit'),
-      { name, node, filters: runtimeFilters },
-    )
+  else await tests.suite(suiteNamed('unit'), { name, node, filters: runtimeFilters })
 }
 
 async function requireServers() {
@@ -70,7 +67,7 @@ async function prepare() {
   return true
 }
 
-const names = parts.map(({ name }) => name)
+const names = plan.flat().map(({ name }) => name)
 const unknown = chosen.find((name) => !names.includes(name))
 if (unknown !== undefined) {
   process.stderr.write(
@@ -80,6 +77,7 @@ if (unknown !== undefined) {
 }
 process.once('SIGINT', () => process.exit(130))
 if (await prepare()) {
-  for (const { name, run } of parts) if (chosen.length === 0 || chosen.includes(name)) await run()
+  const isChosen = ({ name }) => chosen.length === 0 || chosen.includes(name)
+  for (const step of plan) await Promise.all(step.filter(isChosen).map(({ run }) => run()))
   process.exitCode = tests.finish(chosen.length === 0 ? leftOut[level] : `all but ${chosen.join(', ')}`)
 } else process.exitCode = tests.finish('all tests, because a check failed')

@@ -7,10 +7,9 @@ import { codecTarget, type FuzzTarget } from './fuzz/fuzz-target.ts'
 import { MemoryDisk } from './fuzz/memory-disk.ts'
 import { fillFolder, type GroupContent, readFolder } from './fuzz/targets/node-folder.ts'
 import { worldWith } from './fuzz/targets/disk-world.ts'
-import { effort } from './levels/level.ts'
 
 /** `npm run fuzz` gives them millions. */
-const inputs = effort(3_000, 60_000)
+const inputs = 60_000
 const regressions = new URL('./fuzz/regressions/', import.meta.url)
 
 describe('what reads bytes that others have made', () => {
@@ -20,7 +19,7 @@ describe('what reads bytes that others have made', () => {
   })
   afterAll(() => closeTargets(targets))
 
-  test('keeps its properties whatever the bytes', async () => {
+  test('keeps its properties whatever the bytes', { tags: 'long' }, async () => {
     const shares = targets.reduce((sum, { share }) => sum + share, 0)
     for (const target of targets) {
       const count = Math.ceil((inputs * target.share) / shares) + 100

@@ -7,6 +7,7 @@ import { lineOf, type SourceFile, walk } from './source-tree.ts'
  */
 export function repeatedExpectations(files: readonly SourceFile[]): string[] {
   return files.flatMap(({ path, syntax }) => {
+    if (!syntax.text.includes('eventually')) return []
     const found: string[] = []
     walk(syntax, (call) => {
       if (!ts.isCallExpression(call) || call.expression.getText(syntax) !== 'eventually') return

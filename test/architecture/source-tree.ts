@@ -54,8 +54,10 @@ export function readSources(folders: readonly string[]): SourceFile[] {
     .map((file) => parseSource(file, readText(file)))
 }
 
+const parsing = { languageVersion: ts.ScriptTarget.ES2023, jsDocParsingMode: ts.JSDocParsingMode.ParseNone }
+
 export function parseSource(file: string, text: string): SourceFile {
-  const syntax = ts.createSourceFile(file, text, ts.ScriptTarget.ES2023, true)
+  const syntax = ts.createSourceFile(file, text, parsing, true)
   return { path: file, syntax, imports: importsOf(file, syntax) }
 }
 
@@ -66,7 +68,7 @@ export function lineOf(syntax: ts.SourceFile, node: ts.Node): number {
 /** Calls `visit` for `node` and everything below it. */
 export function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
   visit(node)
-  ts.forEachChild(node, (child) => walk(child, visit))
+  node.forEachChild((child) => walk(child, visit))
 }
 
 function importsOf(file: string, syntax: ts.SourceFile): Import[] {
@@ -84,7 +86,7 @@ function importsOf(file: string, syntax: ts.SourceFile): Import[] {
       : undefined
     found.push({ specifier: specifier.text, target, typeOnly, isLate, names, line: lineOf(syntax, node) })
   }
-  walk(syntax, (node) => {
+  const visit = (node: ts.Node): void => {
     if (ts.isImportDeclaration(node)) {
       add(node, node.moduleSpecifier, isTypeOnlyImport(node.importClause), importedNames(node.importClause))
     } else if (ts.isExportDeclaration(node)) {
@@ -92,7 +94,10 @@ function importsOf(file: string, syntax: ts.SourceFile): Import[] {
     } else if (ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword) {
       add(node, node.arguments[0], false, [], true)
     }
-  })
+  }
+  // Only a dynamic import can be below the top level.
+  if (syntax.text.includes('import(')) walk(syntax, visit)
+  else syntax.statements.forEach(visit)
   return found
 }
 

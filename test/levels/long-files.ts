@@ -7,6 +7,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/{differential,zookeeper-differential}.test.ts',
   'test/recipes/{cluster,etcd,nats,postgres,redis-in-memory,shards}.test.ts',
   'test/processes/{agora-engines,renewal-on-engines}.test.ts',
+  'src/engines/nats/nats-store.test.ts',
   // Soaks and rolling restarts under load. CI kills processes under each block in shorter tests.
   'test/processes/{agora,all-blocks,frameworks,gateway-restart,growth,long-line,membership}.test.ts',
   'test/processes/{etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',

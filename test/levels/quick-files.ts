@@ -1,1 +1,40 @@
-export const quickFiles: readonly string[] = []
+/** `npm test` runs these, and no others. Each needs only Node.js. Keep the whole run under five minutes on two cores. */
+export const quickFiles: readonly string[] = [
+  // The store and what replicates it.
+  'src/base/{decode-text,duration}.test.ts',
+  'src/store/{codecs,typed-store}.test.ts',
+  'src/models/store/{store-model,wire}.test.ts',
+  'src/protocols/raft/{lease-reads,membership,paper,scenarios,thesis}.test.ts',
+  'src/protocols/{paxos,pbft,zab}/paper.test.ts',
+  'src/protocols/{chain/chain,crdt/counters,erasure/reed-solomon,membership/swim,quorum/dynamo-paper,ring/alternatives}.test.ts',
+  'src/replication/{group-shell,storage/node-storage}.test.ts',
+  'src/engines/cluster/{backup/backup,client/cluster-client}.test.ts',
+  // Each block.
+  'src/access/access-control.test.ts',
+  'src/actors/{actor-faults,actors}.test.ts',
+  'src/cache/{cache,http/http-cache,memory/memory-cache,replicated/replicated-cache}.test.ts',
+  'src/compute/compute.test.ts',
+  'src/coordination/{config/config,cron/cron,discovery/discovery,election/election,leases/lease-keeper,locks/lock}.test.ts',
+  'src/coordination/{primitives/barriers,primitives/counters,primitives/latches,semaphores/semaphore,tree/tree}.test.ts',
+  'src/files/files.test.ts',
+  'src/ids/{segment-ids,snowflake}.test.ts',
+  'src/membership/membership.test.ts',
+  'src/messaging/{bus/bus,events/event-store,queues/queue,topics/topic}.test.ts',
+  'src/observe/{alerts/alert-judge,analysis/analysis,metrics-text,tracing/tracer}.test.ts',
+  'src/resilience/{calls/calls,cluster/shared-breaker,deciders}.test.ts',
+  'src/shards/sharded-store.test.ts',
+  'src/streams/streams.test.ts',
+  'src/traffic/{balancing/gateway-policy,gateway}.test.ts',
+  'src/transactions/{sagas/saga,transactions}.test.ts',
+  // Where blocks meet each other, frameworks, and other products' interfaces.
+  'src/bullmq/bullmq.test.ts',
+  'src/frameworks/{idempotency/idempotency,middleware,nest/nest-module}.test.ts',
+  'src/node/{althing,front-doors/etcd/concurrency-service,front-doors/zookeeper/znodes,http/http-api,s3/s3-endpoint}.test.ts',
+  'test/{block-conventions,readme}.test.ts',
+  'test/compatibility/embedded.test.ts',
+  'test/seams/{context,fences,keys-and-values}.test.ts',
+  // The simulator, and a real cluster of three nodes.
+  'src/testing/simulate/simulate.test.ts',
+  'test/simulation/{recipes,trace}.test.ts',
+  'test/processes/{groups,memory-program}.test.ts',
+]

@@ -261,7 +261,7 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
     expect((await next('hanging')).properties.messageId).toBe('h1')
   })
 
-  test('loses nothing in either direction when RabbitMQ is killed', async () => {
+  test('loses nothing in either direction when RabbitMQ is killed', { tags: 'long' }, async () => {
     const count = 10_000
     await declare('arrivals', 'departures')
     const arrivals = althing.queues.open<number>('arrivals')
@@ -289,7 +289,7 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
     await Promise.all([coming.close(), going.close()])
   })
 
-  test('loses nothing in either direction when the bridge is killed', async () => {
+  test('loses nothing in either direction when the bridge is killed', { tags: 'long' }, async () => {
     const count = 3_000
     await declare('landings', 'starts')
     const url = `file:${scratchFolder('bridge')}`

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { Departures } from './departures.ts'
 import { randomHistory } from './random-history.test-support.ts'
@@ -37,8 +38,8 @@ const counts = fc.dictionary(fc.constantFrom('a', 'b', 'c', 'd', 'ü'), fc.integ
 const clocks = counts.map((each) => VectorClock.of(each))
 
 describe('vector clock (Fidge 1988, Mattern 1989)', () => {
-  test('says of any two events what happened: before, after, equal or concurrent (200 random histories)', () => {
-    for (let seed = 1; seed <= 200; seed++) {
+  test('says of any two events what happened: before, after, equal or concurrent', () => {
+    for (let seed = 1; seed <= effort(50, 200); seed++) {
       const events = historyOf(seed)
       for (let i = 0; i < events.length; i++)
         for (let j = 0; j < events.length; j++)

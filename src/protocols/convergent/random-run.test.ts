@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
-import { effort } from '../../../test/levels/level.ts'
 import { RandomRun, setups } from './random-run.test-support.ts'
 
-const seeds = Number(process.env['CONVERGENT_SEEDS'] ?? effort(1, 2))
+const seeds = Number(process.env['CONVERGENT_SEEDS'] ?? 2)
 
 test.each(Object.entries(setups))('%s keeps its promises under all faults', (_, setup) => {
   const all = { reads: 0, writes: 0, moves: 0, conflicts: 0 }
