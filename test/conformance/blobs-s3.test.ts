@@ -125,7 +125,7 @@ if (unavailable === undefined) {
     test('go on with a body where its connection broke', async () => {
       await using front = await HttpFront.start(server.port)
       await using blobs = await behind(front, 'broken')
-      const bytes = patterned(waitTimeoutMs)
+      const bytes = patterned(300_000)
       await blobs.put('a', bytes)
       const ranges: unknown[] = []
       let cut = (): void => {}

@@ -30,7 +30,11 @@ export function describeConformance(
   options: ConformanceOptions,
   openBed: () => Promise<TestBed>,
 ): void {
-  describeCases(`${engine} keeps the store contract`, storeConformance(options), openBed)
+  // One case writes 26 MB. It goes last, or `file:` and NATS would read that again when each later case opens the store.
+  const rank = ({ name }: { readonly name: string }): number =>
+    Number(name.startsWith('a consumer that does not read'))
+  const cases = storeConformance(options).toSorted((a, b) => rank(a) - rank(b))
+  describeCases(`${engine} keeps the store contract`, cases, openBed)
 }
 
 /** The same for the engine's topics. Cases have topics of their own, and mostly wait: all but the faults run beside each other. */

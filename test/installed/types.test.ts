@@ -1,5 +1,6 @@
 // The types of every entry point, as users' compilers see them: with `skipLibCheck` off, and without the optional packages.
 import { expect, inject, test } from 'vitest'
+import { effort } from '../levels/level.ts'
 import { addPackages, entryPoints, folderWith, tool } from './programs.ts'
 import { run } from './user-folder.ts'
 
@@ -33,9 +34,14 @@ const failing = ({ stdout, stderr }: { stdout: string; stderr: string }): never 
 // TypeScript 7 has no node10.
 test.each([
   ['typescript-5', 'node10', 'commonjs'],
-  ['typescript-5', 'node16', 'node16'],
-  ['typescript-5', 'nodenext', 'nodenext'],
-  ['typescript-5', 'bundler', 'preserve'],
+  ...effort<[string, string, string][]>(
+    [],
+    [
+      ['typescript-5', 'node16', 'node16'],
+      ['typescript-5', 'nodenext', 'nodenext'],
+      ['typescript-5', 'bundler', 'preserve'],
+    ],
+  ),
   ['typescript', 'node16', 'node16'],
   ['typescript', 'nodenext', 'nodenext'],
   ['typescript', 'bundler', 'preserve'],
