@@ -10,14 +10,13 @@ import type { LabMessage } from '../../src/testing/lab/lab-run.ts'
 import { runLab } from '../../src/testing/lab/run-lab.ts'
 import { decodeScenario } from '../../src/testing/lab/scenario.ts'
 import { markIdsOf, tourIds } from '../../src/testing/lab/tour.ts'
-import { waitTimeoutMs } from '../levels/level.ts'
 import { Child } from '../processes/support/child.ts'
 import { TestBrowser } from './browser.test-support.ts'
 import { UpCluster } from './local-cluster.test-support.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'althing-lab-'))
 const folder = join(home, 'my site', '实验室')
-const bytesMax = waitTimeoutMs
+const bytesMax = 300_000
 let browser: TestBrowser
 let page: Page
 /** Of the copy that `althing lab` wrote. */
