@@ -7,6 +7,9 @@ import { capture, during, line, seconds } from './run.mjs'
 import { commandOf } from './suites.mjs'
 import { inTree } from './tree.mjs'
 
+/** Tests that passed, and what nodes log in good times. */
+const noise = /^( *[✓↓]|\{"level":30,).*\n/gm
+
 export class TestRun {
   #level
   #startedMs = Date.now()
@@ -45,7 +48,7 @@ export class TestRun {
     const { code, output } = await during(name, () =>
       capture(node, [...args, ...filters], { env: { ...env, ...settings } }),
     )
-    this.#report(name, { ...counted(file, code), output: output.replaceAll(/^ *[✓↓].*\n/gm, '') }, startedMs)
+    this.#report(name, { ...counted(file, code), output: output.replaceAll(noise, '') }, startedMs)
   }
 
   /** Prints the summary, whose last line is `N passed, N failed`. Returns the exit code. */

@@ -18,6 +18,7 @@ export const longFiles: readonly string[] = [
   // Mutants, fuzzing and the benchmarks' own tests.
   'test/processes/{hostile-input,mutations}.test.ts',
   'bench/**/*.processes.test.ts',
+  'bench/headline/scheduler/simulated-fleet.test.ts',
   // CI has the same ground in a cheaper test: in the simulator, the conformance suites, the shop or former-holders.
   'test/processes/{blocked-application,etcdctl,ids,member-watch,migrate,queue-import,transactions}.test.ts',
   'src/{coordination/locks/read-write,coordination/semaphores/semaphore,ids/ids}-faults.test.ts',
