@@ -10,8 +10,15 @@ const bin = (name) => inTree('node_modules', '.bin', name)
 /** By its path: two packages have a program of this name. */
 const tsc = inTree('node_modules/typescript/bin/tsc')
 
+/** Biome would make a folder in the user's home. */
+const ownCache = { ...process.env, XDG_CACHE_HOME: inTree('.cache') }
+
 export const checks = [
-  { name: 'format', hint: 'npm run fix', run: () => capture(bin('biome'), ['format', '.']) },
+  {
+    name: 'format',
+    hint: 'npm run fix',
+    run: () => capture(bin('biome'), ['format', '.'], { env: ownCache }),
+  },
   { name: 'types', hint: 'npx tsc --noEmit -p .', run: checkTypes },
   {
     name: 'lint',
