@@ -43,10 +43,12 @@ export const runtimeFilters = [
   'src/coordination/cron/',
   'src/engines/local/',
   'src/streams/state/',
+  'src/transactions/sql/',
   'test/block-conventions',
   'test/compatibility/',
   'test/documented-examples',
   'test/readme',
+  'test/seams/',
 ]
 
 /** The arguments for Node.js and the environment that run a suite. */

@@ -7,6 +7,5 @@ const builtIn = process.getBuiltinModule('node:sqlite') as
   | undefined
 
 if (builtIn === undefined)
-  test('SQLite', ({ skip }) =>
-    skip('node:sqlite needs Node.js 22; the whole run tests it on a later version'))
+  test('SQLite', ({ skip }) => skip('node:sqlite needs Node.js 22; the long tests run it on a later version'))
 else testSql(() => sqlite(new builtIn.DatabaseSync(':memory:')))
