@@ -4,7 +4,7 @@ import { within } from '../processes/support/eventually.ts'
 import { breaks } from './breaks.ts'
 import { type Contents, readAll } from './contents.ts'
 import { readJson } from './stored-data.ts'
-import { type Scenarios, scenarios } from './work/scenarios.ts'
+import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
 
 /** All that the recorded release read from its own files. */
 export async function expectContents(althing: Althing, name: string): Promise<void> {

@@ -14,8 +14,8 @@ import { dumpPostgres } from './dumps/postgres.ts'
 import { dumpRedis, loadRedis, type RedisDump } from './dumps/redis.ts'
 import { dumpS3, loadS3, type S3Dump } from './dumps/s3.ts'
 import { fromGzippedJson, gzippedJson, packFolder, unpackFolder } from './stored-data.ts'
-import { outboxIn } from './work/outbox.ts'
-import type { Scenarios } from './work/scenarios.ts'
+import { outboxIn } from './in-flight/outbox.ts'
+import type { Scenarios } from './in-flight/scenarios.ts'
 
 interface Server {
   readonly url: string

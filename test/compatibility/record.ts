@@ -21,7 +21,7 @@ import { recordShards } from './record-shards.ts'
 import { recordTopics } from './record-topics.ts'
 import { importPathsOf, loadRelease } from './release.ts'
 import { packFolder, store, storedFile, storeJson, unpackFolder } from './stored-data.ts'
-import { type Scenarios, scenarios } from './work/scenarios.ts'
+import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
 
 const release = await loadRelease(process.argv[2] ?? '.')
 const place = `releases/${release.name}`
