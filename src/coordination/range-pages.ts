@@ -1,5 +1,5 @@
 import type { ByteString } from '../base/bytes.ts'
-import type { KeyValue, ReadOptions, Store } from '../contracts/store.ts'
+import type { KeyValue, RangeRequest, ReadOptions, Store } from '../contracts/store.ts'
 
 /** The whole of a range at one revision, in as many reads as the bound on a reply asks for. */
 export async function readWholeRange(
@@ -35,4 +35,18 @@ export async function readWholeRange(
 /** The reply's keys in the order in which they were made. */
 export function byCreation(kvs: readonly KeyValue[]): KeyValue[] {
   return [...kvs].sort((a, b) => a.createRevision - b.createRevision || (a.key < b.key ? -1 : 1))
+}
+
+/** The keys of a range of any size, in order. Without a `revision`, each page shows its own moment. */
+export async function* keysIn(
+  store: Pick<Store, 'range'>,
+  request: RangeRequest,
+  options?: ReadOptions,
+): AsyncGenerator<KeyValue> {
+  for (let { key } = request; ; ) {
+    const { kvs, more } = await store.range({ limit: 1_000, ...request, key }, options)
+    yield* kvs
+    if (!more || kvs.length === 0) return
+    key = `${kvs.at(-1)?.key}\u0000`
+  }
 }

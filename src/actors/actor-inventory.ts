@@ -1,0 +1,14 @@
+import type { BlockData } from '../contracts/block-data.ts'
+import { recordIn } from '../coordination/key-operations.ts'
+
+export const actorInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/actors/', lifetime: 'durable' },
+    { prefix: '/althing/actors/*/live/', lifetime: 'process' },
+    { prefix: '/althing/actors/*/figures/', lifetime: 'process' },
+    { prefix: '/althing/actors/*/gates/', lifetime: 'process' },
+    { prefix: '/althing/actors/*/receipts/', lifetime: 'expiring' },
+    { prefix: '/althing/actors/*/results/', lifetime: 'expiring' },
+    { prefix: '/althing/actors/*/mail/', lifetime: 'durable', decode: recordIn },
+  ],
+}

@@ -1,0 +1,12 @@
+import type { BlockData } from '../contracts/block-data.ts'
+import { recordIn } from '../coordination/key-operations.ts'
+
+export const cacheInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/caches/changes', lifetime: 'durable' },
+    { prefix: '/althing/caches/entries/', lifetime: 'expiring', decode: recordIn },
+    { prefix: '/althing/caches/tags/', lifetime: 'expiring' },
+    { prefix: '/althing/caches/loads/', lifetime: 'process' },
+    { prefix: '/althing/caches/reports/', lifetime: 'process' },
+  ],
+}

@@ -1,0 +1,13 @@
+import type { BlockData } from '../contracts/block-data.ts'
+import { recordIn } from '../coordination/key-operations.ts'
+
+export const computeInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/compute/', lifetime: 'durable' },
+    { prefix: '/althing/compute/live/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/compute/ended/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/compute/live/workers/', lifetime: 'process' },
+    { prefix: '/althing/compute/live/jobs/', lifetime: 'process' },
+    { prefix: '/althing/compute/scheduler', lifetime: 'process' },
+  ],
+}

@@ -1,0 +1,12 @@
+import type { BlockData } from '../../contracts/block-data.ts'
+import { nodeKinds } from './tree-node.ts'
+
+export const treeInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/tree/', lifetime: 'expiring' },
+    {
+      prefix: '/althing/tree/nodes/',
+      lifetime: ({ value }) => (nodeKinds[value[0] ?? 0] === 'ephemeral' ? 'process' : 'expiring'),
+    },
+  ],
+}

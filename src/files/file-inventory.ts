@@ -1,0 +1,23 @@
+import type { BlockData } from '../contracts/block-data.ts'
+import { fileBlobsPrefix } from '../contracts/file-marks.ts'
+
+export const fileInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/files/', lifetime: 'durable' },
+    { prefix: '/althing/files/l/', lifetime: 'process' },
+  ],
+  blobs: fileBlobsPrefix(),
+  async check({ store, world }) {
+    const { fileRequirements, FileService } = await import('./file-service.ts')
+    const { LeaseKeeper } = await import('../coordination/leases/lease-keeper.ts')
+    const keeper = new LeaseKeeper(store, world)
+    const files = new FileService({ store, world, keeper, accept: fileRequirements.needs })
+    try {
+      const { problems } = await files.check('/', { deep: true })
+      return problems.map(({ path, problem }) => `${path}: ${problem}`)
+    } finally {
+      await files.close()
+      await keeper.close()
+    }
+  },
+}

@@ -1,0 +1,13 @@
+import type { BlockData } from '../contracts/block-data.ts'
+import { recordIn } from '../coordination/key-operations.ts'
+
+export const streamInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/streams/', lifetime: 'durable' },
+    { prefix: '/althing/streams/jobs/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/streams/jobs/*/members/', lifetime: 'process' },
+    { prefix: '/althing/streams/jobs/*/owners/', lifetime: 'process' },
+    { prefix: '/althing/streams/jobs/*/pause', lifetime: 'process' },
+  ],
+  topics: 'stream.',
+}
