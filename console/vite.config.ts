@@ -16,6 +16,7 @@ export default defineConfig({
     outDir: fromHere('../dist/console'),
     emptyOutDir: true,
     target: 'es2023',
+    license: { fileName: 'licenses.txt' },
     modulePreload: { polyfill: false },
     assetsInlineLimit: 0,
   },

@@ -38,6 +38,7 @@ export default defineConfig({
     outDir: fromHere('../../dist/lab'),
     emptyOutDir: true,
     target: 'es2023',
+    license: { fileName: 'licenses.txt' },
     lib: {
       entry: fromHere('../src/lab-main.tsx'),
       formats: ['iife'],
