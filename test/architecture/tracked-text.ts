@@ -24,9 +24,7 @@ export function trackedFiles(): string[] | undefined {
 
 /** Lines of tracked text files that name something which exists on one machine only. */
 export function machineTraces(files: readonly string[]): string[] {
-  return files
-    .filter((file) => textFile.test(file) && !file.includes('/corpus/'))
-    .flatMap((file) => tracesIn(file, readText(file)))
+  return files.filter((file) => textFile.test(file)).flatMap((file) => tracesIn(file, readText(file)))
 }
 
 export function tracesIn(file: string, text: string): string[] {

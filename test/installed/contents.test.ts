@@ -7,10 +7,10 @@ import { run } from './user-folder.ts'
 const allowed = [
   /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md)$/,
   /^dist\/chunks\/([\w-]+\.js|licenses\.txt)$/,
-  /^dist\/wall\/licenses\.txt$/,
+  /^dist\/(console|lab|wall)\/licenses\.txt$/,
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.c?js|(main|-worker|-thread)\.js)$/,
   /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
-  /^dist\/apps\/agora\/(src\/(worker|load|populate|wall)\.js|corpus\/[\w-]+\.txt)$/,
+  /^dist\/apps\/agora\/src\/(worker|load|populate|wall)\.js$/,
   /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
   /^deploy\/(Dockerfile|\.dockerignore|compose\.yaml|systemd\/(node\.env|[\w-]+\.(service|timer))|helm\/[\w/.-]+\.(yaml|json|tpl|txt))$/,
   /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
@@ -36,6 +36,18 @@ test('it stays within its size', async () => {
   const sizes = (await packedFiles()).map((file) => statSync(installed('althing', file)).size)
   expect(statSync(inject('archive')).size).toBeLessThan(3.6 * megabytes)
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(12.5 * megabytes)
+})
+
+test.each([
+  ['chunks', 'hono'],
+  ['console', 'preact'],
+  ['console', '@preact/signals'],
+  ['lab', 'preact'],
+  ['lab', '@noble/hashes'],
+  ['wall', 'uplot'],
+])('dist/%s has the licence of %s', (folder, name) => {
+  const licence = readFileSync(new URL(`../../node_modules/${name}/LICENSE`, import.meta.url), 'utf8')
+  expect(readFileSync(installed('althing/dist', folder, 'licenses.txt'), 'utf8')).toContain(licence.trim())
 })
 
 test('no file names the machine that packed it', async () => {

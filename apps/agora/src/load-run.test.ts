@@ -52,7 +52,7 @@ test.each([
     urls: [url],
     population: new Population({ agents, seed: 1 }),
     shape: shapeOf({ agents, ...pace, part: 0, parts: 1 }),
-    corpus: await Corpus.load(),
+    corpus: new Corpus(),
     links: 2,
     pictureShare: 0,
     onLine: (line) => {

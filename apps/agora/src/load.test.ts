@@ -35,7 +35,7 @@ describe('the plan', () => {
     const random = new SeededRandom(seed)
     const somebody = () => `other${random.below(1_000)}`
     const plan = new AgentPlan({
-      corpus: await Corpus.load(),
+      corpus: new Corpus(),
       random,
       postsMax: 8,
       somebody,
@@ -189,23 +189,31 @@ test('each agent of the load has a handle of its own that Agora takes', () => {
 })
 
 describe('the corpus', () => {
-  test('gives posts that Agora takes, of real text, in great number', async () => {
-    const corpus = await Corpus.load()
+  test('gives posts that Agora takes, in great number', () => {
+    const corpus = new Corpus()
     const random = new SeededRandom(1)
     const posts = Array.from({ length: 3_000 }, () => corpus.post(random))
     for (const post of posts) {
-      expect(post.length).toBeLessThanOrEqual(limits.postLengthMax)
+      expect(`@ ${post}`.length + limits.handleLengthMax).toBeLessThanOrEqual(limits.postLengthMax)
       expect(post.trim().length).toBeGreaterThan(0)
     }
     expect(new Set(posts).size).toBeGreaterThan(600)
     expect(posts.filter((post) => hashtagsIn(post).length > 0).length).toBeGreaterThan(posts.length / 3)
   })
 
-  test('cuts long passages at the end of a sentence, or at a word when there is none', () => {
-    const sentence = `${'word '.repeat(40)}end.`
-    const cut = new Corpus([`${sentence} Next ${sentence} Next ${sentence}`]).post(new SeededRandom(1))
-    expect(cut.endsWith('end.')).toBe(true)
-    expect(new Corpus(['word '.repeat(200)]).post(new SeededRandom(1))).toMatch(/word…$/)
+  test('keeps the lengths, hashtags and spread of words that the published figures assume', () => {
+    const corpus = new Corpus()
+    const posts = Array.from({ length: 715 }, (_, turn) => corpus.postAt(turn))
+    const words =
+      posts
+        .join(' ')
+        .toLowerCase()
+        .match(/[a-z]+/g) ?? []
+    expect(posts.flatMap(hashtagsIn)).toHaveLength(424)
+    expect(posts.join('').length / posts.length / 171).toBeCloseTo(1, 1)
+    expect(words.length / 20_760).toBeCloseTo(1, 1)
+    expect(new Set(words).size / 5_230).toBeCloseTo(1, 1)
+    expect(new Corpus().postAt(7)).toBe(posts[7])
   })
 })
 

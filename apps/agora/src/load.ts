@@ -82,7 +82,7 @@ const run: LoadRun = new LoadRun({
   shape,
   links: flags.whole('links', values.links, 1, 64),
   pictureShare: flags.number('pictures', values.pictures, 0, 100) / 100,
-  corpus: await Corpus.load(),
+  corpus: new Corpus(),
   onLine: (line) => {
     if (values.lines) process.stdout.write(`${JSON.stringify(line)}\n`)
     else if (!values.json) process.stdout.write(`${renderLine(++second, line, run.report)}\n`)

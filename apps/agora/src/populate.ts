@@ -35,7 +35,7 @@ try {
   const althing = await open(values.store)
   const writer = new PopulationWriter({
     store: althing.raw,
-    corpus: await Corpus.load(),
+    corpus: new Corpus(),
     onProgress: (done) => {
       if (performance.now() - toldMs < 5_000) return
       toldMs = performance.now()
