@@ -13,6 +13,7 @@ import type { ConsensusProtocol } from './consensus.ts'
 import type { Keyring } from './keyring.ts'
 import type {
   Configuration,
+  Entry,
   Message,
   NodeId,
   RaftEffect,
@@ -95,6 +96,8 @@ export interface GroupMachine {
   standing(nowMs: number): Standing
   configurationAt(index: number): Configuration
   term(index: number): number | undefined
+  /** The log after `index`, committed or not. Absent in a machine that applies its own log at once. */
+  entriesAfter?(index: number): readonly Entry[]
   /** Absent in a machine that never has the effect `sendSnapshot`. */
   snapshotMessage?(
     to: NodeId,

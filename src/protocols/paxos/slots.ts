@@ -114,6 +114,17 @@ export class Slots {
     return entries
   }
 
+  /** The entries after `index` if this member's votes were chosen, up to the first gap. */
+  entriesAfter(index: number): readonly Entry[] {
+    if (index < this.firstIndex - 1) return []
+    const entries = [...this.#chosen.entriesAfter(index)]
+    for (const { ballot, value } of this.#open) {
+      if (ballot === 0) break
+      entries.push(entryOf(value, entries.at(-1)?.term ?? this.chosenTerm))
+    }
+    return entries
+  }
+
   /** A snapshot says nothing about later slots, so their votes stay. */
   skipTo({ index, term }: LogPosition): void {
     this.#open.splice(0, index - this.chosenIndex)

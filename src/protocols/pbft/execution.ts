@@ -105,7 +105,7 @@ export class Execution {
   }
 }
 
-function entryOf({ index, operation: { view, kind, data } }: Slot): Entry {
+export function entryOf({ index, operation: { view, kind, data } }: Slot): Entry {
   return kind === 'command'
     ? { index, term: view, kind, data }
     : { index, term: view, kind: 'empty', data: noData }

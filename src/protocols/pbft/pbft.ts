@@ -2,6 +2,7 @@ import type { Random } from '../../contracts/world.ts'
 import type { GroupMachine, MachineEffect, MachineEvent, Standing } from '../machine.ts'
 import type {
   Configuration,
+  Entry,
   Message,
   NodeId,
   RaftStatus,
@@ -12,7 +13,7 @@ import type {
 import { Agreement } from './agreement.ts'
 import { CatchUp } from './catch-up.ts'
 import { Client } from './client.ts'
-import { Execution } from './execution.ts'
+import { entryOf, Execution } from './execution.ts'
 import { withHistory } from './journal.ts'
 import type { MessageOf, PbftMessage } from './messages.ts'
 import { Primary } from './primary.ts'
@@ -120,6 +121,11 @@ export class Pbft implements GroupMachine {
   configurationAt(index: number): Configuration {
     const digest = this.#replica.log.digestAt(index)
     return digest === undefined ? this.configuration : withHistory(this.configuration, digest)
+  }
+
+  entriesAfter(index: number): readonly Entry[] {
+    const { log } = this.#replica
+    return index < log.start.index ? [] : log.slice(index).map(entryOf)
   }
 
   term(index: number): number | undefined {

@@ -113,6 +113,13 @@ export class RaftLog {
     return this.#memo
   }
 
+  /** None if the log begins later. */
+  entriesAfter(index: number): readonly Entry[] {
+    return index < this.#baseIndex
+      ? noEntries
+      : this.entries(index + 1, this.lastIndex, Number.POSITIVE_INFINITY)
+  }
+
   /** Sum of {@link entryBytes} of the entries after `index`. */
   bytesAfter(index: number): number {
     let bytes = 0
