@@ -25,6 +25,7 @@ import { Admission } from './membership/admission.ts'
 import type { KnownMembers } from './membership/known-members.ts'
 import { MemberCalls } from './membership/member-calls.ts'
 import { MemberDoors, type MemberDoorsOptions } from './membership/member-doors.ts'
+import { Origin } from './membership/origin.ts'
 import { Membership } from './membership/membership.ts'
 import type { MemberSight } from './node-status.ts'
 import { NodeAccess, type NodeAccessOptions } from './node-access.ts'
@@ -83,6 +84,7 @@ export class ClusterDuties {
   readonly system: SystemStore
   readonly access: NodeAccess
   readonly groups: KnownGroups
+  readonly origin: Origin
   readonly admission: Admission
   readonly membership: Membership
   readonly doors: MemberDoors
@@ -105,7 +107,12 @@ export class ClusterDuties {
     this.access = new NodeAccess(world, { id: self, host, system: this.system }, options.access ?? {})
     this.groups = new KnownGroups(world, this.system, () => options.groupsChanged())
     const shared = { ...options, system: this.system, groups: this.groups }
-    this.admission = new Admission({ ...shared, disconnect: (peer) => transport.disconnect(peer) })
+    this.origin = new Origin(shared)
+    this.admission = new Admission({
+      ...shared,
+      origin: this.origin,
+      disconnect: (peer) => transport.disconnect(peer),
+    })
     this.membership = new Membership({
       ...shared,
       admission: this.admission,

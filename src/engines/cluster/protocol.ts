@@ -106,6 +106,8 @@ export interface Hello extends NodeLocation {
   readonly address?: string
   /** From a peer: the protocol of its group 1; absent: raft. */
   readonly protocol?: string
+  /** From a peer: the state that its logs began with. Absent from earlier releases, and from an invited node that knows of no backup. */
+  readonly origin?: string | undefined
   /** From a peer, where members may lie. It proves nothing, but shows a wrong list of keys at once. */
   readonly publicKey?: string | undefined
   /** From a client: the name of the group whose store it wants; absent: the cluster's own. */
@@ -154,14 +156,26 @@ export function decodeHello(frame: Uint8Array): Hello {
 /** Members of a later version are passed over. */
 function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from'> {
   if (typeof more !== 'object' || more === null) return {}
-  const { peerVersion, storageId, address, group, credentials, as, region, zone, protocol, publicKey } =
-    more as Readonly<Record<string, unknown>>
+  const {
+    peerVersion,
+    storageId,
+    address,
+    group,
+    credentials,
+    as,
+    region,
+    zone,
+    protocol,
+    publicKey,
+    origin,
+  } = more as Readonly<Record<string, unknown>>
   return {
     ...(isWhole(peerVersion) ? { peerVersion } : {}),
     ...(typeof storageId === 'string' ? { storageId } : {}),
     ...(typeof address === 'string' ? { address } : {}),
     ...(typeof protocol === 'string' ? { protocol } : {}),
     ...(typeof publicKey === 'string' ? { publicKey } : {}),
+    ...(typeof origin === 'string' ? { origin: origin.slice(0, 100) } : {}),
     ...(typeof group === 'string' ? { group } : {}),
     ...(typeof credentials === 'object' && credentials !== null
       ? { credentials: decodeCredentials(credentials as Readonly<Record<string, unknown>>) }

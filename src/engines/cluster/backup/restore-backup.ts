@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto'
+import { formatTime } from '../../../base/format-time.ts'
 import { AlthingError, invalidArgument } from '../../../contracts/errors.ts'
 import { fileIdentityKey } from '../../../contracts/file-marks.ts'
 import type { Random } from '../../../contracts/world.ts'
@@ -15,6 +17,7 @@ import { PartitionRestorer } from '../../log/frozen-partition.ts'
 import { logModel } from '../../log/topic-catalog.ts'
 import { checkMemberCount, namedProtocol } from '../cluster-protocol.ts'
 import { ownGroupName } from '../groups/group-descriptor.ts'
+import { restoredPosition } from '../membership/origin.ts'
 import type { BackupPart } from './backup-reader.ts'
 import { keysInBlock, shardMapsIn } from './backup-shards.ts'
 import { placeBlocks, type RestoredBlocks } from './restore-blocks.ts'
@@ -26,6 +29,7 @@ import {
   placeRestored,
   restoredOwnState,
   restoredState,
+  withOrigin,
 } from './restored-state.ts'
 import type { VerifiedBackup } from './verify-backup.ts'
 
@@ -68,9 +72,6 @@ export interface RestorePlan {
   readonly blocks: RestoredBlocks['holders']
 }
 
-/** Where a new cluster begins: before any log, its groups have these states. */
-const beginning = { index: 1, term: 1 } as const
-
 /**
  * What the new cluster begins with. Throws `invalid-argument` (the members), or `not-found` when the backup does not have what a cluster needs: the store
  * of group 1, or one group that takes its place. Throws `conflict` for files without their bytes.
@@ -80,16 +81,29 @@ export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions)
   const [own, ...others] = plan.groups as [RestoredGroup, ...RestoredGroup[]]
   const saved = (options.group ?? 1) === 1 ? backup.blocks?.whole : undefined
   const { state, holders } = placeBlocks(own.state, saved, own.configuration.voters)
-  const groups = [{ ...own, state }, ...others].map((each) => ({
-    ...each,
-    state: withoutIdleIdentity(each.state),
-  }))
+  const groups = [{ ...own, state: withOrigin(state, originOf(backup, own, options)) }, ...others].map(
+    (each) => ({
+      ...each,
+      state: withoutIdleIdentity(each.state),
+    }),
+  )
   if (options.blobsElsewhere !== true) {
     for (const group of groups) assertBytesRestored(group.name, marksIn(group.state), state)
     for (const [name, marks] of plan.shards.length === 0 ? [] : backup.shardFiles)
       assertBytesRestored(name, marks, state)
   }
   return { ...plan, groups, blocks: holders }
+}
+
+/** Names all that decides the first state of the new cluster. */
+function originOf(
+  { manifest, end, groups }: VerifiedBackup,
+  own: RestoredGroup,
+  options: RestorePlanOptions,
+): string {
+  const { group = groups[0]?.group, bumpRevision = bumpRevisionDefault } = options
+  const digest = hash('sha256', JSON.stringify([end.sha256, group, bumpRevision, own.configuration.voters]))
+  return `the backup of ${formatTime(manifest.takenAtMs)} (restore ${digest.slice(0, 16)})`
 }
 
 function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Omit<RestorePlan, 'blocks'> {
@@ -240,9 +254,9 @@ async function beginWith(
   configuration: Configuration,
   snapshot: Iterable<Uint8Array>,
 ): Promise<void> {
-  const meta = { ...beginning, configuration }
+  const meta = { ...restoredPosition, configuration }
   await storage.saveSnapshot(meta, snapshot)
-  await storage.resetTo(meta, { term: beginning.term, vote: 0 })
+  await storage.resetTo(meta, { term: meta.term, vote: 0 })
 }
 
 /** The id of a new cluster: members and clients of the old one are refused by it, whatever addresses it has. */

@@ -7,6 +7,7 @@ import type { NodeId } from '../../../protocols/raft/types.ts'
 import type { GroupId } from '../../../replication/group-id.ts'
 import { type GroupDescriptor, groupKeys } from '../groups/group-descriptor.ts'
 import { memberKeys } from '../membership/member-record.ts'
+import { originKey } from '../membership/origin.ts'
 import { shardsPrefix } from '../shards/shard-catalog.ts'
 import { keysWithPrefix, withoutHistory, withoutPrefix } from './backup-state.ts'
 import { lastBackupKey } from './last-backup.ts'
@@ -34,6 +35,21 @@ export function restoredState(state: StoreState, bumpRevision: number): StoreSta
     leases: { ...leases, nextLease: leases.nextLease + numberMargin },
     sessions: { ...sessions, nextSession: sessions.nextSession + numberMargin, sessions: new BTree() },
   }
+}
+
+export function withOrigin(state: StoreState, origin: string): StoreState {
+  const current = state.keys.current.clone()
+  const { revision } = state.keys
+  const value = bytesFromText(JSON.stringify(origin))
+  current.set(originKey, {
+    key: originKey,
+    value,
+    createRevision: revision,
+    modRevision: revision,
+    version: 1,
+    lease: 0,
+  })
+  return { ...state, keys: { ...state.keys, current } }
 }
 
 /** Which members of the new cluster have a copy of each group. */

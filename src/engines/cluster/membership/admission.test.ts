@@ -25,7 +25,16 @@ async function within(body: (setting: Setting) => Promise<void>): Promise<void> 
     const known = await KnownMembers.read(world, 'known')
     const disconnected: number[] = []
     const disconnect = (peer: number): void => void disconnected.push(peer)
-    const admission = new Admission({ self: 1, protocol: { name: 'raft' }, system, book, known, disconnect })
+    const admission = new Admission({
+      self: 1,
+      clusterId: 'test',
+      origin: { misfitOf: () => undefined },
+      protocol: { name: 'raft' },
+      system,
+      book,
+      known,
+      disconnect,
+    })
     const write = async (record: MemberRecord): Promise<void> => {
       expect(await system.change([{ key: memberKeys.record(record.id), value: record }])).toBe(true)
     }

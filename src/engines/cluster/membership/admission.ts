@@ -9,6 +9,7 @@ import type { SystemStore } from '../system-store.ts'
 import type { AddressBook } from './address-book.ts'
 import type { KnownMembers } from './known-members.ts'
 import { type MemberRecord, memberKeys } from './member-record.ts'
+import type { Origin } from './origin.ts'
 
 /** What a member was seen with since this node started. */
 export interface Sighting extends NodeLocation {
@@ -19,6 +20,8 @@ export interface Sighting extends NodeLocation {
 export interface AdmissionOptions {
   readonly self: NodeId
   readonly protocol: ClusterProtocol
+  readonly clusterId: string
+  readonly origin: Pick<Origin, 'misfitOf'>
   readonly system: SystemStore
   readonly book: AddressBook
   readonly known: KnownMembers
@@ -33,7 +36,7 @@ export interface AdmissionOptions {
 export class Admission {
   readonly #options: AdmissionOptions
   readonly #sightings = new Map<NodeId, Sighting>()
-  /** Why members were refused at their last call, where their protocol or key does not fit. */
+  /** Why members were refused at their last call, where their cluster, origin, protocol or key does not fit. */
   readonly #misfits = new Map<NodeId, string>()
   #isChanged = true
 
@@ -101,8 +104,11 @@ export class Admission {
 
   /** Before its folder is noted: a founder with the wrong protocol may start again with an empty one. */
   #assertFits(hello: Hello): void {
-    const { self, protocol, book } = this.#options
-    const problem = misfitOf(hello, self, protocol)
+    const { self, protocol, book, clusterId, origin } = this.#options
+    const problem =
+      hello.clusterId === clusterId
+        ? (misfitOf(hello, self, protocol) ?? origin.misfitOf(hello))
+        : `node ${hello.from} belongs to cluster ${hello.clusterId}, this node to ${clusterId}`
     this.#misfits.delete(hello.from)
     if (problem === undefined) return
     if (book.isMember(hello.from)) this.#misfits.set(hello.from, problem)

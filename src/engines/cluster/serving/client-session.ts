@@ -69,6 +69,8 @@ export interface ClientSessionOptions {
   readonly protocol?: ConsensusProtocol | undefined
   readonly operators: OperatorCalls
   readonly access: SessionAccess
+  /** Throws while the node may serve no data. */
+  readonly assertServing?: (() => void) | undefined
   status(): NodeStatus
   block(peers: readonly number[]): void
   ended(): void
@@ -87,6 +89,14 @@ const watchBytesMax = 1024 * 1024
 /** Bytes waiting for a client past which it is cut off: it does not read its replies. */
 const queuedBytesMax = 64 * 1024 * 1024
 const watchersMax = 10_000
+/** Answered even while the node serves no data. */
+const nodeMethods: ReadonlySet<number> = new Set([
+  methods.status,
+  methods.ping,
+  methods.operate,
+  methods.block,
+  methods.cancel,
+])
 
 /** One client's connection: decodes its requests, has them done here or by the leader, and sends the replies. */
 export class ClientSession {
@@ -197,6 +207,7 @@ export class ClientSession {
     }
     try {
       this.#access.take(frame.byteLength)
+      if (!nodeMethods.has(request.method)) this.#options.assertServing?.()
       this.#serve(this.#access.owned(request))
     } catch (error) {
       this.#fail(request.id, asAlthingError(error))

@@ -37,6 +37,8 @@ export interface ClusterServerOptions {
   roundTripMsTo?(region: string | undefined): number
   /** Whether a node may take part as a peer; throws what it is to be told otherwise. */
   admitPeer(hello: Hello): void
+  /** Throws while the node may serve no data. */
+  readonly assertServing?: () => void
   /** Of group 1. */
   readonly protocol: ConsensusProtocol
   /** Calls back when what this node knows of the groups is as new as the call. */
@@ -165,7 +167,7 @@ export class ClusterServer {
 
   #admit(connection: Connection, hello: Hello): void {
     const { clusterId, transport } = this.#options
-    if (hello.clusterId !== clusterId && (hello.kind === 'peer' || hello.clusterId !== '')) {
+    if (hello.kind === 'client' && hello.clusterId !== clusterId && hello.clusterId !== '') {
       throw new AlthingError(
         'incompatible-peer',
         `the caller belongs to cluster ${hello.clusterId}, this node to ${clusterId}`,
@@ -230,6 +232,7 @@ export class ClusterServer {
       topics,
       shards: this.#options.shards,
       blocks: this.#options.blocks,
+      assertServing: this.#options.assertServing,
       isTooLate: this.#isDraining,
       protocol: route === routes.own ? this.#options.protocol : undefined,
       region: hello.region,
