@@ -37,7 +37,8 @@ x-node: &node
     interval: 5s
     timeout: 5s
     retries: 3
-    start_period: 10m
+    # Docker cannot extend this while a large store loads. It ends with the first success.
+    start_period: 24h
   depends_on:
     secret:
       condition: service_completed_successfully

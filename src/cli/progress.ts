@@ -4,15 +4,21 @@ import { visibleText } from '../base/visible-text.ts'
 import { textLines } from '../base/text-lines.ts'
 
 /** Shows that something goes on while it takes longer than a moment. Silent with `--json` and where nobody looks. */
-export async function withProgress<T>(text: string, isShown: boolean, work: () => Promise<T>): Promise<T> {
+export async function withProgress<T>(
+  text: string,
+  isShown: boolean,
+  work: (show: (detail: string) => void) => Promise<T>,
+): Promise<T> {
   if (!isShown || !process.stderr.isTTY) {
     if (isShown) process.stderr.write(textLines([`${text} ...`]))
-    return work()
+    return work((detail) => {
+      if (isShown) process.stderr.write(textLines([`  ${detail}`]))
+    })
   }
   const spinner = startSpinner(text)
   try {
-    const value = await work()
-    spinner.success()
+    const value = await work((detail) => (spinner.text = visibleText(`${text} (${detail})`)))
+    spinner.success(visibleText(text))
     return value
   } catch (error) {
     spinner.error()

@@ -15,6 +15,8 @@ export interface World {
   readonly logger: Logger
   /** True in the simulator. Stack traces are not stored or sent there: they differ from one folder to the next, and a seed must replay exactly. */
   readonly isSimulated?: boolean
+  /** Called after each slice of long work, such as loading a snapshot. It tells a slow start from a stuck one. */
+  readonly onProgress?: () => void
 }
 
 export interface Clock {

@@ -18,6 +18,7 @@ import { LinkDelays } from '../engines/cluster/serving/link-delays.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../protocols/consensus.ts'
 import { publicKeyOf } from '../protocols/member-keys.ts'
 import { lockDirectory } from '../world/folder-lock.ts'
+import { heapFlags } from '../world/heap-limit.ts'
 import { makeFolder } from '../world/make-folder.ts'
 import { fileReason } from '../world/system-errors.ts'
 import { credentialsOf } from './client-security.ts'
@@ -28,6 +29,7 @@ import { freePorts } from './free-ports.ts'
 import { type DoorPorts, localDoors } from './front-doors/door-ports.ts'
 import type { HttpListener } from './http-listener.ts'
 import { ensureMemberSecret, readMemberSecret } from './member-secret.ts'
+import { hasRecovered, recoveringMessage } from './recovery.ts'
 import { Supervisor } from './supervisor.ts'
 
 /** The `althing` command as a script, for child processes. */
@@ -62,6 +64,9 @@ type FolderLock = Awaited<ReturnType<typeof lockDirectory>>
 
 type LocalPlace = NodePlace & { readonly http: string; readonly cluster: string }
 
+/** A start fails when no node has advanced for this long. Some groups replay their whole log without a report. */
+export const startStallMs = 180_000
+
 /** For how long the nodes of a supervisor that was killed may take to end. */
 const survivorsMsMax = 10_000
 
@@ -86,6 +91,7 @@ export class LocalCluster {
   readonly #control: HttpListener
   readonly #lock: FolderLock
   readonly #listening = new Set<string>()
+  #onRecovery: ((progress: string) => void) | undefined
 
   /**
    * Starts the processes. {@link ready} waits for them. Rejects with `disk-failed` when the folder cannot be made, and with `conflict` when a cluster runs on it
@@ -147,10 +153,22 @@ export class LocalCluster {
     return `http://${this.places[0]?.http}/`
   }
 
-  /** Resolves when every node is ready. Rejects with `timeout`, naming the log of one that is not, or at once when one has ended. */
-  async ready(timeoutMs: number): Promise<void> {
-    const deadlineMs = this.#world.clock.monotonicMs() + timeoutMs
-    await Promise.all(this.places.map((place) => this.#nodeReady(place, deadlineMs)))
+  /**
+   * Resolves when every node has recovered, however long that takes. Rejects with `timeout` when no node has advanced for `stallMs`, and at once when one has ended.
+   */
+  async ready(stallMs: number, show?: (progress: string) => void): Promise<void> {
+    const { clock } = this.#world
+    let advancedMs = clock.monotonicMs()
+    this.#onRecovery = (progress) => {
+      advancedMs = clock.monotonicMs()
+      show?.(progress)
+    }
+    const isStalled = (): boolean => clock.monotonicMs() - advancedMs > stallMs
+    try {
+      await Promise.all(this.places.map((place) => this.#nodeReady(place, isStalled)))
+    } finally {
+      this.#onRecovery = undefined
+    }
   }
 
   async stop(): Promise<void> {
@@ -191,13 +209,18 @@ export class LocalCluster {
         ...flags.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, value])),
       ],
       env: { ALTHING_CONTROL: this.#control.address },
+      runtimeFlags: heapFlags(),
+      onLogLine: (line) => {
+        const progress = /"progress":"(.*?)"/.exec(line)?.[1]
+        if (line.includes(`"msg":"${recoveringMessage}"`)) this.#onRecovery?.(`${name}: ${progress}`)
+      },
       onLine: (line) => {
         if (line.startsWith('{"event":"listening"')) this.#listening.add(name)
       },
     })
   }
 
-  async #nodeReady({ id, address }: LocalPlace, deadlineMs: number): Promise<void> {
+  async #nodeReady({ id, address }: LocalPlace, isStalled: () => boolean): Promise<void> {
     const name = `node-${id}`
     const log = this.supervisor.logFile(name)
     for (;;) {
@@ -210,8 +233,8 @@ export class LocalCluster {
       const status = this.#listening.has(name)
         ? await statusOf(this.#world, address, this.clusterId)
         : undefined
-      if (status?.isReady === true) return
-      if (this.#world.clock.monotonicMs() > deadlineMs) {
+      if (status !== undefined && hasRecovered(status)) return
+      if (isStalled()) {
         throw new AlthingError(
           'timeout',
           `${name} is not ready: ${status?.problem ?? 'it does not answer'}; see ${log}`,

@@ -4,7 +4,7 @@ import type { World } from '../contracts/world.ts'
 import type { StoreNodeOptions } from '../engines/cluster/cluster-node-options.ts'
 import { type ClusterNode, openClusterNode } from '../engines/cluster/cluster-node.ts'
 import type { MemberKeys } from '../engines/cluster/cluster-protocol.ts'
-import type { DoorStatus } from '../engines/cluster/node-status.ts'
+import type { DoorStatus, NodeVitals } from '../engines/cluster/node-status.ts'
 import type { Plain } from '../engines/cluster/operating/operator-calls.ts'
 import type { LinkDelays } from '../engines/cluster/serving/link-delays.ts'
 import type { ConsensusProtocol } from '../protocols/consensus.ts'
@@ -17,6 +17,7 @@ import { FigureTotals } from '../observe/figures/figure-totals.ts'
 import { NodeMetrics } from '../observe/node-metrics.ts'
 import type { Origin } from '../observe/otlp/otlp-resource.ts'
 import { sampledShare, Tracer } from '../observe/tracing/tracer.ts'
+import { heapUse } from '../world/heap-limit.ts'
 import { NodeLoopDelayMeter } from '../world/loop-delay.ts'
 import { NodeKeyDerivation } from '../world/key-derivation.ts'
 import { createNodeWorld } from '../world/node-world.ts'
@@ -33,6 +34,8 @@ import { metricsObserver } from './metrics-observer.ts'
 import { LogStore } from './observe/logs/log-store.ts'
 import { NodeTelemetry } from './observe/node-telemetry.ts'
 import { type NodeChecks, NodeServices } from './node-services.ts'
+import { answerProbes } from './recovery-probes.ts'
+import { Recovery, recoveringMessage } from './recovery.ts'
 import { Vitals } from './vitals.ts'
 import { version } from './version.ts'
 
@@ -94,6 +97,8 @@ export interface NodeServerOptions extends NodeLocation {
   readonly alertsEveryMs?: number
   /** For each caller (default: none). */
   readonly rateLimits?: RateLimitOptions
+  /** Told how far a slow start has come (default: the log is). */
+  readonly onRecovery?: (progress: string) => void
   /** With `tls` it must secure its connections by the same. */
   readonly world?: World
 }
@@ -131,25 +136,24 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
     findings: found,
     loopDelay: () => vitals.loopDelay(),
   })
-  const stalls = new DiskStalls(given.clock, `node ${options.id}`)
-  const onSync = (seconds: number): void => {
-    stalls.add(seconds * 1_000)
-    vitals.synced(seconds)
-    metrics.synced(seconds)
-  }
-  const logs = new LogStore({ clock: given.clock })
-  const logger = new CollectedLogger(given, originOf(options), (line) => logs.add([line]))
-  const world: World = { ...given, disk: measureDisk(given.disk, given.clock, onSync), logger }
+  const { world, stalls, logs, recovery } = observe(options, given, vitals, metrics)
+  const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
+  const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
   // It loads while the disks work.
   if (options.http !== undefined) void import('./http/http-server.ts')
   let node: ClusterNode
   let doors: FrontDoors | undefined
   try {
-    node = await openNode(options, world, metrics, vitals, () => (hasDoors(options) ? doors?.status : []))
+    node = await openNode(options, world, metrics, read, () => (hasDoors(options) ? doors?.status : []))
   } catch (error) {
     vitals.close()
+    recovery.close()
     throw error
+  } finally {
+    await endProbes()
   }
+  recovery.opened(() => node.status())
+  void node.closed.then(() => recovery.close())
   let services: NodeServices | undefined
   let telemetry: NodeTelemetry | undefined
   let tracer: Tracer | undefined
@@ -172,7 +176,31 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
   tracer?.start()
   metrics.operations.start(world.clock)
+  vitals.started()
   return new RunningNodeServer({ node, world, vitals, http, doors, services, telemetry, tracer, metrics })
+}
+
+/** The world with its disk, its log and its long work observed. */
+function observe(
+  options: NodeServerOptions,
+  given: World,
+  vitals: Vitals,
+  metrics: NodeMetrics,
+): { world: World; stalls: DiskStalls; logs: LogStore; recovery: Recovery } {
+  const stalls = new DiskStalls(given.clock, `node ${options.id}`)
+  const logs = new LogStore({ clock: given.clock })
+  const logger = new CollectedLogger(given, originOf(options), (line) => logs.add([line]))
+  const log = (progress: string): void => logger.log('info', recoveringMessage, { progress })
+  const recovery = new Recovery(given, options.onRecovery ?? log)
+  const disk = measureDisk(given, {
+    synced: (seconds, waitMs) => {
+      stalls.add(seconds * 1_000)
+      vitals.synced(seconds, waitMs)
+      metrics.synced(seconds)
+    },
+    transferred: (bytes) => recovery.transferred(bytes),
+  })
+  return { world: { ...given, disk, logger, onProgress: () => recovery.stepped() }, stalls, logs, recovery }
 }
 
 function assertReach(options: NodeServerOptions): void {
@@ -243,7 +271,7 @@ function openNode(
   options: NodeServerOptions,
   world: World,
   metrics: NodeMetrics,
-  vitals: Vitals,
+  vitals: () => NodeVitals,
   doors: () => readonly DoorStatus[] | undefined,
 ): Promise<ClusterNode> {
   const { id, members, clusterId, listen, http, raft, leaseDriftMax, store, join } = options
@@ -258,7 +286,7 @@ function openNode(
     directory: storeDirectory,
     version,
     observer: metricsObserver(world.clock, metrics),
-    vitals: () => vitals.read(),
+    vitals,
     replicaCheckMs: options.replicaCheckMs ?? replicaCheckMsDefault,
     access: { derivation: new NodeKeyDerivation(), auditLog: 'audit.log', rateLimits: options.rateLimits },
     listen,

@@ -16,6 +16,10 @@ export interface ProcessSpec {
   readonly env?: Readonly<Record<string, string>>
   /** Lines of its standard output, one by one; its standard error goes to the log file. */
   readonly onLine?: (line: string) => void
+  /** Lines of its standard error. */
+  readonly onLogLine?: (line: string) => void
+  /** For Node.js itself, before those of the supervisor. */
+  readonly runtimeFlags?: readonly string[]
 }
 
 export type ProcessState = 'running' | 'paused' | 'stopped'
@@ -198,7 +202,7 @@ export class Supervisor {
   }
 
   #spawn(supervised: Supervised): void {
-    const { name, script, args, env, onLine } = supervised.spec
+    const { name, script, args, env, onLine, onLogLine, runtimeFlags = [] } = supervised.spec
     const log = createWriteStream(this.logFile(name), { flags: 'a' })
     // A full disk costs the log, not the supervisor.
     log.on('error', (error) => {
@@ -207,7 +211,7 @@ export class Supervisor {
         reason: error.message,
       })
     })
-    const flags = [...this.#runtimeFlags, '--import', endWithSupervisor]
+    const flags = [...runtimeFlags, ...this.#runtimeFlags, '--import', endWithSupervisor]
     const child = spawn(process.execPath, [...flags, script, ...args], {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...env },
@@ -223,6 +227,7 @@ export class Supervisor {
     })
     // Not ended with the one stream: the other may still bring lines.
     child.stderr.pipe(log, { end: false })
+    if (onLogLine !== undefined) createInterface({ input: child.stderr }).on('line', onLogLine)
     createInterface({ input: child.stdout }).on('line', (line) => {
       if (!log.writableEnded) log.write(`${line}\n`)
       onLine?.(line)

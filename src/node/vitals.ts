@@ -1,6 +1,7 @@
 import type { LoopDelay, LoopDelayMeter } from '../contracts/vitals.ts'
 import type { Timer, Timers } from '../contracts/world.ts'
 import type { NodeVitals } from '../engines/cluster/node-status.ts'
+import { usualWaitMs } from '../observe/disk-wait.ts'
 import { RecentQuantile } from '../observe/recent-quantile.ts'
 import type { CertificateVitals } from './certificate-ends.ts'
 
@@ -16,6 +17,8 @@ export class Vitals {
   readonly #certificates: () => CertificateVitals
   #syncSeconds = new RecentQuantile()
   #lastSyncSeconds: RecentQuantile | undefined
+  #waitsMs = new RecentQuantile()
+  #lastWaitMs = 0
   #lastPeriod: LoopDelay | undefined
   #timer: Timer | undefined
   #syncTimer: Timer | undefined
@@ -28,8 +31,15 @@ export class Vitals {
     this.#armSyncs()
   }
 
-  synced(seconds: number): void {
+  synced(seconds: number, waitMs: number | undefined): void {
+    if (waitMs !== undefined) this.#waitsMs.add(waitMs)
     this.#syncSeconds.add(seconds)
+  }
+
+  /** Loading code and data blocks the event loop, which says nothing about the running node. */
+  started(): void {
+    this.#meter.reset()
+    this.#lastPeriod = undefined
   }
 
   /** Over the last 10 to 20 seconds. */
@@ -47,6 +57,7 @@ export class Vitals {
       loopDelay: this.loopDelay(),
       diskSyncP50Ms: p50 === undefined ? undefined : p50 * 1_000,
       diskSyncP99Ms: p99 === undefined ? undefined : p99 * 1_000,
+      diskWaitP99Ms: Math.max(this.#lastWaitMs, usualWaitMs(this.#waitsMs)),
       ...this.#certificates(),
     }
   }
@@ -68,6 +79,8 @@ export class Vitals {
     this.#syncTimer = this.#timers.after(syncPeriodMs, () => {
       this.#lastSyncSeconds = this.#syncSeconds
       this.#syncSeconds = new RecentQuantile()
+      this.#lastWaitMs = usualWaitMs(this.#waitsMs)
+      this.#waitsMs = new RecentQuantile()
       this.#armSyncs()
     })
   }

@@ -9,7 +9,7 @@ describe('a measured disk', () => {
     let content: number[] = []
     const simulation = new Simulation({ seed: 1 })
     simulation.process('p', async (world) => {
-      const disk = measureDisk(world.disk, world.clock, (seconds) => seen.push(seconds))
+      const disk = measureDisk(world, { synced: (seconds) => seen.push(seconds), transferred: () => {} })
       const file = await disk.open('file', { create: true })
       await file.write(0, [new Uint8Array([1])])
       await file.sync()

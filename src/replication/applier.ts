@@ -11,6 +11,8 @@ export interface ApplierOptions {
   readonly proposals: Proposals
   /** What the model stands at: it was restored from this before. */
   readonly restoredFrom: SnapshotMeta | undefined
+  /** Entries up to here are applied in slices, with a turn of the event loop after each. */
+  readonly slicedUpTo: number
   isServing(): boolean
   /** An entry has been applied, and its proposer answered. */
   appliedOne(entry: Entry): void
@@ -19,13 +21,15 @@ export interface ApplierOptions {
   fail(cause: unknown): void
 }
 
+const sliceBytes = 256 * 1024
+
 /** Brings committed entries to the model, in order, and snapshots in place of them. */
 export class Applier {
   readonly #options: ApplierOptions
   #index: number
   #term: number
   #isRestoring = false
-  /** Committed while the model was being restored. */
+  /** Committed while the model was being restored, or the log replayed. */
   #waiting: (readonly Entry[])[] = []
 
   constructor(options: ApplierOptions) {
@@ -53,6 +57,26 @@ export class Applier {
       this.#waiting.push(entries)
       return
     }
+    if (this.#isSliced(entries)) {
+      this.#waiting = slicesOf(entries)
+      this.#replay()
+    } else this.#applyAll(entries)
+  }
+
+  #isSliced([first]: readonly Entry[]): boolean {
+    return first !== undefined && first.index <= this.#options.slicedUpTo
+  }
+
+  #replay(): void {
+    const [slice] = this.#waiting
+    if (slice === undefined || this.#isRestoring || !this.#options.isServing()) return
+    if (!this.#isSliced(slice)) return this.applyWaiting()
+    this.#waiting.shift()
+    this.#applyAll(slice)
+    if (this.#waiting.length > 0) this.#options.world.timers.immediate(() => this.#replay())
+  }
+
+  #applyAll(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assert(entry.index === this.#index + 1, 'entries are applied in order', {
         index: entry.index,
@@ -107,4 +131,18 @@ export class Applier {
     this.#options.appliedOne(entry)
     return true
   }
+}
+
+function slicesOf(entries: readonly Entry[]): Entry[][] {
+  const slices: Entry[][] = []
+  let room = 0
+  for (const entry of entries) {
+    if (room <= 0) {
+      slices.push([])
+      room = sliceBytes
+    }
+    slices.at(-1)?.push(entry)
+    room -= entry.data.byteLength
+  }
+  return slices
 }

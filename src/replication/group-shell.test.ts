@@ -281,3 +281,30 @@ describe('a member of three', () => {
     })
   })
 })
+
+test('a long log is replayed in slices, in order, and before any read or newer write', async () => {
+  const texts = 'abcdefghijklmnopqrstuvwxyz'.split('')
+  const entries = texts.map((text, i) => {
+    return { index: i + 1, term: 1, kind: 'command', data: bytesFromText(text.repeat(300_000)) } as const
+  })
+  await withGroup(
+    async ({ group, storage, model, turn, propose }) => {
+      const seen = new Set<number>()
+      let atRead = 0
+      group.start()
+      await storage.drain()
+      propose('!')
+      group.readBarrier(() => (atRead = model.applied.length))
+      while (model.applied.length <= texts.length) {
+        seen.add(model.applied.length)
+        if (model.applied.length < texts.length) expect(group.isLeaderReady).toBe(false)
+        await turn()
+        await storage.drain()
+      }
+      expect(seen.size).toBeGreaterThan(5)
+      expect(model.applied.map((text) => text[0])).toEqual([...texts, '!'])
+      expect(atRead).toBeGreaterThanOrEqual(texts.length)
+    },
+    { slicesReplay: true, restored: { hardState: { term: 1, vote: 1 }, entries } },
+  )
+})

@@ -92,6 +92,8 @@ export interface GroupShellOptions {
   readonly unwrittenBytesMax?: number
   /** Readers waiting past which more are refused (default 100 000). */
   readonly readersMax?: number
+  /** Replays the restored log in slices, so the node answers peers and probes meanwhile. Not for a machine that expects its entries applied at once. */
+  readonly slicesReplay?: boolean
 }
 
 /** Called once, with one of the two. */
@@ -173,7 +175,7 @@ export class GroupShell {
     this.#leader = leader
     this.#disk = this.#createDisk(restored.hardState)
     this.#slowDisk = this.#createSlowDisk(electionTimeoutMs)
-    this.#applier = this.#createApplier(restored.snapshot)
+    this.#applier = this.#createApplier(options)
     this.#snapshots = this.#createSnapshots(options)
     this.#inbox = this.#createInbox()
     this.#outbox = this.#createOutbox()
@@ -347,12 +349,13 @@ export class GroupShell {
     })
   }
 
-  #createApplier(restoredFrom: SnapshotMeta | undefined): Applier {
+  #createApplier({ restored, slicesReplay }: GroupShellOptions): Applier {
     return new Applier({
       world: this.#world,
       model: this.#model,
       proposals: this.#proposals,
-      restoredFrom,
+      restoredFrom: restored.snapshot,
+      slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : 0,
       isServing: () => this.#isServing,
       appliedOne: (entry) => this.#appliedOne(entry),
       applied: (index) => this.#applied(index),
@@ -539,7 +542,7 @@ export class GroupShell {
     this.#observer.applied?.(index)
     this.#readers.serve(index)
     this.#noticeLeaderReady()
-    this.#snapshots.takeWhenDue(index)
+    if (!this.#applier.isRestoring) this.#snapshots.takeWhenDue(index)
   }
 
   #configurationApplied({ index, data }: Entry): void {

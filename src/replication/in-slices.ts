@@ -15,6 +15,7 @@ export async function runInSlices(
       if (work.next().done === true) return
       if (world.clock.monotonicMs() - startedMs >= sliceMs) break
     }
+    world.onProgress?.()
     await new Promise<void>((resolve) => world.timers.immediate(resolve))
   }
 }

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { counted } from '../../base/counted.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
-import { LocalCluster } from '../../node/local-cluster.ts'
+import { LocalCluster, startStallMs } from '../../node/local-cluster.ts'
 import { quietWorld } from '../../node/open-engine.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
@@ -37,9 +37,6 @@ interface Demo {
   readonly dataFolder: string
   readonly endAfterMs?: number
 }
-
-/** A node reads all agents from its disk before it is ready. */
-const readyTimeoutMs = 180_000
 
 /** Throws `invalid-argument`, before anything is started. */
 function demoOf(typed: Typed<typeof takes>): Demo {
@@ -91,7 +88,9 @@ async function demo(options: Typed<typeof takes>): Promise<void> {
 
 /** Until the load ends, or the time is over. */
 async function run(world: World, cluster: LocalCluster, asked: Demo): Promise<void> {
-  await withProgress(`Starting ${counted(asked.nodes, 'node')}`, true, () => cluster.ready(readyTimeoutMs))
+  await withProgress(`Starting ${counted(asked.nodes, 'node')}`, true, (show) =>
+    cluster.ready(startStallMs, show),
+  )
   const wallUrl = await startWall(cluster, asked.agents)
   const agora = new AgoraProcesses(cluster)
   await withProgress(`Adding ${asked.agents} agents`, true, () => agora.populate(asked.agents))

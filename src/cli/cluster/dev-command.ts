@@ -1,4 +1,8 @@
 import type { Command } from 'commander'
+import { pause } from '../../contracts/waiting.ts'
+import type { World } from '../../contracts/world.ts'
+import type { NodeServer } from '../../node/node-server.ts'
+import { hasRecovered } from '../../node/recovery.ts'
 import { freePorts } from '../../node/free-ports.ts'
 import { localDoors } from '../../node/front-doors/door-ports.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
@@ -50,8 +54,12 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
       http,
       doors,
       world,
+      onRecovery: (progress) => {
+        if (options.json !== true) process.stderr.write(`Recovering: ${progress}\n`)
+      },
     }),
   )
+  await replayed(world, server)
   const url = `althing://${address}`
   if (options.json === true)
     process.stdout.write(`${JSON.stringify({ url, console: `http://${http}/`, ...doors })}\n`)
@@ -71,6 +79,11 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
   const failure = await untilStopped(server.node.closed)
   await server.close()
   if (failure instanceof Error) throw failure
+}
+
+/** A folder with other members needs their quorum, which this command does not wait for. */
+async function replayed(world: World, { node }: NodeServer): Promise<void> {
+  while (!node.isClosing && node.members.length === 1 && !hasRecovered(node.status())) await pause(world, 10)
 }
 
 /** The port asked for, or the usual one when it is free, or any. */

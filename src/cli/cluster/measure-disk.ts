@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { quietWorld } from '../../node/open-engine.ts'
+import { diskWaitMs, usualWaitMs } from '../../observe/disk-wait.ts'
 import { RecentQuantile } from '../../observe/recent-quantile.ts'
 
 const writes = 100
@@ -11,18 +12,17 @@ export async function measureDiskSync(
   folder: string,
 ): Promise<{ readonly folder: string; readonly p50Ms: number; readonly p99Ms: number } | undefined> {
   if (!existsSync(folder)) return undefined
-  const { disk, clock } = quietWorld(folder)
+  const world = quietWorld(folder)
+  const { disk } = world
   const times = new RecentQuantile()
   const file = await disk.open(fileName, { create: true })
   try {
     for (let i = 0; i < writes; i++) {
-      const startedMs = clock.monotonicMs()
-      await file.writeDurably(i * block.byteLength, [block])
-      times.add(clock.monotonicMs() - startedMs)
+      times.add(await diskWaitMs(world, () => file.writeDurably(i * block.byteLength, [block])))
     }
   } finally {
     await file.close()
     await disk.remove(fileName)
   }
-  return { folder, p50Ms: times.at(0.5) ?? 0, p99Ms: times.at(0.99) ?? 0 }
+  return { folder, p50Ms: times.at(0.5) ?? 0, p99Ms: usualWaitMs(times) }
 }

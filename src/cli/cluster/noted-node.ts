@@ -1,11 +1,13 @@
 import { asAlthingError } from '../../contracts/errors.ts'
 import { alreadyRuns, writeNote } from '../../node/cluster-note.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../node/node-server.ts'
+import { raiseHeapLimitFor } from '../../world/heap-limit.ts'
 import { leaveRoomForBuffers } from '../../world/heap-room.ts'
 
 /** Starts a node that leaves word in its folder of where it listens. Rejects with `conflict`, saying where, when one runs there already. */
 export async function startNotedNode(options: NodeServerOptions): Promise<NodeServer> {
   const { dataFolder, clusterId: cluster } = options
+  raiseHeapLimitFor(dataFolder)
   const server = await startNodeServer(options).catch((error: unknown) => {
     throw alreadyRuns(dataFolder, error)
   })

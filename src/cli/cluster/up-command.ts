@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { counted } from '../../base/counted.ts'
 import { describeProtocol } from '../../node/diagnosis/member-answer.ts'
-import { LocalCluster } from '../../node/local-cluster.ts'
+import { LocalCluster, startStallMs } from '../../node/local-cluster.ts'
 import { quietWorld } from '../../node/open-engine.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
@@ -10,9 +10,6 @@ import { untilStopped } from '../until-stopped.ts'
 import { doorLines, doorPortsFrom, localDoorsForm } from './local-doors.ts'
 import { protocolForm } from './protocol-arguments.ts'
 import { delaysAbout } from './run-node.ts'
-
-/** Time in which every node of a local cluster must be ready. */
-export const readyTimeoutMs = 30_000
 
 /** Where the other commands look for a cluster by themselves. */
 const defaultData = './data/up'
@@ -60,8 +57,8 @@ async function up(options: UpOptions): Promise<void> {
 }
 
 async function startUp(cluster: LocalCluster, options: UpOptions): Promise<void> {
-  await withProgress(`Starting ${counted(cluster.places.length, 'node')}`, options.json !== true, () =>
-    cluster.ready(readyTimeoutMs),
+  await withProgress(`Starting ${counted(cluster.places.length, 'node')}`, options.json !== true, (show) =>
+    cluster.ready(startStallMs, show),
   )
   const { url, consoleUrl, places, protocol } = cluster
   if (options.json === true) {

@@ -502,6 +502,7 @@ export class ClusterNode {
       snapshotBytes,
       snapshotAgeMs,
       keepEntries,
+      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
     }
     const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
     this.#duties?.showView(id, copy.group)

@@ -86,6 +86,12 @@ export interface NodeVitals {
   /** Of this node's disk over the last one to two minutes (1,024 syncs of each at most); absent when there was none. */
   readonly diskSyncP50Ms?: number
   readonly diskSyncP99Ms?: number
+  /** The same p99 for small writes, without the time in which the process could not run. Absent on older nodes. */
+  readonly diskWaitP99Ms?: number
+  /** The JavaScript heap. */
+  readonly heap?: { readonly usedBytes: number; readonly limitBytes: number }
+  /** How far the start has come. Present only while it advances. */
+  readonly recovery?: string
   /** Certificates that this node shows or trusts, and when they end (milliseconds since 1970). */
   readonly certificates?: readonly { readonly file: string; readonly endsWallMs: number }[]
   /** Files of such certificates that cannot be read or parsed now; absent: none, or a node of the version before. */

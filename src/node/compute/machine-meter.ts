@@ -11,7 +11,7 @@ const bytesPerMegabit = 125_000
 const loopLookMs = 200
 const megabitsDefault = 1_000
 
-/** What a worker has and uses. Where it was given a part of the machine, only its own use counts; otherwise that of all programs. */
+/** What a worker has and uses. Where it was given a part of the machine, only the use of its tasks counts; otherwise that of all programs. */
 export class MachineMeter {
   readonly capacity: Resources
   readonly #clock: Clock
@@ -19,6 +19,10 @@ export class MachineMeter {
   readonly #sharesCpu: boolean
   readonly #sharesMemory: boolean
   #loop: NodeLoopDelayMeter | undefined
+  #tasksHere = 0
+  #ranHere = false
+  /** Of this process, before its running tasks began. */
+  #idleRss = 0
   #last: ReturnType<typeof counters>
 
   /** Throws `invalid-argument`. */
@@ -39,6 +43,18 @@ export class MachineMeter {
     this.#last = counters(clock)
   }
 
+  /** This process counts only while tasks run in it. */
+  async runHere<T>(task: () => Promise<T>): Promise<T> {
+    if (!this.#ranHere) this.#idleRss = process.memoryUsage.rss()
+    this.#ranHere = true
+    this.#tasksHere++
+    try {
+      return await task()
+    } finally {
+      this.#tasksHere--
+    }
+  }
+
   measure(warden: Warden, idleMemory: number): Measured {
     const [before, now] = [this.#last, counters(this.#clock)]
     this.#last = now
@@ -46,7 +62,11 @@ export class MachineMeter {
     const perSecond = (name: keyof typeof now): number =>
       Math.max(0, Math.round((1_000 * (now[name] - before[name])) / passedMs))
     const { tasks, cpu, memory } = warden.report(passedMs)
-    const ownMemory = memory + idleMemory + process.memoryUsage.rss()
+    const rss = process.memoryUsage.rss()
+    const ownMemory = memory + idleMemory + rss
+    const cpuHere = this.#ranHere ? perSecond('ownMs') : 0
+    const memoryHere = this.#tasksHere > 0 ? Math.max(0, rss - this.#idleRss) : 0
+    this.#ranHere = this.#tasksHere > 0
     // Only Linux counts caches that it can drop as free.
     const freeMemory = process.platform === 'linux' ? freemem() : totalmem() - ownMemory
     const disk = this.#disk()
@@ -56,8 +76,8 @@ export class MachineMeter {
     this.#loop.reset()
     return {
       use: {
-        cpu: this.#sharesCpu ? cpu + perSecond('ownMs') : perSecond('busyMs'),
-        memory: this.#sharesMemory ? ownMemory : totalmem() - freeMemory,
+        cpu: this.#sharesCpu ? cpu + cpuHere : perSecond('busyMs'),
+        memory: this.#sharesMemory ? memory + memoryHere : totalmem() - freeMemory,
         disk: Math.max(0, this.capacity.disk - disk),
         network: Math.max(perSecond('received'), perSecond('sent')),
       },

@@ -70,7 +70,8 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
     run: (call, services, signal) => {
       if (call.task.args !== undefined) return runCommand(world, warden, call, signal).catch(failed)
       return (
-        pool?.run(call, services, signal).catch(failed) ?? performHere(world, here, call, services, signal)
+        pool?.run(call, services, signal).catch(failed) ??
+        meter.runHere(() => performHere(world, here, call, services, signal))
       )
     },
     close: async () => {

@@ -36,7 +36,10 @@ export function clusterFindings(members: readonly MemberAnswer[]): Finding[] {
 }
 
 function serviceFindings(members: readonly MemberAnswer[], leader: NodeStatus | undefined): Finding[] {
-  const problems = statusProblems(members)
+  // A full disk has its own finding, and does not pass by itself.
+  const isFull = (node?: number): boolean =>
+    members.some(({ id, status }) => id === node && status?.operations?.disk.isLow === true)
+  const problems = statusProblems(members).filter(({ kind, node }) => kind !== 'not-ready' || !isFull(node))
   if (problems.length === 0 && leader !== undefined) {
     const all = members.length
     const forMs = leader.operations?.leadership.forMs

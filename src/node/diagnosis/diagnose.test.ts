@@ -95,7 +95,35 @@ describe('the doctor', () => {
       'event loop of node 2: delay p99 2 ms, longest 800 ms',
       'disk of node 3: a durable write takes p99 250 ms',
     ])
-    expect(messages(members, 'warning')).toEqual(['disk of node 2: a durable write takes p99 30 ms'])
+    expect(messages(members, 'warning')).toEqual([])
+    const apart = members.map((member) => ({ ...member, address: `10.0.0.${member.id}:7400` }))
+    expect(messages(apart, 'warning')).toEqual(['disk of node 2: a durable write takes p99 30 ms'])
+  })
+
+  test('blames neither a disk nor a clock for a busy processor', () => {
+    const loopDelay = { meanMs: 1, p50Ms: 1, p99Ms: 2, maxMs: 300 }
+    const waiting = (diskWaitP99Ms: number) =>
+      answer(1, { vitals: { loopDelay, diskSyncP99Ms: 300, diskWaitP99Ms } })
+    const late = { ...answer(2, {}, 600), roundTripMs: 1_200 }
+    expect(wrong([waiting(3), late, answer(3)])).toEqual([])
+    expect(wrong([waiting(200), late, answer(3)])).toEqual([{ check: 'disk', severity: 'problem', node: 1 }])
+  })
+
+  test('warns before the heap reaches its limit', () => {
+    const loopDelay = { meanMs: 1, p50Ms: 1, p99Ms: 2, maxMs: 3 }
+    const using = (share: number) => [
+      answer(1, { vitals: { loopDelay, heap: { usedBytes: share * gib, limitBytes: gib } } }),
+    ]
+    expect(wrong(using(0.7))).toEqual([])
+    expect(wrong(using(0.9))).toEqual([{ check: 'quota', severity: 'warning', node: 1 }])
+  })
+
+  test('reports a full disk once', () => {
+    const status = {
+      problem: 'the disk is almost full',
+      operations: { ...operations, disk: { isLow: true } },
+    }
+    expect(wrong([answer(1, status)])).toEqual([{ check: 'disk-space', severity: 'problem', node: 1 }])
   })
 
   test('warns of different versions and of a member that is far behind', () => {

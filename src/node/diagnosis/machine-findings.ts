@@ -1,6 +1,6 @@
 import { formatDurationMs } from '../../base/duration.ts'
 import type { NodeStatus } from '../../engines/cluster/node-status.ts'
-import { type Examination, type Finding, ok, problem, shownMs, warning } from './finding.ts'
+import { type Examination, type Finding, isLocal, ok, problem, shownMs, warning } from './finding.ts'
 import type { MemberAnswer } from './member-answer.ts'
 
 /** Clocks further apart than this make the times in locks, logs and traces misleading. No decision of Althing rests on them. */
@@ -9,6 +9,7 @@ const loopDelayMsWarning = 50
 const loopDelayMsProblem = 500
 const diskSyncMsWarning = 10
 const diskSyncMsProblem = 100
+const heapShareWarning = 0.85
 /** A snapshot and some log segments of a middling store. */
 const freeBytesWarning = 1024 ** 3
 
@@ -22,11 +23,20 @@ export function machineFindings({ members, disk }: Examination): Finding[] {
       : [
           ...diskFindings(status),
           ...loopFinding(status),
+          ...heapFinding(status),
           ...spaceFinding(status),
           ...leadershipFinding(status),
         ],
   )
-  return [...clockFindings(members), ...own, ...each]
+  const findings = [...clockFindings(members), ...own, ...each]
+  return isLocal(members) ? findings.map(forDevelopment) : findings
+}
+
+/** Warnings about speed advise dedicated hardware. A cluster on one machine shares it by design, so only problems count there. */
+function forDevelopment(finding: Finding): Finding {
+  const { check, severity, message, node, subject } = finding
+  if (severity !== 'warning' || (check !== 'disk' && check !== 'event-loop')) return finding
+  return ok(check, `${message}: good for development, but slow for production`, { node, subject })
 }
 
 function clockFindings(members: readonly MemberAnswer[]): Finding[] {
@@ -39,8 +49,9 @@ function clockFindings(members: readonly MemberAnswer[]): Finding[] {
   if (slow === undefined || fast === undefined || slow === fast) return []
   const skewMs = fast.clockAheadMs - slow.clockAheadMs
   // Each clock was read somewhere between the question and its answer.
-  const bound = shownMs(slow.boundMs + fast.boundMs)
-  if (skewMs <= clockSkewMsMax)
+  const boundMs = slow.boundMs + fast.boundMs
+  const bound = shownMs(boundMs)
+  if (skewMs - boundMs <= clockSkewMsMax)
     return [ok('clock', `the clocks agree to ${formatDurationMs(skewMs)} (measured to ${bound})`)]
   const message = `the clock of node ${fast.id} is ${formatDurationMs(skewMs)} ahead of that of node ${slow.id} (measured to ${bound})`
   const advice =
@@ -62,10 +73,20 @@ function loopFinding({ id, vitals }: NodeStatus): Finding[] {
 }
 
 function diskFindings({ id, vitals }: NodeStatus): Finding[] {
-  const { diskSyncP99Ms, diskSyncP50Ms } = vitals ?? {}
-  return diskSyncP99Ms === undefined
-    ? []
-    : [latencyFinding(`disk of node ${id}`, diskSyncP99Ms, diskSyncP50Ms, id)]
+  if (vitals?.diskSyncP99Ms === undefined) return []
+  const { diskSyncP99Ms, diskSyncP50Ms, diskWaitP99Ms } = vitals
+  const name = `disk of node ${id}`
+  if (diskWaitP99Ms === undefined) return [latencyFinding(name, diskSyncP99Ms, diskSyncP50Ms, id)]
+  if (diskWaitP99Ms === 0) return [ok('disk', `${name}: too few recent writes to measure`, { node: id })]
+  return [latencyFinding(name, diskWaitP99Ms, undefined, id)]
+}
+
+function heapFinding({ id, vitals }: NodeStatus): Finding[] {
+  const heap = vitals?.heap
+  if (heap === undefined || heap.usedBytes < heapShareWarning * heap.limitBytes) return []
+  const message = `node ${id} uses ${shownBytes(heap.usedBytes)} of its heap limit of ${shownBytes(heap.limitBytes)}`
+  const advice = `it crashes at the limit. Restart it with NODE_OPTIONS=--max-old-space-size=${Math.round((2 * heap.limitBytes) / 1024 ** 2)}, on a machine with enough memory`
+  return [warning('quota', message, advice, { node: id, subject: 'heap' })]
 }
 
 function latencyFinding(name: string, p99Ms: number, p50Ms?: number, node?: number): Finding {
@@ -100,7 +121,7 @@ function leadershipFinding({ id, operations }: NodeStatus): Finding[] {
     return [warning('leadership', `node ${id} is draining: it leads nothing`, advice, { node: id, command })]
   }
   const message = `node ${id} does not lead: a write to its disk took longer than an election timeout`
-  const advice = 'check the disk, and what else writes to it'
+  const advice = 'see its findings on disk and event loop: a slow disk or a stalled process causes this'
   return [warning('leadership', message, advice, { node: id })]
 }
 

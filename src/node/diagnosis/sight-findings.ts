@@ -19,6 +19,9 @@ export function sightFindings(members: readonly MemberAnswer[]): Finding[] {
 function findingOf({ id, status }: MemberAnswer, { sight, by, among }: SharedSight): Finding[] {
   const about = { node: id, subject: sight.state, forMs: sight.forMs }
   const seers = by.length === among ? 'the others' : `node ${by.join(' and ')}`
+  // A full disk has its own finding.
+  if (sight.state === 'degraded' && sight.degraded === 'disk-full' && status?.operations?.disk.isLow === true)
+    return []
   if (sight.state === 'degraded')
     return [
       warning(

@@ -18,7 +18,9 @@ function variablesIn(entries: readonly string[]): Variables {
 function wordsOf(line: string, env: Variables): readonly string[] {
   return [...line.matchAll(/'([^']*)'|\S+/g)].flatMap(([word, quoted]) => {
     if (/^\$\w+$/.test(word)) return env[word.slice(1)]?.match(/\S+/g) ?? []
-    return (quoted ?? word).replaceAll(/\$\{(\w+)\}/g, (_, name: string) => present(env[name], name))
+    return (quoted ?? word)
+      .replaceAll(/\$\{(\w+)\}/g, (_, name: string) => present(env[name], name))
+      .replaceAll(/([$%])\1/g, '$1')
   })
 }
 

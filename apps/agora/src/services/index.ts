@@ -42,7 +42,8 @@ function workOnTasks(parts: ServiceParts): void {
     'agora.digest': (handles: readonly string[]) => digest(parts, handles),
   }
   background.keepOpen(async (signal) => {
-    const worker = await althing.compute.work({ tasks, name: workerId, cpu: 0.5, memory: '64MiB', signal })
+    const share = { cpu: 0.5, memory: '64MiB', disk: '1GiB' } as const
+    const worker = await althing.compute.work({ tasks, name: workerId, ...share, signal })
     return () => worker.close()
   })
 }

@@ -117,7 +117,7 @@ spec:
             {{- range $port, $number := include "althing.ports" . | fromYaml }}
             - { name: {{ $port }}, containerPort: {{ $number }} }
             {{- end }}
-          # A node has ten minutes to read its folder.
+          # /health passes for as long as a node advances in loading its data, so no store is too large for this.
           startupProbe:
             {{- include "althing.probe" (list . "/health") | nindent 12 }}
             periodSeconds: 5

@@ -26,12 +26,18 @@ export function systemRoutes(http: HttpContext): Route[] {
       isQuiet: true,
       tag: 'system',
       summary: 'Whether the node knows a leader and has caught up: send it nothing when not',
-      answer: { json: z.object({ ready: z.boolean(), problem: z.string().optional() }) },
-      alsoAnswers: { 503: 'Not ready; `problem` says why' },
+      answer: {
+        json: z.object({
+          ready: z.boolean(),
+          problem: z.string().optional(),
+          recovery: z.string().optional(),
+        }),
+      },
+      alsoAnswers: { 503: 'Not ready; `problem` says why, and `recovery` is present while a start advances' },
       handle: async ({ context }) => {
-        const { isReady, problem } = http.node.status()
+        const { isReady, problem, vitals } = http.node.status()
         if (isReady) return { ready: true }
-        return context.json({ ready: false, problem }, 503)
+        return context.json({ ready: false, problem, recovery: vitals?.recovery }, 503)
       },
     }),
     plainRoute({
