@@ -1,11 +1,13 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { pause } from '../contracts/waiting.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { createNodeWorld } from '../world/node-world.ts'
 import { writeNote } from './cluster-note.ts'
 import { LocalCluster } from './local-cluster.ts'
+import { Supervisor } from './supervisor.ts'
 
 test('a local cluster whose folder cannot be made says which, and starts nothing', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'althing-local-'))
@@ -64,3 +66,27 @@ test.skipIf(!existsSync('/proc/self'))(
     })
   },
 )
+
+test('a local cluster waits for as long as a node reports progress, and no longer', async () => {
+  const dataFolder = mkdtempSync(join(tmpdir(), 'althing-local-'))
+  let nowMs = 0
+  const world = { ...createNodeWorld({ dataFolder }), clock: { monotonicMs: () => nowMs, wallMs: () => 0 } }
+  const add = vi.spyOn(Supervisor.prototype, 'add').mockReturnValue()
+  const cluster = await LocalCluster.start({ world, nodes: 1, dataFolder })
+  try {
+    const shown: string[] = []
+    const ended = cluster.ready(30_000, (progress) => shown.push(progress)).catch((error: unknown) => ({ error, nowMs }))
+    for (const progress of ['a', 'b', 'c']) {
+      add.mock.lastCall?.[0].onLogLine?.(JSON.stringify({ progress, msg: 'recovering' }))
+      nowMs += 25_000
+      await pause(world, 60)
+    }
+    nowMs += 25_000
+    expect(await ended).toMatchObject({ error: { code: 'timeout' }, nowMs: 100_000 })
+    expect(shown).toEqual(['node-1: a', 'node-1: b', 'node-1: c'])
+  } finally {
+    add.mockRestore()
+    await cluster.stop()
+    rmSync(dataFolder, { recursive: true })
+  }
+})
