@@ -75,7 +75,9 @@ test('a local cluster waits for as long as a node reports progress, and no longe
   const cluster = await LocalCluster.start({ world, nodes: 1, dataFolder })
   try {
     const shown: string[] = []
-    const ended = cluster.ready(30_000, (progress) => shown.push(progress)).catch((error: unknown) => ({ error, nowMs }))
+    const ended = cluster
+      .ready(30_000, (progress) => shown.push(progress))
+      .catch((error: unknown) => ({ error, nowMs }))
     for (const progress of ['a', 'b', 'c']) {
       add.mock.lastCall?.[0].onLogLine?.(JSON.stringify({ progress, msg: 'recovering' }))
       nowMs += 25_000

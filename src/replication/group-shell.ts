@@ -210,6 +210,11 @@ export class GroupShell {
     return this.#machine.term(index)
   }
 
+  /** The rest of the log, committed or not. */
+  unapplied(): readonly Entry[] {
+    return this.#machine.entriesAfter?.(this.appliedIndex) ?? []
+  }
+
   standing(): Standing {
     const standing = this.#machine.standing(this.#world.clock.monotonicMs())
     return this.#isServing ? standing : { ...standing, hasQuorum: false }

@@ -29,6 +29,8 @@ export interface ReplicatedGroup {
   readonly configuration: Configuration
   status(): ReplicationStatus
   standing(): Standing
+  readonly term?: GroupShell['term']
+  readonly unapplied?: GroupShell['unapplied']
   start(): void
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
   readBarrier(done: ReadCallback): void

@@ -149,11 +149,15 @@ export class ClusterNode {
     this.closed = new Promise((resolve) => (this.#resolveClosed = resolve))
     this.#advertised = addressOf(options, initial)
     this.#book = new AddressBook(members, () => this.transport.setMembers(this.#book.reachable))
+    const hello = (): Uint8Array => this.#hello()
     this.transport = new PeerTransport({
       world,
       self: id,
       members,
-      hello: this.#hello(),
+      // An invited node learns its origin later.
+      get hello() {
+        return hello()
+      },
       answered: (peer, frame) => this.#refusedBy(peer, frame),
       gossiped: (peer, message) => this.#watch.receive(peer, message),
     })
@@ -244,6 +248,11 @@ export class ClusterNode {
     return this.#duties?.doors.of(member) ?? []
   }
 
+  /** Throws `unavailable` while this node's state may not be the cluster's. */
+  assertServing(): void {
+    this.#duties?.origin.assertAgreed(this.#duties.admission)
+  }
+
   /** Serves a caller within this process like one that came over the network. */
   accept(connection: Connection): void {
     this.#server?.accept(connection)
@@ -302,6 +311,7 @@ export class ClusterNode {
       region: this.location.region,
       status: () => this.status(),
       roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
+      assertServing: () => this.assertServing(),
       admitPeer: (hello) => admission.admit(hello),
       catchUp: (done) => host.group.readBarrier(done),
     })
@@ -402,6 +412,7 @@ export class ClusterNode {
       clusterId: this.#options.clusterId,
       from: this.id,
       peerVersion,
+      origin: this.#duties?.origin.name,
       storageId: this.#storageId,
       address: this.#advertised,
       ...this.location,

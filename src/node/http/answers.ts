@@ -91,7 +91,10 @@ const operationsStatus = z.object({
   hindrances: z.array(z.enum(['draining', 'no-space'])).describe('what keeps it from leading'),
   rateLimitedTotal: whole.describe('requests refused to callers who ask for too much, since the start'),
   access: z.object({ isEnabled: z.boolean(), auditProblem: z.string().optional() }),
-  lastBackup: z.object({ atMs: z.number(), revision: whole, bytes: whole }).optional(),
+  lastBackup: z
+    .object({ atMs: z.number(), revision: whole, bytes: whole, lacks: z.string().optional() })
+    .optional(),
+  incompleteBackup: z.object({ atMs: z.number(), lacks: z.string() }).optional(),
   replicaChecks: z
     .array(
       z.object({
