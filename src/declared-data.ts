@@ -64,7 +64,7 @@ export const declaredData: Readonly<Record<DataOwner, BlockData>> = {
       { prefix: '/althing/accepted/', lifetime: 'process' },
       { prefix: '/althing/alerts/', lifetime: 'durable' },
       { prefix: '/althing/doctor/', lifetime: 'process' },
-      { prefix: '/althing/etcd/', lifetime: 'expiring' },
+      { prefix: '/althing/etcd/', lifetime: 'expiring', isRenewable: true },
       { prefix: '/althing/fencing/', lifetime: 'durable' },
       { prefix: '/althing/zookeeper/', lifetime: 'process' },
       { prefix: blobsPrefix, lifetime: 'local' },

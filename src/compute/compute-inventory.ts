@@ -9,5 +9,11 @@ export const computeInventory: BlockData = {
     { prefix: '/althing/compute/live/workers/', lifetime: 'process' },
     { prefix: '/althing/compute/live/jobs/', lifetime: 'process' },
     { prefix: '/althing/compute/scheduler', lifetime: 'process' },
+    {
+      prefix: '/althing/compute/live/tasks/',
+      lifetime: 'durable',
+      decode: recordIn,
+      order: { by: 'createRevision' },
+    },
   ],
 }

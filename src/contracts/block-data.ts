@@ -1,5 +1,5 @@
-import type { ByteString } from '../base/bytes.ts'
-import type { KeyValue, Store } from './store.ts'
+import type { ByteString, KeySpan } from '../base/bytes.ts'
+import type { KeyValue, LeaseId, Store } from './store.ts'
 import type { World } from './world.ts'
 
 /**
@@ -16,6 +16,38 @@ export interface KeyFamily {
   readonly lifetime: Lifetime | ((kv: KeyValue) => Lifetime)
   /** Throws for a value that the block could not read. */
   readonly decode?: (kv: KeyValue) => unknown
+  /** Its lease is renewed by its own ttl, so a migration keeps the whole ttl and not the remaining time. */
+  readonly isRenewable?: boolean
+  /** The block reads an order or a token from revisions. A migration keeps the order under each prefix, with higher revisions. */
+  readonly order?: KeyOrder
+  /** For a value that refers to revisions: what it must be after a migration. */
+  readonly rewrite?: (kv: KeyValue, move: Move) => Promise<Rewrite | undefined>
+}
+
+export interface KeyOrder {
+  readonly by: 'createRevision' | 'modRevision'
+  /** Whether it may share a revision with earlier, smaller keys. That saves transactions. */
+  readonly mayTie?: (kv: KeyValue) => boolean
+}
+
+/** The end of a migration, as a block sees it. */
+export interface Move {
+  /** The new store has all keys at this revision. */
+  readonly newRevision: number
+  /** Reads the old store, by default as it ended. */
+  keys(range: KeySpan, revision?: number): AsyncGenerator<KeyValue>
+  /** Reads the new store, without values. */
+  copies(keys: readonly ByteString[]): Promise<ReadonlyMap<ByteString, KeyValue>>
+  /** Tells the operator of something that stays behind. */
+  leave(what: string): void
+}
+
+export interface Rewrite {
+  readonly key: ByteString
+  /** Stored as JSON. Absent: the key is deleted. */
+  readonly record?: object
+  /** Of the old store. */
+  readonly lease?: LeaseId
 }
 
 /** What data a block has, and where. Backup, migration, quotas and `doctor` work from this. */
@@ -26,6 +58,8 @@ export interface BlockData {
   readonly topics?: string
   /** Prefix of the keys of its blobs. */
   readonly blobs?: ByteString
+  /** As {@link KeyFamily.rewrite}, for records that span several keys. */
+  readonly rewrites?: (move: Move) => AsyncIterable<Rewrite>
   /** Checks what single keys cannot show, and resolves with the problems. Changes nothing. */
   check?(parts: { readonly store: Store; readonly world: World }): Promise<readonly string[]>
 }

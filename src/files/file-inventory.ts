@@ -1,10 +1,18 @@
 import type { BlockData } from '../contracts/block-data.ts'
 import { fileBlobsPrefix } from '../contracts/file-marks.ts'
+import { decodeCounter } from './quotas.ts'
 
 export const fileInventory: BlockData = {
   keys: [
     { prefix: '/althing/files/', lifetime: 'durable' },
     { prefix: '/althing/files/l/', lifetime: 'process' },
+    {
+      prefix: '/althing/files/q/',
+      lifetime: 'durable',
+      decode: ({ value }) => decodeCounter(value),
+      // An unfinished count relies on the old store's history. The next reader starts it again.
+      rewrite: async ({ key, value }) => (decodeCounter(value).pending === undefined ? undefined : { key }),
+    },
   ],
   blobs: fileBlobsPrefix(),
   async check({ store, world }) {

@@ -36,7 +36,7 @@ export async function readBack(
   })
   for (const { owner, keys } of inventory.holdings) {
     const data = declaredData[owner]
-    if (keys === 0 || request.without?.some((part) => data[part] !== undefined) === true) continue
+    if (keys === 0 || request.without?.some((part) => part in data) === true) continue
     const found = await data.check?.({ store, world }).catch((error: unknown) => [error])
     for (const problem of found ?? []) report(owner)(problem)
   }

@@ -35,7 +35,7 @@ export interface Inventory {
 export interface InventoryRequest extends CallOptions {
   /** Default: every key. */
   readonly range?: KeyRange
-  readonly without?: readonly ('keys' | 'topics' | 'blobs')[]
+  readonly without?: readonly ('keys' | 'topics' | 'blobs' | 'shards')[]
   /** Makes an operator's call to the cluster. Without it, groups and access data are not listed. */
   readonly operate?: ((name: 'group.list' | 'access.status') => Promise<unknown>) | undefined
   /** Sees each thing that is counted. */
@@ -54,9 +54,8 @@ export async function takeInventory(store: Store, request: InventoryRequest = {}
   if (!without.includes('topics')) await census.part('topics', store.openLog?.(), (log) => census.topics(log))
   if (!without.includes('blobs'))
     await census.part('blobs', store.openBlobs?.(), (blobs) => census.blobs(blobs))
-  const sharded = await census.part('sharded stores', store.openShards?.(), (admin) =>
-    admin.list(census.call),
-  )
+  const shards = without.includes('shards') ? undefined : store.openShards?.()
+  const sharded = await census.part('sharded stores', shards, (admin) => admin.list(census.call))
   const groups = (await census.ask('groups', operate?.('group.list'))) as ListedGroup[] | undefined
   const access = (await census.ask('users and roles', operate?.('access.status'))) as Inventory['access']
   const { users = 0, roles = 0, tokens = 0 } = access ?? {}

@@ -67,6 +67,16 @@ export class BlobMover {
     }
   }
 
+  /** The blobs that would move. */
+  async count(): Promise<{ readonly count: number; readonly bytes: number }> {
+    const sum = { count: 0, bytes: 0 }
+    for await (const page of this.#pages()) {
+      sum.count += page.length
+      for (const { size } of page) sum.bytes += size
+    }
+    return sum
+  }
+
   /** Copies all that was written before the call. `isThorough`: it asks whether each copy is still there. */
   async pass(isThorough: boolean, signal?: AbortSignal): Promise<BlobsPass> {
     const tally = { blobs: 0, bytes: 0, differences: 0 }

@@ -3,7 +3,7 @@ import type { WatchEvent } from '../contracts/store.ts'
 import { isOwn } from './reconcile.ts'
 import type { Change } from './target-writer.ts'
 
-/** What the events of whole revisions leave behind: one change for each key, the last one. A key that hangs on a lease now is not moved, and so is gone. */
+/** What the events of whole revisions leave behind: one change for each key, the last one. A key on a lease waits for the cut-over. */
 export function foldEvents(events: readonly WatchEvent[]): Change[] {
   const changes = new Map<ByteString, Change>()
   for (const event of events) {

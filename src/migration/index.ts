@@ -2,6 +2,7 @@
 export {
   Migration,
   type MigrationOptions,
+  type MigrationPlan,
   type MigrationProgress,
   type MigrationReport,
 } from './migration.ts'

@@ -170,7 +170,7 @@ describe('a migration', () => {
           return Promise.reject(lost)
         }
         const unreliable = Object.assign(Object.create(to) as Store, { txn })
-        Object.assign(unreliable, { range: to.range.bind(to) })
+        Object.assign(unreliable, { range: to.range.bind(to), compact: to.compact.bind(to) })
         for (let n = 0; n < 300; n++) await put(from, `before${n}`, String(n))
         const writes = writer(from, world)
         await following({ from, to: unreliable, world }, () => sleep(world, 5_000))
@@ -197,10 +197,10 @@ describe('a migration', () => {
     })
   })
 
-  test('leaves keys on leases to those who hold them', async () => {
+  test('leaves the keys on a process’s lease behind', async () => {
     await withStores(async (from, to, world) => {
       const { lease } = await from.grantLease({ ttlMs: 60_000 })
-      await put(from, 'held', '1', lease)
+      await put(from, '/althing/locks/a/1', '1', lease)
       await put(from, 'kept', '1')
       await put(from, 'was kept', '1')
       await following({ from, to, world }, async () => {

@@ -5,11 +5,24 @@ import { blobsPrefix } from '../contracts/file-marks.ts'
 import type { KeyRange, Operation, Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
+import { keysIn } from '../coordination/range-pages.ts'
 import { BlobMover } from './blob-mover.ts'
+import { CarryOver } from './carry-over.ts'
 import { foldEvents } from './fold-events.ts'
-import { covers, encodeMarker, markerKey, raiseKey, type SourceMarker, type TargetMarker } from './marker.ts'
+import { KeySurvey } from './key-survey.ts'
+import { LeaseMover } from './lease-mover.ts'
+import { leftBehind } from './left-behind.ts'
+import {
+  covers,
+  encodeMarker,
+  type Marker,
+  markerKey,
+  raiseKey,
+  type SourceMarker,
+  type TargetMarker,
+} from './marker.ts'
 import { patiently } from './patiently.ts'
-import { reconcile, type Tally } from './reconcile.ts'
+import { reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
 import { TargetWriter } from './target-writer.ts'
 import { TopicMover, type TopicsPass } from './topic-mover.ts'
@@ -42,7 +55,11 @@ export interface MigrationProgress {
 export interface MigrationReport {
   readonly keys: number
   readonly bytes: number
-  /** Keys on leases, which were not moved. */
+  /** Keys that were moved with their time to live, beside `keys`. Absent: none. */
+  readonly expiring?: number
+  /** What the new store lacks of the old one, for people. Absent: nothing. */
+  readonly stayed?: readonly string[]
+  /** Keys on leases that were not moved. */
   readonly leased: number
   /** The one that the old store ended at, and what the new one is at now: later. */
   readonly revision: number
@@ -53,6 +70,20 @@ export interface MigrationReport {
   readonly topics?: number
   /** Blobs that were moved, those of files among them. Absent: none. */
   readonly blobs?: { readonly count: number; readonly bytes: number }
+}
+
+export interface MigrationPlan {
+  /** The keys that would move, by block. `expiring` of them have a time to live. */
+  readonly blocks: readonly {
+    readonly name: string
+    readonly keys: number
+    readonly bytes: number
+    readonly expiring: number
+  }[]
+  readonly topics: readonly string[]
+  readonly blobs: { readonly count: number; readonly bytes: number }
+  /** What would stay behind, for people. */
+  readonly stays: readonly string[]
 }
 
 const everyKey: KeyRange = { key: '\u0001', end: null }
@@ -68,8 +99,8 @@ const blobsEveryMs = 10_000
  * Moves a live store to another engine: copies all keys at one revision, follows the changes since, and, once nobody writes any more, compares both and hands over. Everything that is done
  * stands in both stores, so a run that ended, however it did, is taken up by the next; a run that is followed by another can change nothing.
  *
- * Values come over as they are; revisions and versions begin anew, but later than any that the old store gave, so that fencing tokens go on growing. Keys on leases are not moved:
- * the programs that hold them make them anew where they go. Messages of topics keep their offsets and times.
+ * Values come over as they are; revisions and versions begin anew, but later than any that the old store gave, so that fencing tokens go on growing. Blocks keep what they derive from them,
+ * and keys keep their time to live. Keys of running processes stay behind. Messages of topics keep their offsets and times.
  */
 export class Migration {
   readonly #options: MigrationOptions
@@ -93,18 +124,8 @@ export class Migration {
    * another store, and with `missing-guarantee` when its engine cannot take the topics or blobs, or a store is convergent.
    */
   static async begin(options: MigrationOptions): Promise<Migration> {
-    for (const store of [options.from, options.to]) assertOrdered(store)
-    const found = await markerIn(options, options.to)
-    if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
+    const found = await check(options)
     const target = found?.role === 'target' ? found : undefined
-    if (target === undefined && options.replace !== true) await assertEmpty(options)
-    for (const mover of [topicMoverOf(options), blobMoverOf(options)]) {
-      try {
-        await mover?.check(target === undefined && options.replace !== true)
-      } finally {
-        await mover?.rest()
-      }
-    }
     const source = await sourceMarker(options, target)
     const run = randomId(options.world)
     const next: TargetMarker =
@@ -113,6 +134,28 @@ export class Migration {
         : { ...target, run, sequence: target.sequence + 1 }
     await takeOver(options, found, next)
     return new Migration(options, source, next)
+  }
+
+  /** A dry run: lists what would move and what would stay. Rejects as {@link Migration.begin} would. */
+  static async plan(options: MigrationOptions): Promise<MigrationPlan> {
+    await check(options)
+    const { from, range } = options
+    const survey = new KeySurvey()
+    for await (const kv of keysIn(from, rangeOf(options))) survey.see(kv)
+    const [topicMover, blobMover] = [topicMoverOf(options), blobMoverOf(options)]
+    const topics = (await topicMover?.topics().finally(() => topicMover.rest())) ?? []
+    const blobs = (await blobMover?.count().finally(() => blobMover.rest())) ?? { count: 0, bytes: 0 }
+    const unlisted = await new LeaseMover(options).load(survey)
+    const expiring = unlisted.length === 0 ? survey.leased(false) : undefined
+    const none = { keys: 0, bytes: 0 }
+    const blocks = [...new Set([...survey.durable.keys(), ...(expiring?.keys() ?? [])])]
+      .sort()
+      .map((name) => {
+        const [plain, timed] = [survey.durable.get(name) ?? none, expiring?.get(name) ?? none]
+        return { name, keys: plain.keys + timed.keys, bytes: plain.bytes + timed.bytes, expiring: timed.keys }
+      })
+    const stays = [...unlisted, ...(await leftBehind(from, { range, survey, topics, blobs: blobs.count }))]
+    return { blocks, topics: topics.map(({ name }) => name), blobs, stays }
   }
 
   /** How far it is. */
@@ -188,11 +231,15 @@ export class Migration {
   }
 
   async #cutOver(): Promise<MigrationReport> {
+    const { from, range } = this.#options
+    await this.#raise(await this.#newestRevision())
     let topics = await this.#topics?.pass()
     await this.#blobs?.pass(false)
     for (let passes = 1; passes <= passesMax; passes++) {
       const revision = await this.#newestRevision()
-      const tally = await this.#pass('comparing', revision, undefined)
+      await this.#raise(revision)
+      const survey = new KeySurvey()
+      const tally = await this.#pass('comparing', revision, { survey })
       const blobs = await this.#blobs?.pass(true)
       const isWhole = tally !== undefined && tally.differences + (blobs?.differences ?? 0) === 0
       const before = topics?.state
@@ -200,8 +247,10 @@ export class Migration {
       if (!isWhole || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
       assertWhole(topics)
       await this.#topics?.lowerOffsets(topics?.topics ?? [])
+      const { expiring, left } = await this.#carryOver(revision, survey)
+      const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
+      const stayed = [...left, ...(await leftBehind(from, taken))]
       await this.#blobs?.finish()
-      await this.#raise(revision)
       await this.#markMoved()
       await this.#writer.end()
       const { keys, bytes, leased } = tally
@@ -212,7 +261,9 @@ export class Migration {
       return {
         keys,
         bytes,
-        leased,
+        leased: leased - expiring,
+        ...(expiring > 0 && { expiring }),
+        ...(stayed.length > 0 && { stayed }),
         revision,
         newRevision,
         passes,
@@ -223,18 +274,40 @@ export class Migration {
     throw stillWritten()
   }
 
+  async #carryOver(revision: number, survey: KeySurvey) {
+    const { to, world, range } = this.#options
+    const carry = new CarryOver({
+      ...this.#options,
+      range: this.#range,
+      revision,
+      survey,
+      writer: this.#writer,
+    })
+    const expiring = await carry.expiry()
+    await carry.order()
+    const copiedAt = await this.#newestRevision(to)
+    await carry.records(copiedAt)
+    // A watch from an old revision must get a resync, and not the steps of the copy. With a range, the history is others' too.
+    if (range === undefined)
+      await patiently(world, undefined, () => to.compact(copiedAt)).catch((error: unknown) => {
+        if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'compacted')) throw error
+      })
+    return { expiring, left: carry.left }
+  }
+
   async #copy(signal: AbortSignal): Promise<void> {
     const { revision, cursor } = this.#writer.marker
-    if (revision > 0 && (await this.#pass('copying', revision, cursor, signal)) !== undefined) return
-    await this.#pass('copying', await this.#newestRevision(), undefined, signal)
+    if (revision > 0 && (await this.#pass('copying', revision, { cursor, signal })) !== undefined) return
+    // First, so that the copies get higher revisions than their originals.
+    await this.#raise(await this.#newestRevision(), signal)
+    await this.#pass('copying', await this.#newestRevision(), { signal })
   }
 
   /** `undefined`: the old store has forgotten that revision meanwhile. */
   async #pass(
     step: 'copying' | 'comparing',
     revision: number,
-    cursor: string | undefined,
-    signal?: AbortSignal,
+    { cursor, signal, survey }: Pick<ReconcileOptions, 'cursor' | 'signal' | 'survey'>,
   ): Promise<Tally | undefined> {
     const { from, to, world } = this.#options
     try {
@@ -242,6 +315,7 @@ export class Migration {
         ...{ from, to, world, range: this.#range, revision, writer: this.#writer, phase: 'follow' },
         ...(cursor === undefined || cursor === '' ? {} : { cursor }),
         signal,
+        survey,
         passed: ({ keys }) => this.#options.progressed?.({ step, revision, keys }),
       })
     } catch (error) {
@@ -258,7 +332,7 @@ export class Migration {
         if (batch.kind === 'created')
           this.#options.progressed?.({ step: 'following', revision: batch.revision })
         if (batch.kind === 'resync') {
-          await this.#pass('copying', await this.#newestRevision(), undefined, signal)
+          await this.#pass('copying', await this.#newestRevision(), { signal })
           return
         }
         if (batch.kind !== 'events') continue
@@ -303,6 +377,26 @@ export class Migration {
   }
 }
 
+/** Leaves no change. Resolves with the new store's marker. */
+async function check(options: MigrationOptions): Promise<Marker | undefined> {
+  for (const store of [options.from, options.to]) assertOrdered(store)
+  const found = await markerIn(options, options.to)
+  if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
+  const target = found?.role === 'target' ? found : undefined
+  if (target === undefined && options.replace !== true) await assertEmpty(options)
+  for (const mover of [topicMoverOf(options), blobMoverOf(options)]) {
+    try {
+      await mover?.check(target === undefined && options.replace !== true)
+    } finally {
+      await mover?.rest()
+    }
+  }
+  const source = await markerIn(options, options.from)
+  if (source?.role === 'target') throw filling()
+  if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
+  return found
+}
+
 function rangeOf({ range }: MigrationOptions): KeyRange {
   return range ?? everyKey
 }
@@ -339,12 +433,7 @@ async function sourceMarker(
   options: MigrationOptions,
   target: TargetMarker | undefined,
 ): Promise<SourceMarker> {
-  const found = await markerIn(options, options.from)
-  if (found?.role === 'target') throw filling()
-  if (target !== undefined) {
-    if (found?.id === target.id) return found
-    throw filledFromElsewhere()
-  }
+  if (target !== undefined) return { role: 'source', id: target.id, state: 'moving' }
   const marker: SourceMarker = { role: 'source', id: randomId(options.world), state: 'moving' }
   await patiently(options.world, undefined, () =>
     options.from.txn({ then: [{ op: 'put', key: markerKey, value: encodeMarker(marker) }] }),

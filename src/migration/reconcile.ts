@@ -1,8 +1,8 @@
 import { equalBytes, type ByteString } from '../base/bytes.ts'
-import { blobsPrefix } from '../contracts/file-marks.ts'
 import type { KeyRange, KeyValue, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
-import { markerKey, raiseKey, receiptsPrefix } from './marker.ts'
+import { familyOf, lifetimeOf } from '../inventory/owners.ts'
+import type { KeySurvey } from './key-survey.ts'
 import { patiently } from './patiently.ts'
 import type { Change, TargetWriter } from './target-writer.ts'
 
@@ -19,13 +19,15 @@ export interface ReconcileOptions {
   readonly writer: TargetWriter
   /** What is known of the new store when this pass ends. */
   readonly phase: 'copy' | 'follow'
+  /** Sees each key of the old store. */
+  readonly survey?: KeySurvey | undefined
   passed?(tally: Tally): void
 }
 
 export interface Tally {
   keys: number
   bytes: number
-  /** Keys that hang on leases: they belong to programs that run, which make them anew where they go. */
+  /** Keys on leases, which a pass leaves out. */
   leased: number
   /** Keys that were missing in the new store, another there, or too many. */
   differences: number
@@ -53,7 +55,7 @@ export async function reconcile(options: ReconcileOptions): Promise<Tally> {
       revision,
       cursor: isEnd ? '' : (end as ByteString),
     })
-    tally.differences += changes.length
+    for (const kv of page.kvs) options.survey?.see(kv)
     options.passed?.(tally)
     if (isEnd) return tally
     cursor = end as ByteString
@@ -68,6 +70,8 @@ function after(key: ByteString): ByteString {
 function differences(here: readonly KeyValue[], there: readonly KeyValue[], tally: Tally): Change[] {
   const old = new Map(there.map((kv) => [kv.key, kv]))
   const changes: Change[] = []
+  // These call for no further pass.
+  const upkeep: Change[] = []
   for (const kv of here) {
     if (isOwn(kv.key)) continue
     if (kv.lease !== 0) {
@@ -80,18 +84,22 @@ function differences(here: readonly KeyValue[], there: readonly KeyValue[], tall
     old.delete(kv.key)
     if (known === undefined || known.lease !== 0 || !equalBytes(known.value, kv.value))
       changes.push({ op: 'put', key: kv.key, value: kv.value })
+    // A revision that a client remembers must never match a later value.
+    else if (known.modRevision < kv.modRevision) upkeep.push({ op: 'put', key: kv.key, value: kv.value })
   }
-  // What hangs on a lease there has been made by a program that is there already.
-  for (const { key, lease } of old.values())
+  // Keys of processes that use the new store stay. Keys with a time to live are copied at the very end.
+  for (const kv of old.values()) {
+    const { key, lease } = kv
     if (lease === 0 && !isOwn(key)) changes.push({ op: 'delete', key })
-  return changes
+    else if (lifetimeOf(kv) === 'expiring') upkeep.push({ op: 'delete', key })
+  }
+  tally.differences += changes.length
+  return [...changes, ...upkeep]
 }
 
 /** Keys of the migration, and the list of a cluster's blocks: each store keeps its own. */
 export function isOwn(key: ByteString): boolean {
-  return (
-    key === markerKey || key === raiseKey || key.startsWith(receiptsPrefix) || key.startsWith(blobsPrefix)
-  )
+  return familyOf(key).lifetime === 'local'
 }
 
 type Page = Parameters<Store['range']>[0]

@@ -8,7 +8,7 @@ import { patiently } from './patiently.ts'
 export type Change = Extract<Operation, { op: 'put' | 'delete' }>
 
 /** With the marker's own put a transaction is within the bounds of every engine. */
-const changesMax = 100
+export const changesMax = 100
 const bytesMax = 1024 * 1024
 
 export interface TargetWriterOptions {

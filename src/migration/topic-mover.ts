@@ -52,7 +52,7 @@ export class TopicMover {
 
   /** Changes nothing. Rejects with `missing-guarantee` when the new engine cannot take a topic, and with `conflict` when a name is taken and `mustBeNew`. */
   async check(mustBeNew: boolean): Promise<void> {
-    const topics = await this.#topics()
+    const topics = await this.topics()
     if (topics.length === 0) return
     const to = await this.#target(topics)
     const there = mustBeNew ? await this.#patiently(() => to.topics()) : []
@@ -62,7 +62,7 @@ export class TopicMover {
 
   /** Copies all that was published before the call. */
   async pass(signal?: AbortSignal): Promise<TopicsPass> {
-    const topics = await this.#topics()
+    const topics = await this.topics()
     const { from } = this.#logs
     if (from === undefined || topics.length === 0) return { topics, state: '', heldUp: [] }
     const to = await this.#target(topics)
@@ -105,7 +105,8 @@ export class TopicMover {
     await Promise.all([from?.close(), to?.close()])
   }
 
-  async #topics(): Promise<readonly TopicSettings[]> {
+  /** The topics that move. */
+  async topics(): Promise<readonly TopicSettings[]> {
     const { from, range } = this.#options
     const all = await this.#patiently(async () => {
       const log = (this.#logs.from ??= await from.openLog?.())

@@ -1,10 +1,18 @@
 import type { BlockData } from '../contracts/block-data.ts'
 import { recordIn } from '../coordination/key-operations.ts'
+import { movedSaga } from './sagas/move-saga.ts'
 
 export const transactionInventory: BlockData = {
   keys: [
     { prefix: '/althing/transactions/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/transactions/idempotency/running/', lifetime: 'process' },
     { prefix: '/althing/transactions/relays/', lifetime: 'process' },
+    {
+      prefix: '/althing/transactions/locks/',
+      lifetime: 'durable',
+      decode: recordIn,
+      order: { by: 'createRevision' },
+    },
+    { prefix: '/althing/transactions/open/', lifetime: 'durable', decode: recordIn, rewrite: movedSaga },
   ],
 }

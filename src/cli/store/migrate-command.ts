@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import { Migration, type MigrationProgress } from '../../migration/migration.ts'
 import type { Althing } from '../../node/althing.ts'
@@ -9,7 +10,8 @@ import { print } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { commandWorld, openStore } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
-import { type MigrationWording, storeWording, zooKeeperWording } from './migration-wording.ts'
+import { clusterLeftovers } from './cluster-leftovers.ts'
+import { formatPlan, type MigrationWording, storeWording, zooKeeperWording } from './migration-wording.ts'
 
 const takes = {
   '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',
@@ -18,6 +20,7 @@ const takes = {
   '--replace': 'replace what the new store already has there',
   '--without-topics': 'move only keys; the messages of topics stay where they are',
   '--without-blobs': 'blobs and the bytes of files stay where they are; never use the old store again',
+  '--dry-run': 'list what would move and what would stay, and change nothing',
   '--cut-over': 'finish the move, after all writes to the old store have stopped',
   '--json': 'print JSON',
 } as const
@@ -34,9 +37,9 @@ export function registerMigrateCommand(program: Command): void {
 async function migrate(options: MigrateOptions): Promise<void> {
   const world = commandWorld()
   if (isZooKeeperUrl(options.from)) return await fromZooKeeper(options, world)
-  const from = await openStore(options.from, world)
+  const from = await openStore(options.from, world, { mustExist: options.dryRun })
   try {
-    const to = await openStore(options.to, world)
+    const to = await openTarget(options, world)
     try {
       await fromStore(from, to, options)
     } finally {
@@ -47,22 +50,37 @@ async function migrate(options: MigrateOptions): Promise<void> {
   }
 }
 
-function fromStore(from: Althing, to: Althing, options: MigrateOptions): Promise<void> {
-  return run(options, storeWording, (progressed) =>
-    Migration.begin({
-      from: from.raw,
-      to: to.raw,
-      world: from.world,
-      range: options.prefix === undefined ? undefined : prefixKeyRange(options.prefix),
-      replace: options.replace === true,
-      withoutTopics: options.withoutTopics === true,
-      withoutBlobs: options.withoutBlobs === true,
-      progressed,
-    }),
-  )
+/** A dry run creates no store: an empty one stands in. */
+function openTarget({ to, dryRun }: MigrateOptions, world: World): Promise<Althing> {
+  return openStore(to, world, { mustExist: dryRun }).catch((error: unknown) => {
+    if (dryRun !== true || !isAlthingError(error, 'not-found')) throw error
+    return openStore('memory:', world)
+  })
+}
+
+async function fromStore(from: Althing, to: Althing, options: MigrateOptions): Promise<void> {
+  const move = {
+    from: from.raw,
+    to: to.raw,
+    world: from.world,
+    range: options.prefix === undefined ? undefined : prefixKeyRange(options.prefix),
+    replace: options.replace === true,
+    withoutTopics: options.withoutTopics === true,
+    withoutBlobs: options.withoutBlobs === true,
+  }
+  const leftovers = () => clusterLeftovers(from, options.from, options.to)
+  if (options.dryRun === true) {
+    const { stays, ...moves } = await Migration.plan(move)
+    const plan = { ...moves, stays: [...(await leftovers()), ...stays] }
+    return await print(options.json, plan, formatPlan(plan))
+  }
+  const others = options.cutOver === true ? await leftovers() : []
+  await run(options, storeWording, (progressed) => Migration.begin({ ...move, progressed }), others)
 }
 
 async function fromZooKeeper(options: MigrateOptions, world: World): Promise<void> {
+  if (options.dryRun === true)
+    throw invalidArgument('--dry-run', true, 'left out when the source is ZooKeeper')
   const { sourceSettingsOf } = await import('../../node/zookeeper-source/source-settings.ts')
   const { ZooKeeperMigration } = await import('../../node/zookeeper-source/zookeeper-migration.ts')
   const from = sourceSettingsOf(options.from, options.prefix, process.env)
@@ -82,6 +100,7 @@ async function run<Step extends string>(
   begin: (
     progressed: (now: Omit<MigrationProgress, 'step'> & { readonly step: Step }) => void,
   ) => Promise<Move>,
+  leftovers: readonly string[] = [],
 ): Promise<void> {
   const progress = countingProgress('Moving', options.json !== true, String)
   let step: Step | undefined
@@ -92,7 +111,9 @@ async function run<Step extends string>(
       progress.show(now.keys ?? now.revision)
     })
     if (options.cutOver === true) {
-      const report = await migration.cutOver()
+      const moved = await migration.cutOver()
+      const stayed = [...leftovers, ...(moved.stayed ?? [])]
+      const report = { ...moved, ...(stayed.length > 0 && { stayed }) }
       await print(options.json, report, wording.report(report))
     } else await follow(migration, options, wording.reached)
   } finally {

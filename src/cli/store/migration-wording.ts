@@ -1,5 +1,12 @@
+import { formatTable } from '../../base/format-table.ts'
+import { textLines } from '../../base/text-lines.ts'
 import { formatBytes } from '../../contracts/byte-size.ts'
-import type { Migration, MigrationProgress, MigrationReport } from '../../migration/migration.ts'
+import type {
+  Migration,
+  MigrationPlan,
+  MigrationProgress,
+  MigrationReport,
+} from '../../migration/migration.ts'
 import type { ZooKeeperProgress } from '../../node/zookeeper-source/zookeeper-migration.ts'
 
 /** What `althing migrate` says about one kind of source. */
@@ -32,15 +39,32 @@ export const zooKeeperWording: MigrationWording<ZooKeeperProgress['step']> = {
   report: formatTreeReport,
 }
 
+export function formatPlan({ blocks, topics, blobs, stays }: MigrationPlan): string {
+  const rows = blocks.map(({ name, keys, expiring, bytes }) => [name, keys, expiring, formatBytes(bytes)])
+  return [
+    rows.length === 0
+      ? 'No keys would move.\n'
+      : `Would move:\n${formatTable([['BLOCK', 'KEYS', 'WITH TTL', 'SIZE'], ...rows])}`,
+    formatList('Topics that would move', topics),
+    blobs.count === 0 ? '' : `Blobs that would move: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`,
+    formatList('Would stay behind', stays),
+    'This was a dry run. Nothing has changed.\n',
+  ].join('')
+}
+
+function formatList(title: string, items: readonly string[]): string {
+  return items.length === 0 ? '' : textLines([`${title}:`, ...items.map((item) => `  ${item}`)])
+}
+
 function formatReport(report: MigrationReport): string {
-  const { keys, bytes, leased, revision, newRevision, passes, topics, blobs } = report
+  const { keys, bytes, expiring, stayed = [], revision, newRevision, passes, topics, blobs } = report
   const moved = topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`
   const copied =
     blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
-  const held =
-    leased === 0 ? '' : `${leased} keys on leases were not copied: running programs create them again.\n`
+  const timed = expiring === undefined ? '' : `Keys that were copied with their time to live: ${expiring}.\n`
   return (
-    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${moved}${copied}${held}` +
+    `${keys} keys (${formatBytes(bytes)}) are the same in both stores, as comparison ${passes} showed.\n${timed}${moved}${copied}` +
+    formatList('Stayed behind', stayed) +
     `The old store ended at revision ${revision}; the new one is at ${newRevision}. Now use the new store in your programs.\n`
   )
 }

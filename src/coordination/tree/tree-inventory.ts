@@ -1,4 +1,5 @@
 import type { BlockData } from '../../contracts/block-data.ts'
+import { moveTree } from './move-tree.ts'
 import { nodeKinds } from './tree-node.ts'
 
 export const treeInventory: BlockData = {
@@ -6,7 +7,9 @@ export const treeInventory: BlockData = {
     { prefix: '/althing/tree/', lifetime: 'expiring' },
     {
       prefix: '/althing/tree/nodes/',
+      isRenewable: true,
       lifetime: ({ value }) => (nodeKinds[value[0] ?? 0] === 'ephemeral' ? 'process' : 'expiring'),
     },
   ],
+  rewrites: moveTree,
 }

@@ -52,6 +52,8 @@ export interface FactsNote extends SetNote {
   readonly offset?: number | undefined
   /** Where one `multi` deleted and created it, so that its key lived on. `'here'`: the revision of this note. */
   readonly czxid?: number | 'here' | undefined
+  /** From before a migration. It holds until the data is set. */
+  readonly mzxid?: number | undefined
 }
 
 /** `at` is the version of the key that this value was made for. Each later version with the same value is one more child. */
@@ -59,6 +61,8 @@ export interface Counter {
   readonly cversion: number
   readonly next: number
   readonly at?: number
+  /** From before a migration. It holds while the key has the version `at`. */
+  readonly pzxid?: number
 }
 
 export function pathRead(
@@ -90,26 +94,41 @@ export function nodeFrom(path: string, read: PathRead): TreeNode | undefined {
   const czxid = facts.czxid === 'here' ? (read.facts?.modRevision ?? since) : (facts.czxid ?? since)
   const left = Math.max(leftAt(read.left), read.endedAt ?? 0)
   const ctime = facts.ctime ?? 0
+  const { births, changedAt } = childrenOf(read.counter)
+  const isSetLater = kv.modRevision > (read.facts?.modRevision ?? 0)
   return {
     kind: facts.ttlMs === undefined ? (nodeKinds[kv.value[0] ?? 0] ?? 'persistent') : 'ttl',
     data: set.isNull === true && kv.value.byteLength === 1 ? null : kv.value.subarray(1),
     acl: facts.acl,
     czxid,
-    mzxid: kv.modRevision,
-    pzxid: Math.max(read.counter?.modRevision ?? 0, left > czxid ? left : 0),
+    mzxid: isSetLater ? kv.modRevision : (facts.mzxid ?? kv.modRevision),
+    pzxid: Math.max(changedAt, left > czxid ? left : 0),
     ctime,
     mtime: set.mtime ?? ctime,
     version: versionOfKey(path, kv.version) + (facts.offset ?? 0),
     aversion: facts.aversion ?? 0,
-    births: birthsOf(read.counter),
+    births,
     numChildren: read.numChildren,
     lease: kv.lease,
     ttlMs: facts.ttlMs,
   }
 }
 
+/** Without its zxids. `keyVersion` is that of the node's key. */
+export function factsOf(path: string, node: TreeNode, keyVersion: number): FactsNote {
+  return {
+    ctime: node.ctime,
+    mtime: node.mtime === node.ctime ? undefined : node.mtime,
+    isNull: node.data === null || undefined,
+    acl: node.acl,
+    aversion: node.aversion || undefined,
+    ttlMs: node.ttlMs,
+    offset: node.version - versionOfKey(path, keyVersion) || undefined,
+  }
+}
+
 /** The first write of the root's key is already a change of its data. */
-export function versionOfKey(path: string, keyVersion: number): number {
+function versionOfKey(path: string, keyVersion: number): number {
   return path === '/' ? keyVersion : keyVersion - 1
 }
 
@@ -172,9 +191,10 @@ function leftAt(kv: KeyValue | undefined): number {
   return objectFromBytes<{ revision: number }>(kv.value)?.revision ?? 0
 }
 
-function birthsOf(kv: KeyValue | undefined): number {
-  const { next, at } = counterFrom(kv)
-  return kv === undefined || at === undefined ? next : next + kv.version - at
+function childrenOf(kv: KeyValue | undefined): { readonly births: number; readonly changedAt: number } {
+  const { next, at, pzxid } = counterFrom(kv)
+  const births = kv === undefined || at === undefined ? next : next + kv.version - at
+  return { births, changedAt: (births === next ? pzxid : undefined) ?? kv?.modRevision ?? 0 }
 }
 
 function noteFrom<T extends object>(kv: KeyValue | undefined, since: number): Partial<T> | undefined {

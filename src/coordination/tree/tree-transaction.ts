@@ -13,11 +13,11 @@ import {
   cversionOf,
   encodeNode,
   type FactsNote,
+  factsOf,
   isSwept,
   noData,
   type SetNote,
   type TreeNode,
-  versionOfKey,
 } from './tree-node.ts'
 import { besideRange, containerKey, counterKey, depthOf, type Note, nodeKey, noteKey } from './tree-path.ts'
 import type { Draft, TreePlan } from './tree-plan.ts'
@@ -79,13 +79,8 @@ function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): voi
   const keyVersion = (read.node?.version ?? 0) + (writesData ? 1 : 0)
   const keptCzxid = path === '/' || node.czxid === read.node?.createRevision ? undefined : node.czxid
   note('facts', {
-    ctime: node.ctime,
-    mtime: node.mtime === node.ctime ? undefined : node.mtime,
-    isNull: set.isNull,
-    acl: node.acl,
-    aversion: node.aversion || undefined,
-    ttlMs: node.ttlMs,
-    offset: node.version - versionOfKey(path, keyVersion) || undefined,
+    ...factsOf(path, node, keyVersion),
+    mzxid: writesData || node.mzxid === (read.node?.modRevision ?? 0) ? undefined : node.mzxid,
     czxid: draft.isDeleted ? 'here' : stored === undefined ? undefined : keptCzxid,
   })
 }

@@ -43,7 +43,7 @@ interface Position {
   readonly key?: ByteString
 }
 
-interface SavedPosition extends Position {
+export interface SavedPosition extends Position {
   /** Of the term that may move it. */
   readonly token: number
 }

@@ -1,4 +1,11 @@
 import type { BlockData } from '../../contracts/block-data.ts'
+import type { KeyValue } from '../../contracts/store.ts'
+import { headerOf, type JobHeader } from './job-record.ts'
+
+const decode = ({ value }: KeyValue): unknown => headerOf(value)
+const byCreation = { by: 'createRevision', mayTie: () => true } as const
+/** Dependencies compare revisions alone, to rule out cycles. */
+const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(value).after === undefined
 
 export const queueInventory: BlockData = {
   keys: [
@@ -7,5 +14,21 @@ export const queueInventory: BlockData = {
     { prefix: '/althing/queues/*/dispatcher', lifetime: 'process' },
     { prefix: '/althing/queues/*/figures', lifetime: 'process' },
     { prefix: '/althing/bullmq/', lifetime: 'durable' },
+    { prefix: '/althing/bullmq/*/parents/', lifetime: 'durable', order: byCreation },
+    {
+      prefix: '/althing/queues/*/jobs/',
+      lifetime: 'durable',
+      decode,
+      order: { ...byCreation, mayTie: isIndependent },
+    },
+    { prefix: '/althing/queues/*/active/', lifetime: 'durable', order: byCreation },
+    { prefix: '/althing/queues/*/tries/', lifetime: 'durable', decode },
+    {
+      prefix: '/althing/queues/*/done/',
+      lifetime: 'durable',
+      decode,
+      order: { ...byCreation, by: 'modRevision' },
+    },
+    { prefix: '/althing/queues/*/dead/', lifetime: 'durable', decode, order: byCreation },
   ],
 }
