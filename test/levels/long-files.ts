@@ -4,13 +4,13 @@ export const longFiles: readonly string[] = [
   'test/conformance/{etcd,nats}-differential.test.ts',
   'test/conformance/{etcd,nats,postgres,redis}-faults.test.ts',
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,shards}.test.ts',
-  'test/conformance/{differential,zookeeper-differential}.test.ts',
+  'test/conformance/{differential,migrated-program,zookeeper-differential}.test.ts',
   'test/recipes/{cluster,etcd,nats,postgres,redis-in-memory,shards}.test.ts',
   'test/processes/{agora-engines,renewal-on-engines}.test.ts',
   'src/engines/nats/nats-store.test.ts',
   // Soaks and rolling restarts under load. CI kills processes under each block in shorter tests.
   'test/processes/{agora,all-blocks,frameworks,gateway-restart,growth,long-line,membership}.test.ts',
-  'test/processes/{etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
+  'test/processes/{drill,etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
   'test/processes/deploy/lifecycle.test.ts',
   'test/simulation/resilience.test.ts',
   // The protocols other than Raft on real processes. CI has them in the simulator.

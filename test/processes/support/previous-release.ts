@@ -23,17 +23,18 @@ const run = promisify(execFile)
  */
 export async function buildPreviousRelease(
   folder: string,
+  commit = previousCommit,
 ): Promise<PreviousRelease | { readonly missing: string }> {
   try {
-    await run('git', ['rev-parse', '--verify', '--quiet', `${previousCommit}^{commit}`], {
+    await run('git', ['rev-parse', '--verify', '--quiet', `${commit}^{commit}`], {
       cwd: packageFolder,
     })
   } catch {
-    return { missing: `commit ${previousCommit} is not in the history of this clone` }
+    return { missing: `commit ${commit} is not in the history of this clone` }
   }
   // An index of its own: that of the working tree stays as it is.
   const env = { ...process.env, GIT_INDEX_FILE: join(folder, 'index') }
-  await run('git', ['read-tree', previousCommit], { cwd: packageFolder, env })
+  await run('git', ['read-tree', commit], { cwd: packageFolder, env })
   await run('git', ['checkout-index', '--all', `--prefix=${folder}/`], { cwd: packageFolder, env })
   symlinkSync(join(packageFolder, 'node_modules'), join(folder, 'node_modules'))
   writeFileSync(join(folder, 'tsconfig.release.json'), JSON.stringify(fastBuild))
