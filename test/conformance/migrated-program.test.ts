@@ -1,0 +1,41 @@
+// The random program moves to each real server half way, or away from it. It must compute what it does in the simulator.
+import { createNodeWorld, NodeLogger } from 'althing/world'
+import { afterAll, beforeAll, test } from 'vitest'
+import { setUps, withServers } from '../compatibility/outside-servers.ts'
+import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
+import { migrate } from '../random-program/migrate.ts'
+import { type Results, runProgram } from '../random-program/random-program.ts'
+import { simulateProgram } from '../random-program/simulated-site.ts'
+
+const seed = 1
+let undisturbed: Results
+
+beforeAll(async () => {
+  undisturbed = await simulateProgram(seed)
+})
+afterAll(removeScratchFolders)
+
+// They run together because each waits some minutes for data to expire.
+for (const [engine, setUp] of Object.entries(setUps))
+  for (const direction of ['to', 'from'])
+    test.concurrent(`a program has the same results when it migrates ${direction} ${engine}`, async ({
+      skip,
+      expect,
+    }) => {
+      for (const { missing } of Object.values(setUp)) if (missing !== undefined) skip(missing)
+      await withServers(setUp, async ({ store, log = store }, options) => {
+        const world = createNodeWorld({
+          dataFolder: scratchFolder('program'),
+          logger: new NodeLogger('error'),
+        })
+        // Messages and the bytes of files stay where they are.
+        const rest = { shardedUrl: 'file:second', options: { ...options, log: log.url } }
+        const [from, to] = direction === 'to' ? ['file:store', store.url] : [store.url, 'file:store']
+        const results = await runProgram(world, seed, { ...rest, url: from }, async (firstHalf) => {
+          await firstHalf()
+          await migrate(world, from, to, { withoutTopics: true, withoutBlobs: true })
+          return { ...rest, url: to }
+        })
+        expect(results).toEqual(undisturbed)
+      })
+    })
