@@ -2,13 +2,16 @@ import { existsSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
 import { formatBytes } from '../../contracts/byte-size.ts'
-import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import type { Store } from '../../contracts/store.ts'
+import { retry } from '../../contracts/waiting.ts'
 import type { World } from '../../contracts/world.ts'
 import { writeBackupFile } from '../../engines/cluster/backup/backup-file.ts'
+import { reportBackup } from '../../engines/cluster/backup/report-backup.ts'
 import { type TakenBackup, takeBackup } from '../../engines/cluster/backup/take-backup.ts'
 import type { NodeClient } from '../../engines/cluster/node-client.ts'
 import type { GroupStatus } from '../../engines/cluster/node-status.ts'
+import type { CalledNode } from '../../engines/cluster/operating/operator-links.ts'
 import { credentialsOf } from '../../node/client-security.ts'
 import { quietWorld } from '../../node/open-engine.ts'
 import { openShardedStore } from '../../shards/open-sharded-store.ts'
@@ -18,8 +21,8 @@ import { leaderAmong } from '../../node/diagnosis/member-answer.ts'
 import { askMembers } from '../cluster/ask-members.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { type BackupSource, type PartitionSource, planBackup, planPartition } from './backup-plan.ts'
-import { formatLacking, formatLostBlocks, formatMissing, formatTaken } from './format-backup.ts'
-import { keepNewest, keptFileIn } from './kept-backups.ts'
+import { exitCodeOf, formatGaps, formatTaken } from './format-backup.ts'
+import { keepNewest, keptFileIn, nameIfIncomplete } from './kept-backups.ts'
 import { print, write } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { addressesOf, commandWorld, targetUrl } from '../target.ts'
@@ -35,7 +38,7 @@ const takes = {
   '--all': 'every group',
   '--keep <count>':
     'FILE is a folder: add a backup named by its time, verify it, and delete all but the newest COUNT',
-  '--node <id>': 'read from this member (default: a ready follower)',
+  '--node <id>': 'read from this member where it has a replica (default: a ready follower)',
   '--without-access': 'leave out users, roles and tokens',
   '--without-messages': 'save the settings and offsets of topics, but not their messages',
   '--without-blobs': 'leave out blobs, and with them the bytes of files',
@@ -43,6 +46,8 @@ const takes = {
 } as const
 
 const callTimeoutMs = 30_000
+/** Outlasts an election. */
+const leaderWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 1_000 } }
 
 /** `althing backup FILE` and `althing backup verify FILE` */
 export function registerBackupCommand(program: Command): void {
@@ -55,63 +60,76 @@ export function registerBackupCommand(program: Command): void {
 async function backup(options: Typed<typeof takes>): Promise<void> {
   const world = commandWorld()
   const count = wholeNumber('--keep', options.keep)
-  if (count === undefined) return await backupInto(world, options)
+  if (count === undefined) return void (await backupInto(world, options))
   if (options.file === '-') throw invalidArgument('file', '-', 'a folder if you give --keep')
-  const file = keptFileIn(options.file, world.clock.wallMs())
-  await backupInto(world, { ...options, file })
+  const file = await backupInto(world, { ...options, file: keptFileIn(options.file, world.clock.wallMs()) })
   const deleted = await keepNewest(file, count)
   if (options.json !== true) for (const each of deleted) await write(`Deleted ${each}\n`)
 }
 
-async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<void> {
+/** Resolves with the file's final name. */
+async function backupInto(world: World, { file, ...options }: Typed<typeof takes>): Promise<string> {
   // It is not made here: it may be a disk that is not mounted.
   if (!existsSync(dirname(file)))
     throw refusal('not-found', `the folder ${dirname(file)} does not exist. Make it first, or mount it`)
   const url = await targetUrl(world, options)
   const node = wholeNumber('--node', options.node)
-  const sources = planBackup(await offersOf(world, url), {
-    group: options.group,
-    all: options.all === true,
-    node,
-  })
+  const { all = false, serializable = false } = options
+  const offers = await offersOf(world, url)
+  const sources = planBackup(offers, { group: options.group, all: all && !serializable, node })
   const nodes = new Map<string, NodeClient>()
   const progress = countingProgress('Saving', options.json !== true && file !== '-', formatBytes)
-  const nodeAt = async (address: string): Promise<NodeClient> => {
+  const nodeAt = async (address: string): Promise<CalledNode> => {
     nodes.set(address, nodes.get(address) ?? (await openNode(world, address, { timeoutMs: callTimeoutMs })))
-    return nodes.get(address) as NodeClient
+    return waitingForLeaders(world, nodes.get(address) as NodeClient)
   }
   // Asked after the stores were read, so that a topic made just before is there.
   let copies: readonly PartitionSource[] | undefined
-  const nodeOf = async (group: number): Promise<NodeClient | undefined> => {
-    copies ??= await copiesOf(world, url, nodeAt)
+  const nodeOf = async (group: number): Promise<CalledNode | undefined> => {
+    copies ??= await copiesOf(world, url, nodeAt, serializable)
     const copy = planPartition(copies, group, node)
     return copy && (await nodeAt(copy.address))
   }
   try {
-    for (const { address } of sources) await nodeAt(address)
+    const groups = []
+    for (const { group, address } of sources) {
+      const newest = serializable ? await nodeOf(group) : undefined
+      groups.push({ group, node: newest ?? (await nodeAt(address)) })
+    }
     const bytes = takeBackup({
-      groups: sources.map(({ group, address }) => ({ group, node: nodes.get(address) as NodeClient })),
+      groups,
+      all,
       takenAtMs: world.clock.wallMs(),
       withoutAccess: options.withoutAccess === true,
       withoutMessages: options.withoutMessages === true,
       withoutBlobs: options.withoutBlobs === true,
       nodeOf,
       openSharded: (name) => openSharded(world, url, name),
-      serializable: options.serializable === true,
+      serializable,
       onProgress: progress.show,
     })
     const taken = await save(file, bytes)
     progress.end()
     const isRecorded = await record(world, url, taken)
-    if (file !== '-') await print(options.json, { file, ...taken }, formatTaken(file, taken))
-    else
-      process.stderr.write(
-        formatMissing(taken.missing) + formatLacking(taken.shards) + formatLostBlocks(taken.blocks),
-      )
+    const saved = options.keep === undefined ? file : await nameIfIncomplete(file, taken.manifest)
+    if (file !== '-') await print(options.json, { file: saved, ...taken }, formatTaken(saved, taken))
+    else process.stderr.write(formatGaps(taken.manifest))
     if (!isRecorded) process.stderr.write('althing: the cluster could not record this backup\n')
+    process.exitCode = exitCodeOf(taken.manifest)
+    return saved
   } finally {
     progress.end()
     for (const node of nodes.values()) node.close()
+  }
+}
+
+function waitingForLeaders(world: World, node: NodeClient): CalledNode {
+  const mayRepeat = (error: unknown) => isAlthingError(error, 'unavailable')
+  return {
+    operate: (name, argument) =>
+      name === 'backup.begin' || name === 'backup.partition'
+        ? retry(world, () => node.operate(name, argument), { ...leaderWait, mayRepeat })
+        : node.operate(name, argument),
   }
 }
 
@@ -158,13 +176,18 @@ async function offersOf(world: World, url: string): Promise<BackupSource[]> {
 async function copiesOf(
   world: World,
   url: string,
-  nodeAt: (address: string) => Promise<NodeClient>,
+  nodeAt: (address: string) => Promise<CalledNode>,
+  withLogs: boolean,
 ): Promise<PartitionSource[]> {
   const copies: PartitionSource[] = []
   for (const { id: node, address, status } of await askMembers(world, url)) {
     if (status === undefined) continue
-    const groups = (await (await nodeAt(address)).operate('node.groups')) as unknown as GroupStatus[]
-    copies.push(...groups.map(({ id, appliedIndex }) => ({ group: id, node, address, appliedIndex })))
+    const client = await nodeAt(address)
+    const groups = (await client.operate('node.groups')) as unknown as GroupStatus[]
+    const logs = groups.map(({ id }) => id)
+    const ends = (withLogs ? await client.operate('backup.list', { logs }) : []) as Partial<PartitionSource>[]
+    for (const { id, appliedIndex } of groups)
+      copies.push({ ...ends.find(({ group }) => group === id), group: id, node, address, appliedIndex })
   }
   return copies
 }
@@ -178,7 +201,7 @@ async function record(world: World, url: string, taken: TakenBackup): Promise<bo
     if (leader === undefined) return false
     const client = await openNode(world, leader.address)
     try {
-      await client.operate('backup.record', { revision: own.revision, bytes: taken.bytes })
+      await reportBackup(client, taken)
     } finally {
       client.close()
     }

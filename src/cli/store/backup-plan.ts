@@ -31,6 +31,9 @@ export function planBackup(sources: readonly BackupSource[], choice: BackupChoic
 /** A copy of a partition on a member that answers. */
 export interface PartitionSource extends Pick<BackupSource, 'group' | 'node' | 'address'> {
   readonly appliedIndex: number
+  /** Where its log ends. Asked only for a backup without a quorum. */
+  readonly lastTerm?: number
+  readonly lastIndex?: number
 }
 
 /** The copy on the member that was asked for, if it has one; else the newest. */
@@ -39,7 +42,13 @@ export function planPartition(
   group: number,
   node: number | undefined,
 ): PartitionSource | undefined {
-  const all = copies.filter((copy) => copy.group === group).sort((a, b) => b.appliedIndex - a.appliedIndex)
+  const all = copies
+    .filter((copy) => copy.group === group)
+    .sort(
+      (a, b) =>
+        (b.lastTerm ?? 0) - (a.lastTerm ?? 0) ||
+        (b.lastIndex ?? b.appliedIndex) - (a.lastIndex ?? a.appliedIndex),
+    )
   return all.find((copy) => copy.node === node) ?? all[0]
 }
 

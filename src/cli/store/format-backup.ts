@@ -1,9 +1,11 @@
 import { formatBytes } from '../../contracts/byte-size.ts'
 import type {
+  BackupGap,
   BackupGroup,
   BackupManifest,
   BackupPartition,
 } from '../../engines/cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../engines/cluster/backup/backup-gaps.ts'
 import type { TakenBackup } from '../../engines/cluster/backup/take-backup.ts'
 import type { VerifiedGroup } from '../../engines/cluster/backup/verify-backup.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
@@ -19,8 +21,29 @@ export function formatTaken(file: string, taken: TakenBackup): string {
     textLines([head, ...groups.map(groupLine)]) +
     formatShards(taken.shards) +
     formatTopics(taken) +
-    formatBlocks(taken.blocks)
+    formatBlocks(taken.blocks) +
+    formatGaps(manifest)
   )
+}
+
+const gapHeadings: Readonly<Record<BackupGap['reason'], string>> = {
+  unreadable: 'INCOMPLETE. These parts could not be read',
+  asked: 'Left out by the flags of the backup',
+  elsewhere: 'Not stored in this cluster, so back up their servers too',
+}
+
+export function formatGaps({ lacks = [] }: BackupManifest): string {
+  return textLines(
+    Object.entries(gapHeadings).flatMap(([why, heading]) => {
+      const parts = lacks.filter(({ reason }) => reason === why).map(({ part }) => part)
+      return parts.length === 0 ? [] : [`${heading}: ${parts.join(', ')}.`]
+    }),
+  )
+}
+
+/** 3 is restic's code for an incomplete backup. */
+export function exitCodeOf(manifest: BackupManifest): number {
+  return isIncomplete(manifest) ? 3 : 0
 }
 
 export function formatBlocks(saved: TakenBackup['blocks']): string {

@@ -1,11 +1,21 @@
-import { readdir, rm } from 'node:fs/promises'
+import { readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { utcText } from '../../base/time-text.ts'
-import { formatLacking, formatLostBlocks, formatMissing } from './format-backup.ts'
+import { isAlthingError } from '../../contracts/errors.ts'
+import type { BackupManifest } from '../../engines/cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../engines/cluster/backup/backup-gaps.ts'
 import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */
-const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z\.bak(\.partial)?$/
+const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/
+const incompleteEnding = '.incomplete.bak'
+
+interface Contents {
+  /** Of the cluster's own group. */
+  readonly revision: number
+  readonly groups: readonly string[]
+  readonly lacks: readonly string[]
+}
 
 /** The file for a backup in a folder that keeps several. */
 export function keptFileIn(folder: string, wallMs: number): string {
@@ -13,27 +23,65 @@ export function keptFileIn(folder: string, wallMs: number): string {
   return join(folder, `althing-${second}.${String(Math.floor(wallMs) % 1_000).padStart(3, '0')}Z.bak`)
 }
 
+/** Resolves with the file's name, which warns an operator who looks for the newest backup. */
+export async function nameIfIncomplete(file: string, manifest: BackupManifest): Promise<string> {
+  if (!isIncomplete(manifest)) return file
+  const marked = file.replace(/\.bak$/, incompleteEnding)
+  await rename(file, marked)
+  return marked
+}
+
 /**
- * Reads the new backup back, then deletes older ones beside it until `count` are left, and what killed runs have left behind. If the new one is
- * damaged, only that is deleted. If it lacks a part, the older ones stay. Resolves with the deleted files.
+ * Reads the new backup back, then deletes the surplus, except each file that is the last to hold some part. If the new one is damaged, only
+ * that is deleted. Resolves with the deleted files.
  */
 export async function keepNewest(file: string, count: number): Promise<readonly string[]> {
-  const { missing, shards, blocks } = await readBackupFile(file).catch(async (error: unknown) => {
+  const newest = await contentsOf(file).catch(async (error: unknown) => {
     // Otherwise it would count as a backup in the next run.
     await rm(file, { force: true })
     throw error
   })
-  if (formatMissing(missing) + formatLacking(shards) + formatLostBlocks(blocks?.saved) !== '') return []
+  const kept = [newest]
+  const deleted: string[] = []
   const folder = dirname(file)
-  const surplus = surplusOf(await readdir(folder), basename(file), count).map((name) => join(folder, name))
-  for (const each of surplus) await rm(each, { force: true })
-  return surplus
+  for (const name of surplusOf(await readdir(folder), basename(file), count).toReversed()) {
+    const each = join(folder, name)
+    try {
+      const old = name.endsWith('.partial') ? undefined : await contentsOf(each)
+      if (old !== undefined && !kept.some((newer) => replaces(newer, old))) {
+        kept.push(old)
+        continue
+      }
+    } catch (error) {
+      // A later release may be able to read it.
+      if (!isAlthingError(error, 'corrupt')) continue
+    }
+    await rm(each, { force: true })
+    deleted.unshift(each)
+  }
+  return deleted
 }
 
-/** The new one always stays, even if the clock was set back. */
+/** The new one always stays, even if the clock was set back. Incomplete ones do not count, so a timer's retries push nothing out. */
 export function surplusOf(names: readonly string[], newName: string, count: number): readonly string[] {
   const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
-  const whole = others.filter((name) => name.endsWith('.bak'))
-  const torn = others.filter((name) => name.endsWith('.partial') && name < newName)
-  return [...whole.slice(0, Math.max(0, whole.length - (count - 1))), ...torn]
+  const whole = others.filter((name) => name.endsWith('Z.bak'))
+  const excess = newName.endsWith(incompleteEnding) ? 0 : whole.length - (count - 1)
+  return others.filter((name) => (whole.includes(name) ? whole.indexOf(name) < excess : name < newName))
+}
+
+async function contentsOf(file: string): Promise<Contents> {
+  const { manifest, groups } = await readBackupFile(file)
+  return {
+    revision: groups.find(({ group }) => group === 1)?.revision ?? 0,
+    groups: groups.map(({ name }) => `group ${name}`),
+    lacks: (manifest.lacks ?? []).filter(({ reason }) => reason !== 'elsewhere').map(({ part }) => part),
+  }
+}
+
+/** A lower revision means that the cluster has lost its data and started again. */
+function replaces(newer: Contents, old: Contents): boolean {
+  const holds = (part: string) =>
+    part.startsWith('group ') ? old.groups.includes(part) : !old.lacks.includes(part)
+  return newer.revision >= old.revision && !newer.lacks.some(holds)
 }

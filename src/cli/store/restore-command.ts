@@ -3,31 +3,29 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
-import {
-  clusterNameOf,
-  newClusterId,
-  planRestore,
-  type RestorePlan,
-  restoreNode,
-} from '../../engines/cluster/backup/restore-backup.ts'
-import { type BackupPart, readBackup } from '../../engines/cluster/backup/backup-reader.ts'
-import { restoreBlocks } from '../../engines/cluster/backup/restore-blocks.ts'
+import { clusterNameOf, newClusterId, planRestore } from '../../engines/cluster/backup/restore-backup.ts'
+import { readBackup } from '../../engines/cluster/backup/backup-reader.ts'
 import { verifyBackup } from '../../engines/cluster/backup/verify-backup.ts'
 import { bumpRevisionDefault } from '../../engines/cluster/backup/restored-state.ts'
-import { PieceFiles } from '../../engines/cluster/blobs/piece-files.ts'
 import { tlsOf } from '../../node/client-security.ts'
 import { storeDirectory } from '../../node/data-folder.ts'
 import { quietWorld } from '../../node/open-engine.ts'
 import { consensusProtocols } from '../../protocols/consensus.ts'
-import { openNodeStorage } from '../../replication/storage/node-storage.ts'
 import type { Member } from '../../replication/transport/peer-transport.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
-import { formatLacking, formatLostBlocks, formatMissing, formatRestored } from './format-backup.ts'
+import {
+  formatGaps,
+  formatLacking,
+  formatLostBlocks,
+  formatMissing,
+  formatRestored,
+} from './format-backup.ts'
 import { parseMembers } from '../cluster/node-command.ts'
 import { memberAt } from '../cluster/own-place.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
+import { makeFolder } from './restored-folder.ts'
 import { bytesOfFile } from './verify-command.ts'
 
 const takes = {
@@ -107,8 +105,9 @@ async function restoreFile({ file, ...options }: RestoreOptions, name: string): 
   const blocks = backup.blocks?.saved
   await print(
     options.json,
-    { clusterId, protocol, groups, nodes: folders, missing, shards, blocks },
-    formatMissing(missing) +
+    { clusterId, protocol, groups, nodes: folders, missing, shards, blocks, lacks: backup.manifest.lacks },
+    formatGaps(backup.manifest) +
+      formatMissing(missing) +
       formatLacking(shards) +
       formatLostBlocks(blocks) +
       (advertise === undefined
@@ -141,27 +140,4 @@ function requireNew(folder: string): void {
   if (!existsSync(join(folder, storeDirectory))) return
   const problem = `${folder} already has the data of a node: use another --data, or remove that folder`
   throw new AlthingError('conflict', problem, { outcome: 'none' })
-}
-
-/** The store gets its name when it is whole, so no node ever starts from half a backup. */
-async function makeFolder(
-  folder: string,
-  identity: { readonly clusterId: string; readonly nodeId: number },
-  plan: RestorePlan,
-  readAgain: () => AsyncIterable<BackupPart>,
-): Promise<void> {
-  const world = quietWorld(folder)
-  const partial = `${storeDirectory}.partial`
-  await rm(join(folder, partial), { recursive: true, force: true })
-  const storage = await openNodeStorage(world, partial, { identity })
-  const files = new PieceFiles(world, partial)
-  try {
-    await restoreBlocks(files, identity.nodeId, plan.blocks, readAgain)
-    await restoreNode(storage, identity.nodeId, plan, readAgain)
-  } finally {
-    await files.close()
-    await storage.close()
-  }
-  await world.disk.rename(partial, storeDirectory)
-  await world.disk.syncDirectory('')
 }

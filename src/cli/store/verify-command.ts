@@ -1,32 +1,101 @@
-import { basename, dirname } from 'node:path'
+import { rmSync } from 'node:fs'
+import { mkdtemp, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join } from 'node:path'
 import type { Command } from 'commander'
+import { textLines } from '../../base/text-lines.ts'
+import { invalidArgument } from '../../contracts/errors.ts'
+import { readBackup } from '../../engines/cluster/backup/backup-reader.ts'
 import { fileBytes } from '../../engines/cluster/backup/backup-file.ts'
 import { type VerifiedBackup, verifyBackup } from '../../engines/cluster/backup/verify-backup.ts'
 import { quietWorld } from '../../node/open-engine.ts'
-import { formatBlocks, formatShards, formatTopics, formatVerified } from './format-backup.ts'
+import { fileReason } from '../../world/system-errors.ts'
+import {
+  exitCodeOf,
+  formatBlocks,
+  formatGaps,
+  formatShards,
+  formatTopics,
+  formatVerified,
+} from './format-backup.ts'
 import { print } from '../output.ts'
+import type { ReadStore } from './trial-restore.ts'
+
+interface VerifyOptions {
+  readonly json?: boolean
+  readonly quick?: boolean
+  readonly scratch?: string
+}
 
 /** `althing backup verify FILE` */
 export function registerVerifyCommand(backup: Command): void {
   backup
     .command('verify')
     .argument('<file>', 'a backup; - reads standard input')
-    .description('check that a backup can be restored; exit code 1 if not')
+    .description(
+      'restore a backup into a scratch folder, and read all of it; exit code 1 if damaged, 3 if incomplete',
+    )
+    .option('--scratch <folder>', "where to restore it (default: the system's temporary folder)")
+    .option('--quick', 'check checksums and structure, but restore nothing')
     .option('--json', 'print JSON')
     // The option is the parent's too, which would keep it for itself.
-    .action(async (file: string, _: unknown, command: Command) => {
-      const { json } = command.optsWithGlobals<{ readonly json?: boolean }>()
-      const { manifest, groups, missing, shards, ...backup } = await readBackupFile(file)
-      const partitions = backup.partitions.map(({ snapshot: _snapshot, ...partition }) => partition)
-      const shown = groups.map(({ state: _state, ...group }) => group)
-      const blocks = backup.blocks?.saved
-      const text =
-        formatVerified(file, manifest, shown) +
-        formatShards(shards) +
-        formatTopics({ partitions, missing }) +
-        formatBlocks(blocks)
-      await print(json, { file, manifest, groups: shown, partitions, missing, shards, blocks }, text)
-    })
+    .action((file: string, _: unknown, command: Command) =>
+      verify(file, command.optsWithGlobals<VerifyOptions>()),
+    )
+}
+
+async function verify(file: string, options: VerifyOptions): Promise<void> {
+  const folder = options.quick === true ? undefined : await scratchFolder(options.scratch)
+  if (folder === undefined) return await report(file, await readBackupFile(file), [], options)
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }))
+  process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143))
+  const [path, name] = file === '-' ? [join(folder, 'input'), 'standard input'] : [file, file]
+  if (file === '-') await writeFile(path, process.stdin)
+  const backup = await verifyBackup(bytesOfFile(path), name)
+  const { trialRestore } = await import('./trial-restore.ts')
+  await report(
+    file,
+    backup,
+    await trialRestore(backup, folder, () => readBackup(bytesOfFile(path), name)),
+    options,
+  )
+}
+
+/** `undefined`: the system has no temporary folder, as in a read-only container. */
+async function scratchFolder(parent: string | undefined): Promise<string | undefined> {
+  try {
+    return await mkdtemp(join(parent ?? tmpdir(), 'althing-verify-'))
+  } catch (error) {
+    if (parent !== undefined)
+      throw invalidArgument('--scratch', parent, `a writable folder: ${fileReason(error)}`)
+    process.stderr.write(`althing: ${tmpdir()} is not writable, so this check is --quick. Give --scratch\n`)
+    return undefined
+  }
+}
+
+async function report(
+  file: string,
+  backup: VerifiedBackup,
+  restored: readonly ReadStore[],
+  { json }: VerifyOptions,
+): Promise<void> {
+  const { manifest, missing, shards } = backup
+  const partitions = backup.partitions.map(({ snapshot: _snapshot, ...partition }) => partition)
+  const groups = backup.groups.map(({ state: _state, ...group }) => group)
+  const blocks = backup.blocks?.saved
+  const lines = restored.flatMap(({ store, holdings, problems }) => [
+    `Restored and read ${store}: ${holdings.map(({ owner }) => owner).join(', ') || 'empty'}`,
+    ...problems.map((problem) => `  UNREADABLE ${problem}`),
+  ])
+  const text =
+    formatVerified(file, manifest, groups) +
+    formatShards(shards) +
+    formatTopics({ partitions, missing }) +
+    formatBlocks(blocks) +
+    textLines(lines) +
+    formatGaps(manifest)
+  await print(json, { file, manifest, groups, partitions, missing, shards, blocks, restored }, text)
+  process.exitCode = restored.some(({ problems }) => problems.length > 0) ? 1 : exitCodeOf(manifest)
 }
 
 /** Rejects with `not-found`, `corrupt` (with file and offset) or `incompatible-peer`. */

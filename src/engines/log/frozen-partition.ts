@@ -1,7 +1,8 @@
 import { thinnedBatch } from '../../models/log/batch.ts'
+import type { LogCommand } from '../../models/log/commands.ts'
 import { PartitionModel } from '../../models/log/partition-model.ts'
 import type { GroupFiles } from '../../replication/storage/group-files.ts'
-import { framesIn, makeFrame } from './frame.ts'
+import { type Frame, framesIn, makeFrame } from './frame.ts'
 import { Segments } from './segments.ts'
 
 const readBytes = 256 * 1024
@@ -23,11 +24,29 @@ export function freezePartition(
 ): FrozenPartition {
   const model = new PartitionModel()
   model.restore(live.snapshot())
-  return { model, frames: framesOf(model, segments), release }
+  return { model, frames: framesOf(model, model.highWatermark, segments), release }
 }
 
-async function* framesOf(model: PartitionModel, segments: Segments): AsyncIterable<Uint8Array> {
-  const { highWatermark } = model
+/** Applies further commands to the frozen model, and adds their frames. */
+export function withCommands(frozen: FrozenPartition, commands: readonly LogCommand[]): FrozenPartition {
+  const added: Frame[] = []
+  for (const command of commands) {
+    const reply = frozen.model.apply(command)
+    if (command.type === 'append' && reply.ok && reply.storedAtMs !== undefined)
+      added.push(makeFrame(reply.offset, reply.offset + command.count, reply.storedAtMs, command.batch))
+  }
+  async function* frames(): AsyncIterable<Uint8Array> {
+    yield* frozen.frames
+    for (const { head, batch, end } of added) if (end > frozen.model.start) yield Buffer.concat([head, batch])
+  }
+  return { ...frozen, frames: frames() }
+}
+
+async function* framesOf(
+  model: PartitionModel,
+  highWatermark: number,
+  segments: Segments,
+): AsyncIterable<Uint8Array> {
   for (let offset = model.start; offset < highWatermark; ) {
     const frames = (await segments.read(offset, readBytes)).filter(({ end }) => end <= highWatermark)
     if (frames.length > 0) yield Buffer.concat(frames.flatMap(({ head, batch }) => [head, batch]))

@@ -70,15 +70,20 @@ function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
 function backupFinding(members: readonly MemberAnswer[], nowMs: number): Finding[] {
   const known = leaderAmong(members) ?? members.find(({ status }) => status !== undefined)?.status
   if (known?.operations === undefined) return []
-  const { lastBackup } = known.operations
+  const { lastBackup, incompleteBackup } = known.operations
   const advice = 'take a backup every day, keep it on another machine, and verify it'
   const about = { command: 'althing backup FILE --all' }
+  if (incompleteBackup !== undefined && incompleteBackup.atMs >= (lastBackup?.atMs ?? 0)) {
+    const message = `the last backup is incomplete: it lacks ${incompleteBackup.lacks}`
+    return [warning('backup', message, 'start the nodes that hold these parts, and take another', about)]
+  }
   if (lastBackup === undefined) {
     const message = 'this store has no backup'
     return [isLocal(members) ? ok('backup', message) : warning('backup', message, advice, about)]
   }
   const ageMs = Math.max(0, nowMs - lastBackup.atMs)
-  const message = `the last backup is ${formatDurationMs(ageMs)} old (revision ${lastBackup.revision}, ${shownBytes(lastBackup.bytes)})`
+  const lacks = lastBackup.lacks === undefined ? '' : `; it lacks ${lastBackup.lacks}`
+  const message = `the last backup is ${formatDurationMs(ageMs)} old (revision ${lastBackup.revision}, ${shownBytes(lastBackup.bytes)})${lacks}`
   return [ageMs <= backupAgeMsMax ? ok('backup', message) : warning('backup', message, advice, about)]
 }
 

@@ -309,6 +309,7 @@ export function servedNode(node: ClusterNode, access?: HttpAccess): ServedNode {
       new Promise<RangeReply>((resolve, reject) => {
         const { principal } = access === undefined ? { principal: nodeRef } : currentCaller()
         const range = access === undefined ? request : access.authorizeOwnRead(principal, request)
+        node.assertServing()
         node.host.range(range, 'serializable', (error, reply) => {
           if (reply === undefined) reject(error)
           else resolve(reply)

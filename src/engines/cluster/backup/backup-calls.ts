@@ -10,12 +10,14 @@ import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { type FrozenKeys, isShardCopy } from '../shards/shard-copy.ts'
 import { blobKeys, type BlockRecord } from '../blobs/block-record.ts'
 import { blocksIn } from './backup-blocks.ts'
+import { groupsIn, partsElsewhere } from './backup-gaps.ts'
 import { keyBlocks, listShards, shardMapsIn } from './backup-shards.ts'
 import { backupState, hasPrefix } from './backup-state.ts'
 import { partitionsIn } from './backup-topics.ts'
 import { fieldsOf, optionalFlag, requiredWhole } from '../operating/call-fields.ts'
 import type { HeldBlocks } from './held-blocks.ts'
 import { recordBackup } from './last-backup.ts'
+import { salvagePartition, salvageShard, salvageStore } from './salvage.ts'
 
 /** A group whose store this node has a copy of. */
 export interface HostedGroup {
@@ -70,14 +72,15 @@ interface OpenBackup {
  * The calls with which a backup is read from a node:
  *
  *     backup.list                                       -> [{ group, name }] of which the node has a copy
- *     backup.begin  { group, withoutAccess, serializable } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, partitions, shards, blocks }
+ *     backup.list   { logs: [group] }                   -> [{ group, lastTerm, lastIndex }]: where these logs end
+ *     backup.begin  { group, withoutAccess, serializable } -> { id, clusterId, node, version, group, name, revision, compactRevision, index, keys, leases, partitions, shards, blocks, groups, elsewhere }
  *     backup.partition { group, withoutMessages, serializable } -> { id, clusterId, start, end }: as `begin`, for a partition of a topic
  *     backup.shard  { group }                           -> { id }: the keys of this node's copy of a shard, as they are
  *     backup.blocks { id }                              after the store of group 1 has been read: its blocks are read next, from offset 0
  *     backup.touch  { id }                              keeps it open
  *     backup.read   { id, offset }                      -> { data, frames, done }
  *     backup.end    { id }
- *     backup.record { revision, bytes }                 on the leader: a whole backup has been taken now
+ *     backup.record { revision, bytes, lacks, isIncomplete } on the leader: a backup has been taken now
  *
  * `begin` makes sure that the copy has all that was acknowledged before the call, and freezes it: in constant time, since the trees of the store are copied on
  * write. `read` writes out one chunk (256 KiB at most; 1 MiB of a block) a call, so the node serves on, and holds one chunk in memory, not the backup.
@@ -85,15 +88,26 @@ interface OpenBackup {
 export function registerBackupCalls(operators: OperatorCalls, options: BackupCallsOptions): void {
   const backups = new OpenBackups(options)
   operators.register({
-    'backup.list': async () => options.groups().map(({ group, name }) => ({ group, name })),
+    'backup.list': async (argument) => list(options, argument),
     'backup.begin': (argument) => backups.begin(argument),
     'backup.partition': (argument) => backups.beginPartition(argument),
-    'backup.shard': async (argument) => backups.beginShard(argument),
+    'backup.shard': (argument) => backups.beginShard(argument),
     'backup.blocks': async (argument) => backups.turnToBlocks(argument),
     'backup.touch': async (argument) => backups.touch(argument),
     'backup.read': async (argument) => backups.read(argument),
     'backup.end': async (argument) => backups.end(argument),
     'backup.record': (argument) => recordBackup(options, argument),
+  })
+}
+
+function list(options: BackupCallsOptions, argument: Plain): Plain {
+  const { logs } = fieldsOf(argument, ['logs'])
+  if (logs === undefined) return options.groups().map(({ group, name }) => ({ group, name }))
+  if (!Array.isArray(logs)) throw invalidArgument('logs', logs, 'a list of group numbers')
+  return logs.map(Number).map((group) => {
+    const log = options.copyOf(group)?.group
+    const lastIndex = log?.status().lastIndex ?? 0
+    return { group, lastIndex, lastTerm: log?.term?.(lastIndex) ?? 0 }
   })
 }
 
@@ -114,16 +128,17 @@ class OpenBackups {
     const found = this.#find(fields['group'] ?? 1)
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
     await this.#admit(found.host, fields)
-    const hasBlocks =
-      found.group === 1 && hasPrefix(found.host.model.freeze().keys.current, blobKeys.block(''))
-    const held = hasBlocks ? this.#options.blocks() : undefined
-    if (held === undefined) return this.#freeze(found, withoutAccess)
     const mayLack = optionalFlag(fields, 'serializable') === true
+    const salvaged = mayLack ? await salvageStore(this.#options.world, found.host) : undefined
+    const { current } = (salvaged ?? found.host.model.freeze()).keys
+    const held =
+      found.group === 1 && hasPrefix(current, blobKeys.block('')) ? this.#options.blocks() : undefined
+    if (held === undefined) return this.#freeze(found, salvaged, withoutAccess)
     try {
       // Without a quorum nothing can be held, and no node deletes anything.
       if (!mayLack) await held.hold()
       await this.#admit(found.host, fields)
-      return this.#freeze(found, withoutAccess, { held, mayLack })
+      return this.#freeze(found, salvaged, withoutAccess, { held, mayLack })
     } catch (error) {
       held.release()
       throw error
@@ -153,19 +168,19 @@ class OpenBackups {
     if (!(copy instanceof PartitionHost))
       throw refusal('not-found', `node ${nodeId} has no partition in group ${group}`)
     await this.#admit(copy, fields)
-    const frozen = copy.freeze()
+    const frozen = fields['serializable'] === true ? salvagePartition(copy) : copy.freeze()
     const { model } = frozen
     if (withoutMessages) model.apply({ type: 'trim', offset: model.highWatermark })
     const id = this.#add(partitionChunks(frozen), frozen.release)
     return { id, clusterId, start: model.start, end: model.highWatermark }
   }
 
-  beginShard(argument: Plain): Plain {
+  async beginShard(argument: Plain): Promise<Plain> {
     const group = requiredWhole(fieldsOf(argument, ['group']), 'group')
     const copy = this.#options.copyOf(group)
     if (!isShardCopy(copy))
       throw refusal('not-found', `node ${this.#options.nodeId} has no copy of shard ${group}`)
-    return { id: this.#add(shardChunks(copy.freeze())) }
+    return { id: this.#add(shardChunks(await salvageShard(this.#options.world, copy))) }
   }
 
   async read(argument: Plain): Promise<Plain> {
@@ -217,11 +232,14 @@ class OpenBackups {
 
   #freeze(
     { group, name, host }: HostedGroup,
+    salvaged: StoreState | undefined,
     withoutAccess: boolean,
     source?: Omit<FrozenBlocks, 'records'>,
   ): Plain {
     const { nodeId, clusterId, version } = this.#options
-    const state = backupState(host.model.freeze(), withoutAccess)
+    const state = backupState(salvaged ?? host.model.freeze(), withoutAccess)
+    // Without a quorum, this node's model of group 1 may be too old to compare with.
+    const own = group === 1 ? state : salvaged === undefined ? this.#find(1).host.model.freeze() : undefined
     const records = source === undefined ? [] : blocksIn(state)
     const id = this.#add(storeChunks(state), () => source?.held.release(), source && { ...source, records })
     const { revision, compactRevision, current } = state.keys
@@ -239,6 +257,8 @@ class OpenBackups {
       partitions,
       shards,
       blocks: records.length,
+      groups: groupsIn(state).map((each) => ({ ...each })),
+      elsewhere: own === undefined ? [] : partsElsewhere(state, own),
     }
   }
 

@@ -55,6 +55,16 @@ export interface BackupManifest {
   readonly withoutMessages?: boolean
   /** The cluster had blobs, and they were left out. */
   readonly withoutBlobs?: boolean
+  /** Absent: nothing. It is known only at the end, so the file has it in its last block. */
+  readonly lacks?: readonly BackupGap[]
+}
+
+/** A part of the cluster's data that a backup lacks. */
+export interface BackupGap {
+  /** Such as `group orders`. */
+  readonly part: string
+  /** `asked`: the caller left it out. `unreadable`: no replica answered. `elsewhere`: another server has it, such as Kafka or S3. */
+  readonly reason: 'asked' | 'unreadable' | 'elsewhere'
 }
 
 /** One group's part: its store at one moment. */
@@ -100,6 +110,8 @@ export interface BackupGroupEnd {
 }
 
 export interface BackupEnd {
+  /** Absent in backups of earlier releases. */
+  readonly lacks?: readonly BackupGap[] | undefined
   readonly groups: number
   readonly bytes: number
   /** Of everything before the block that holds this. */

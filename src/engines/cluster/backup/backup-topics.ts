@@ -16,3 +16,12 @@ export function partitionsIn({ keys: { current } }: StoreState): ListedPartition
     return groups.map((group, partition) => ({ topic: settings.name, partition, group }))
   })
 }
+
+/** Topics for which `state` has the offsets of consumers, and which the cluster's own group does not list. */
+export function topicsElsewhere(state: StoreState, own: StoreState): string[] {
+  const held = new Set(partitionsIn(own).map(({ topic }) => topic))
+  const consumed = keysWithPrefix(state.keys.current, '/althing/topics/').flatMap(
+    (key) => /^\/althing\/topics\/([^/]+)\/groups\/[^/]+\/offsets\//.exec(key)?.[1] ?? [],
+  )
+  return [...new Set(consumed)].filter((topic) => !held.has(topic))
+}

@@ -55,8 +55,9 @@ export class BackupWriter {
   }
 
   /** `padding`: see `TakeBackupOptions`. It is made of spaces after the JSON of the last block, so every release reads it. */
-  end(padding?: (bytes: number) => number): Uint8Array[] {
+  end(padding?: (bytes: number) => number, lacks?: BackupEnd['lacks']): Uint8Array[] {
     const end: BackupEnd = {
+      lacks,
       groups: this.#groups,
       bytes: this.#bytes,
       sha256: this.#digest.copy().digest('hex'),

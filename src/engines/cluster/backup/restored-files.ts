@@ -33,10 +33,15 @@ export function withoutIdleIdentity(state: StoreState): StoreState {
   return { ...state, keys: { ...state.keys, current: withoutPrefix(state.keys.current, fileIdentityKey) } }
 }
 
-/** `own`: the state of the new cluster's own group. Throws `conflict`. */
-export function assertBytesRestored(store: string, { identity, hasBytes }: FileMarks, own: StoreState): void {
-  if (identity === undefined || !hasBytes) return
-  if (hasPrefix(own.keys.current, blobKeys.object(fileBlobsPrefix(identity)))) return
+/** `own`: the state of the cluster's own group. */
+export function hasBytesElsewhere({ identity, hasBytes }: FileMarks, own: StoreState): boolean {
+  if (identity === undefined || !hasBytes) return false
+  return !hasPrefix(own.keys.current, blobKeys.object(fileBlobsPrefix(identity)))
+}
+
+/** Throws `conflict`. */
+export function assertBytesRestored(store: string, marks: FileMarks, own: StoreState): void {
+  if (!hasBytesElsewhere(marks, own)) return
   throw refusal(
     'conflict',
     `store ${store} has files whose bytes are not restored with it. If they lie elsewhere, such as on S3, the copy and its ` +

@@ -10,7 +10,7 @@ import { memberKeys } from '../membership/member-record.ts'
 import { originKey } from '../membership/origin.ts'
 import { shardsPrefix } from '../shards/shard-catalog.ts'
 import { keysWithPrefix, withoutHistory, withoutPrefix } from './backup-state.ts'
-import { lastBackupKey } from './last-backup.ts'
+import { incompleteBackupKey, lastBackupKey } from './last-backup.ts'
 
 /** Revisions that a restored store is ahead of its backup, unless asked otherwise. */
 export const bumpRevisionDefault = 1_000_000
@@ -67,6 +67,7 @@ export function restoredOwnState(
 ): StoreState {
   const current = withoutPrefix(state.keys.current, memberKeys.prefix)
   current.delete(lastBackupKey)
+  current.delete(incompleteBackupKey)
   replaceJson(current, memberKeys.counter, (next: number) => Math.max(next, ...members.map((id) => id + 1)))
   for (const key of keysWithPrefix(current, groupKeys.prefix)) {
     const copies = placement.get(descriptorAt(current, key).id)

@@ -1,10 +1,12 @@
 import { assert } from '../../../base/assert.ts'
-import { AlthingError, asAlthingError, refusal } from '../../../contracts/errors.ts'
+import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../../contracts/errors.ts'
 import type { Store } from '../../../contracts/store.ts'
+import { StoreModel } from '../../../models/store/store-model.ts'
 import { malformed } from '../protocol.ts'
 import type { CalledNode } from '../operating/operator-links.ts'
 import { BlocksTally, type SavedBlocks } from './backup-blocks.ts'
 import type { BackupGroup, BackupManifest, BackupPartition, BackupSection } from './backup-format.ts'
+import { gapsOf, groupsIn, type ListedGroup, withGaps } from './backup-gaps.ts'
 import { type ListedShards, type SavedShards, ShardsTally, storeBlocks } from './backup-shards.ts'
 import type { ListedPartition } from './backup-topics.ts'
 import { BackupWriter } from './backup-writer.ts'
@@ -13,6 +15,8 @@ import { answerFields } from './answer-fields.ts'
 export interface TakeBackupOptions {
   /** What to back up, and from which node each group is read; one or more. */
   readonly groups: readonly { readonly group: number | string; readonly node: CalledNode }[]
+  /** Also save every other group that group 1 lists, from {@link nodeOf}. One without a replica makes the backup incomplete. */
+  readonly all?: boolean
   /** Milliseconds since 1970, to be stated in the backup. */
   readonly takenAtMs: number
   /** Leave out users, roles and tokens, and the history of the store. */
@@ -85,40 +89,72 @@ async function* takeParts(
   open: OpenBlocks[],
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
   const writer = new BackupWriter()
-  const groups: BackupGroup[] = []
-  const listed: ListedPartition[] = []
-  const sharded: ListedShards[] = []
-  let manifest: BackupManifest | undefined
-  for (const { group, node } of options.groups) {
-    const begun = await begin(node, group, options)
-    const staysOpen = begun.blocks > 0 && options.withoutBlobs !== true
-    if (staysOpen) open.push({ node, id: begun.id, blocks: begun.blocks })
-    try {
-      if (manifest === undefined) {
-        manifest = {
-          ...begun.origin,
-          ...manifestOf(options),
-          ...(begun.blocks > 0 && !staysOpen && { withoutBlobs: true }),
-        }
-        yield writer.begin(manifest, staysOpen ? 'shards' : formatOf(begun))
-      }
-      if (manifest.clusterId !== begun.origin.clusterId)
-        throw new AlthingError('incompatible-peer', 'the groups are not of one cluster')
-      groups.push(begun.group)
-      listed.push(...begun.partitions)
-      sharded.push(...begun.shards)
-      yield* section(writer, begun.group, chunksOf(node, begun.id), options)
-    } finally {
-      if (!staysOpen) await end(node, begun.id)
-    }
+  const { all: wantsAll = false } = options
+  const stores: Begun[] = []
+  for (const { group, node } of options.groups)
+    stores.push(yield* takeStore({ writer, open, first: stores[0] }, node, group, options))
+  const [first] = stores
+  if (first === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
+  const named = stores.flatMap(({ groups = [] }) => groups)
+  for (const { group, isStore } of wantsAll ? named : []) {
+    if (!isStore || stores.some((each) => each.group.group === group)) continue
+    const node = options.nodeOf === undefined ? options.groups[0]?.node : await options.nodeOf(group)
+    if (node !== undefined) stores.push(yield* takeStore({ writer, open, first }, node, group, options))
   }
-  if (manifest === undefined) throw new AlthingError('invalid-argument', 'there is no group to back up')
   const shards: SavedShards[] = []
-  for (const each of sharded) shards.push(yield* takeShards(writer, each, options))
+  for (const each of stores.flatMap((store) => store.shards))
+    shards.push(yield* takeShards(writer, each, options))
+  const listed = stores.flatMap(({ partitions }) => partitions)
   const topics = listed.length === 0 ? {} : yield* takePartitions(writer, listed, options)
   const blocks = open[0] && { blocks: yield* takeBlocks(writer, open[0], options) }
-  yield writer.end(options.padding)
-  return { manifest, groups, ...topics, ...blocks, ...(shards.length > 0 && { shards }), bytes: writer.bytes }
+  const manifest = manifestOf(first, options)
+  const groups = stores.map(({ group }) => group)
+  const saved = { manifest, groups, ...topics, ...blocks, ...(shards.length > 0 && { shards }) }
+  const lacks = gapsOf(saved, {
+    groups: named,
+    wantsAll,
+    elsewhere: stores.flatMap((each) => each.elsewhere),
+  })
+  yield writer.end(options.padding, lacks)
+  return { ...saved, manifest: withGaps(manifest, lacks), bytes: writer.bytes }
+}
+
+async function* takeStore(
+  { writer, open, first }: { writer: BackupWriter; open: OpenBlocks[]; first: Begun | undefined },
+  node: CalledNode,
+  wanted: number | string,
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], Begun, undefined> {
+  const begun = await begin(node, wanted, options).catch((error: unknown) => {
+    const name = first?.groups?.find(({ group }) => group === wanted)?.name ?? wanted
+    throw isAlthingError(error, 'unavailable') ? unreadable(`group ${name}`, error) : error
+  })
+  const staysOpen = begun.blocks > 0 && options.withoutBlobs !== true
+  if (staysOpen) open.push({ node, id: begun.id, blocks: begun.blocks })
+  // A node that restarted without a quorum may not know the name.
+  const { name } = first?.groups?.find(({ group }) => group === begun.group.group) ?? begun.group
+  const group = { ...begun.group, name }
+  // A node of an earlier release lists no groups, so they are read from its store.
+  const snapshot: Uint8Array[] | undefined = begun.groups === undefined && group.group === 1 ? [] : undefined
+  async function* chunks(): ReturnType<typeof chunksOf> {
+    for await (const chunk of chunksOf(node, begun.id)) {
+      snapshot?.push(chunk[0])
+      yield chunk
+    }
+  }
+  try {
+    if (first === undefined)
+      yield writer.begin(manifestOf(begun, options), staysOpen ? 'shards' : formatOf(begun))
+    else if (first.origin.clusterId !== begun.origin.clusterId)
+      throw new AlthingError('incompatible-peer', 'the groups are not of one cluster')
+    yield* section(writer, group, chunks(), options)
+  } finally {
+    if (!staysOpen) await end(node, begun.id)
+  }
+  if (snapshot === undefined) return { ...begun, group }
+  const model = new StoreModel()
+  model.restore(snapshot)
+  return { ...begun, groups: groupsIn(model.freeze()) }
 }
 
 function formatOf({ shards, partitions }: Begun) {
@@ -216,15 +252,16 @@ async function* takePartitions(
   const partitions: BackupPartition[] = []
   const missing: ListedPartition[] = []
   for (const each of listed) {
+    const part = `partition ${each.partition} of topic ${each.topic}`
     const node = await nodeOf(each.group)
     if (node === undefined) {
-      if (!serializable) throw unreadable(each, refusal('unavailable', 'no member that answers has a copy'))
+      if (!serializable) throw unreadable(part, refusal('unavailable', 'no member that answers has a copy'))
       missing.push(each)
       continue
     }
     const answer = await node
       .operate('backup.partition', { group: each.group, withoutMessages, serializable })
-      .catch((error: unknown) => Promise.reject(unreadable(each, asAlthingError(error))))
+      .catch((error: unknown) => Promise.reject(unreadable(part, asAlthingError(error))))
     const whole = wholeIn(answerFields(answer))
     try {
       const partition = { ...each, start: whole('start'), end: whole('end') }
@@ -256,9 +293,9 @@ async function end(node: CalledNode, id: number): Promise<void> {
   await node.operate('backup.end', { id }).catch(() => {})
 }
 
-function unreadable({ topic, partition }: ListedPartition, cause: AlthingError): AlthingError {
+function unreadable(part: string, cause: AlthingError): AlthingError {
   const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
-  const problem = `partition ${partition} of topic ${topic} cannot be read: ${cause.message}. ${advice}`
+  const problem = `${part} cannot be read: ${cause.message}. ${advice}`
   return new AlthingError(cause.code, problem, { cause })
 }
 
@@ -276,6 +313,8 @@ interface Begun {
   readonly group: BackupGroup
   readonly partitions: readonly ListedPartition[]
   readonly shards: readonly ListedShards[]
+  readonly groups: readonly ListedGroup[] | undefined
+  readonly elsewhere: readonly string[]
   readonly blocks: number
 }
 
@@ -291,6 +330,8 @@ async function begin(
     // A node of an earlier release has none of these.
     partitions: (answer['partitions'] ?? []) as ListedPartition[],
     shards: (answer['shards'] ?? []) as ListedShards[],
+    groups: answer['groups'] as ListedGroup[] | undefined,
+    elsewhere: (answer['elsewhere'] ?? []) as string[],
     blocks: Number(answer['blocks'] ?? 0),
     origin: {
       clusterId: String(answer['clusterId']),
@@ -309,13 +350,15 @@ async function begin(
   }
 }
 
-function manifestOf(options: TakeBackupOptions) {
+function manifestOf({ origin, blocks }: Begun, options: TakeBackupOptions): BackupManifest {
   const { takenAtMs, withoutAccess = false, serializable = false, withoutMessages = false } = options
   return {
+    ...origin,
     takenAtMs: Math.round(takenAtMs),
     withoutAccess,
     serializable,
     ...(withoutMessages && { withoutMessages }),
+    ...(blocks > 0 && options.withoutBlobs === true && { withoutBlobs: true }),
   }
 }
 

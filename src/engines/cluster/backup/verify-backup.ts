@@ -9,11 +9,13 @@ import { blocksIn, BlocksTally } from './backup-blocks.ts'
 import type {
   BackupBlocks,
   BackupEnd,
+  BackupGap,
   BackupGroup,
   BackupManifest,
   BackupPartition,
   BackupShards,
 } from './backup-format.ts'
+import { gapsOf, groupsIn, partsElsewhere, withGaps } from './backup-gaps.ts'
 import { readBackup } from './backup-reader.ts'
 import { type SavedShards, shardMapsIn, ShardsTally } from './backup-shards.ts'
 import { type ListedPartition, partitionsIn } from './backup-topics.ts'
@@ -79,7 +81,20 @@ export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: stri
   if (own !== undefined) readOf(name, own, () => assertSaved(own.state, shards))
   if (blocks !== undefined) assertListed(name, own, blocks)
   const missing = listed.filter(({ group }) => !saved.has(group))
-  return { manifest, groups, partitions, missing, shards, shardFiles, blocks, end }
+  const backup = { manifest, groups, partitions, missing, shards, shardFiles, blocks, end }
+  return {
+    ...backup,
+    manifest: readOf(name, { group: 1 }, () => withGaps(backup.manifest, gapsIn(backup, own?.state))),
+  }
+}
+
+/** Earlier releases state no gaps. Their backups were taken with `--all` if they have several groups. */
+function gapsIn(backup: VerifiedBackup, own: StoreState | undefined): readonly BackupGap[] {
+  const { groups, blocks, end } = backup
+  if (end.lacks !== undefined) return end.lacks.map(({ part, reason }) => ({ part, reason }))
+  const elsewhere = own === undefined ? [] : groups.flatMap(({ state }) => partsElsewhere(state, own))
+  const expected = { groups: own === undefined ? [] : groupsIn(own), wantsAll: groups.length > 1, elsewhere }
+  return gapsOf({ ...backup, blocks: blocks?.saved }, expected)
 }
 
 function assertSaved(own: StoreState, shards: readonly SavedShards[]): void {

@@ -1,4 +1,4 @@
-import type { LastBackup } from '../backup/last-backup.ts'
+import type { IncompleteBackup, LastBackup } from '../backup/last-backup.ts'
 import type { BlockHealth } from '../blobs/block-keeper.ts'
 import type { Hindrance } from './drain.ts'
 import type { LeadershipStatus } from './leadership-log.ts'
@@ -50,6 +50,8 @@ export interface OperationsStatus {
   }
   /** Of the cluster's own store; absent: none was ever taken. */
   readonly lastBackup?: LastBackup
+  /** A newer backup that lacks a part which it was meant to hold. */
+  readonly incompleteBackup?: IncompleteBackup
   /** The comparisons of copies that this node has made. */
   readonly replicaChecks: readonly ReplicaCheckStatus[]
 }

@@ -7,7 +7,7 @@ import type { GroupCopy } from '../../core/group-copy.ts'
 import type { StoreHost } from '../../core/store-host.ts'
 import { type HostedGroup, registerBackupCalls } from '../backup/backup-calls.ts'
 import type { HeldBlocks } from '../backup/held-blocks.ts'
-import { readLastBackup } from '../backup/last-backup.ts'
+import { readIncompleteBackup, readLastBackup } from '../backup/last-backup.ts'
 import type { CrowdedStore, OperationsStatus } from './operations-status.ts'
 import type { Hindrance } from './drain.ts'
 import { LeadershipLog } from './leadership-log.ts'
@@ -127,6 +127,7 @@ export class Operations {
       access: { isEnabled: access()?.control.isEnabled ?? false, auditProblem },
       watchers: watchersOf(hosts.map(({ host }) => host)),
       lastBackup,
+      incompleteBackup: own && readIncompleteBackup(own),
       replicaChecks: this.#checker?.results ?? [],
     }
   }

@@ -1,4 +1,5 @@
 import { errorText } from '../../../base/error-text.ts'
+import { reportBackup } from '../../../engines/cluster/backup/report-backup.ts'
 import { type TakenBackup, takeBackup } from '../../../engines/cluster/backup/take-backup.ts'
 import type { GroupStatus } from '../../../engines/cluster/node-status.ts'
 import type { CalledNode } from '../../../engines/cluster/operating/operator-links.ts'
@@ -84,11 +85,9 @@ function copiesOf({ node }: Doorway): (group: number) => Promise<CalledNode | un
 }
 
 /** So that the age of the last backup can be watched. The backup is good without it. */
-async function record({ node, world }: Doorway, { groups, bytes }: TakenBackup): Promise<void> {
+async function record({ node, world }: Doorway, taken: TakenBackup): Promise<void> {
   try {
-    await node
-      .callsOf(node.host.group.leader)
-      .operate('backup.record', { revision: groups[0]?.revision, bytes })
+    await reportBackup(node.callsOf(node.host.group.leader), taken)
   } catch (error) {
     world.logger.log('warn', 'the cluster could not record a backup', { reason: errorText(error) })
   }

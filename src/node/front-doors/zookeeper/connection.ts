@@ -120,6 +120,7 @@ export class Connection implements Line {
   async #sessionFor(request: ConnectRequest, isStranger: boolean): Promise<Session | undefined> {
     const { sessions, strangers, isReadOnly, doorway } = this.#parts
     if (isReadOnly) {
+      doorway.node.assertServing()
       if (request.readOnly === true) return sessions.readOnly(request)
       throw refusal('unavailable', 'this node has no quorum')
     }

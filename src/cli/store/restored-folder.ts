@@ -1,0 +1,32 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { BackupPart } from '../../engines/cluster/backup/backup-reader.ts'
+import { type RestorePlan, restoreNode } from '../../engines/cluster/backup/restore-backup.ts'
+import { restoreBlocks } from '../../engines/cluster/backup/restore-blocks.ts'
+import { PieceFiles } from '../../engines/cluster/blobs/piece-files.ts'
+import { storeDirectory } from '../../node/data-folder.ts'
+import { quietWorld } from '../../node/open-engine.ts'
+import { openNodeStorage } from '../../replication/storage/node-storage.ts'
+
+/** The store gets its name when it is whole, so no node ever starts from half a backup. */
+export async function makeFolder(
+  folder: string,
+  identity: { readonly clusterId: string; readonly nodeId: number },
+  plan: RestorePlan,
+  readAgain: () => AsyncIterable<BackupPart>,
+): Promise<void> {
+  const world = quietWorld(folder)
+  const partial = `${storeDirectory}.partial`
+  await rm(join(folder, partial), { recursive: true, force: true })
+  const storage = await openNodeStorage(world, partial, { identity })
+  const files = new PieceFiles(world, partial)
+  try {
+    await restoreBlocks(files, identity.nodeId, plan.blocks, readAgain)
+    await restoreNode(storage, identity.nodeId, plan, readAgain)
+  } finally {
+    await files.close()
+    await storage.close()
+  }
+  await world.disk.rename(partial, storeDirectory)
+  await world.disk.syncDirectory('')
+}

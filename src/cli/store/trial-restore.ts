@@ -1,0 +1,88 @@
+import { refusal } from '../../contracts/errors.ts'
+import type { Store } from '../../contracts/store.ts'
+import type { Connection, World } from '../../contracts/world.ts'
+import type { BackupPart } from '../../engines/cluster/backup/backup-reader.ts'
+import { backupState } from '../../engines/cluster/backup/backup-state.ts'
+import { planRestore, type RestoredGroup } from '../../engines/cluster/backup/restore-backup.ts'
+import { type FileMarks, hasBytesElsewhere, marksIn } from '../../engines/cluster/backup/restored-files.ts'
+import type { VerifiedBackup } from '../../engines/cluster/backup/verify-backup.ts'
+import { openClusterNode } from '../../engines/cluster/cluster-node.ts'
+import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import { readBack } from '../../inventory/read-back.ts'
+import { storeDirectory } from '../../node/data-folder.ts'
+import { quietWorld } from '../../node/open-engine.ts'
+import { openShardedStore } from '../../shards/open-sharded-store.ts'
+import { InProcessLine } from '../../world/in-process-connection.ts'
+import { makeFolder } from './restored-folder.ts'
+
+export interface ReadStore extends Pick<Awaited<ReturnType<typeof readBack>>, 'holdings' | 'problems'> {
+  readonly store: string
+}
+
+const address = 'trial.invalid:7400'
+const cluster = { clusterId: 'trial', members: [{ id: 1, address }] }
+const client = { endpoints: [address], timeoutMs: 60_000 }
+
+/** Restores a backup into `folder`, starts a node on it, and reads the data of every block in every store. */
+export async function trialRestore(
+  backup: VerifiedBackup,
+  folder: string,
+  readAgain: () => AsyncIterable<BackupPart>,
+): Promise<ReadStore[]> {
+  // Without users, the node asks for no login.
+  const groups = backup.groups.map((each) => ({ ...each, state: backupState(each.state, true) }))
+  const plan = planRestore({ ...backup, groups }, { members: cluster.members, blobsElsewhere: true })
+  await makeFolder(folder, { clusterId: cluster.clusterId, nodeId: 1 }, plan, readAgain)
+  const world = isolatedWorld(folder)
+  const own = plan.groups[0] as RestoredGroup
+  const read: ReadStore[] = []
+  const readStore = async (name: string, store: Store, files: FileMarks = { hasBytes: false }) => {
+    // All stores share the cluster's topics and blobs. The manifest already names the bytes that are lacking.
+    const isFirst = read.length === 0
+    const lacksBytes = (backup.blocks?.saved.lacking ?? 0) > 0 || hasBytesElsewhere(files, own.state)
+    const without: ('topics' | 'blobs')[] = isFirst ? [] : ['topics']
+    if (lacksBytes || (!isFirst && !files.hasBytes)) without.push('blobs')
+    const { holdings, problems } = await readBack(store, world, { without }).finally(() => store.close())
+    read.push({ store: name, holdings, problems })
+  }
+  const node = await openClusterNode({ ...cluster, world, id: 1, directory: storeDirectory })
+  try {
+    for (const { id, name, state } of plan.groups)
+      await readStore(
+        name,
+        openClusterStore(world, { ...client, group: id === 1 ? undefined : name }),
+        marksIn(state),
+      )
+    for (const { store: name } of backup.shards) {
+      const store = await openShardedStore(world, { ...client, shards: { name }, mustExist: true })
+      await readStore(name, store, backup.shardFiles.get(name))
+    }
+  } finally {
+    await node.close()
+  }
+  return read
+}
+
+/** Opens no port and reaches no other machine: every connection leads to the one listener. */
+function isolatedWorld(folder: string): World {
+  const line = new InProcessLine(address)
+  let listener: ((connection: Connection) => void) | undefined
+  return {
+    ...quietWorld(folder),
+    network: {
+      async listen(_, accept) {
+        listener = accept
+        return { address, close: async () => void (listener = undefined) }
+      },
+      async connect() {
+        if (listener === undefined) throw refusal('unavailable', 'the restored node has stopped')
+        return line.connect(listener)
+      },
+    },
+    threads: {
+      start() {
+        throw refusal('unavailable', 'a trial restore starts no thread, which would have the real network')
+      },
+    },
+  }
+}

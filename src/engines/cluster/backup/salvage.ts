@@ -1,0 +1,65 @@
+// A node applies nothing after a restart until it hears of a quorum, so its model is as old as its snapshot. A backup without a quorum
+// therefore replays the rest of the log on a scratch model. That may include the last writes that were never acknowledged.
+import { isAlthingError } from '../../../contracts/errors.ts'
+import type { World } from '../../../contracts/world.ts'
+import { decodeLogCommand } from '../../../models/log/commands.ts'
+import { decodeShardRequest, type ShardCommand } from '../../../models/shard/shard-requests.ts'
+import { restoreShard, shardPackr, shardSnapshot } from '../../../models/shard/shard-snapshot.ts'
+import { decodeCommand } from '../../../models/store/codec.ts'
+import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
+import { StoreModel } from '../../../models/store/store-model.ts'
+import { runInSlices } from '../../../replication/in-slices.ts'
+import type { GroupCopy } from '../../core/group-copy.ts'
+import type { StoreHost } from '../../core/store-host.ts'
+import { type FrozenPartition, withCommands } from '../../log/frozen-partition.ts'
+import type { PartitionHost } from '../../log/partition-host.ts'
+import { OrderedHost } from '../shards/ordered-host.ts'
+import { allKeys } from '../shards/shard-changes.ts'
+import type { FrozenKeys, ShardCopy } from '../shards/shard-copy.ts'
+
+const always = (): boolean => true
+
+export async function salvageStore(world: World, host: StoreHost): Promise<StoreState> {
+  const state = host.model.freeze()
+  const rest = commandsOf(host)
+  if (rest.length === 0) return state
+  const model = new StoreModel()
+  function* replay(): Generator<void> {
+    yield* model.restoring(writeSnapshot(state))
+    for (const data of rest) {
+      try {
+        model.apply(decodeCommand(data))
+      } catch (error) {
+        // A lying member may have ordered bytes that are no command. Replicas skip them too.
+        if (!isAlthingError(error) || error.code === 'internal') throw error
+      }
+      yield
+    }
+  }
+  await runInSlices(world, replay(), always)
+  return model.freeze()
+}
+
+export async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
+  const rest = commandsOf(copy)
+  if (rest.length === 0 || !(copy instanceof OrderedHost)) return copy.freeze()
+  let { model } = copy
+  function* replay(): Generator<void> {
+    model = yield* restoreShard(shardSnapshot(model))
+    for (const data of rest) {
+      model.apply(decodeShardRequest(shardPackr.unpack(data)) as ShardCommand)
+      yield
+    }
+  }
+  await runInSlices(world, replay(), always)
+  return { revision: model.clock, kvs: model.keys.keysIn(allKeys) }
+}
+
+export function salvagePartition(copy: PartitionHost): FrozenPartition {
+  const rest = commandsOf(copy).map((data) => decodeLogCommand(data))
+  return withCommands(copy.freeze(), rest)
+}
+
+function commandsOf({ group }: GroupCopy): Uint8Array[] {
+  return (group.unapplied?.() ?? []).filter(({ kind }) => kind === 'command').map(({ data }) => data)
+}
