@@ -8,9 +8,9 @@ import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */
 const keptName = /^althing-\d{8}T\d{6}\.\d{3}Z(\.incomplete)?\.bak(\.partial)?$/
-const incompleteEnding = '.incomplete.bak'
 
 interface Contents {
+  readonly isIncomplete: boolean
   /** Of the cluster's own group. */
   readonly revision: number
   readonly groups: readonly string[]
@@ -26,7 +26,7 @@ export function keptFileIn(folder: string, wallMs: number): string {
 /** Resolves with the file's name, which warns an operator who looks for the newest backup. */
 export async function nameIfIncomplete(file: string, manifest: BackupManifest): Promise<string> {
   if (!isIncomplete(manifest)) return file
-  const marked = file.replace(/\.bak$/, incompleteEnding)
+  const marked = file.replace(/\.bak$/, '.incomplete.bak')
   await rename(file, marked)
   return marked
 }
@@ -44,7 +44,9 @@ export async function keepNewest(file: string, count: number): Promise<readonly 
   const kept = [newest]
   const deleted: string[] = []
   const folder = dirname(file)
-  for (const name of surplusOf(await readdir(folder), basename(file), count).toReversed()) {
+  // A timer retries an incomplete backup, which must not push the others out.
+  const limit = newest.isIncomplete ? Number.POSITIVE_INFINITY : count
+  for (const name of surplusOf(await readdir(folder), basename(file), limit).toReversed()) {
     const each = join(folder, name)
     try {
       const old = name.endsWith('.partial') ? undefined : await contentsOf(each)
@@ -62,17 +64,18 @@ export async function keepNewest(file: string, count: number): Promise<readonly 
   return deleted
 }
 
-/** The new one always stays, even if the clock was set back. Incomplete ones do not count, so a timer's retries push nothing out. */
+/** The new one always stays, even if the clock was set back. Incomplete ones do not count. */
 export function surplusOf(names: readonly string[], newName: string, count: number): readonly string[] {
   const others = names.filter((name) => keptName.test(name) && name !== newName).sort()
   const whole = others.filter((name) => name.endsWith('Z.bak'))
-  const excess = newName.endsWith(incompleteEnding) ? 0 : whole.length - (count - 1)
+  const excess = whole.length - (count - 1)
   return others.filter((name) => (whole.includes(name) ? whole.indexOf(name) < excess : name < newName))
 }
 
 async function contentsOf(file: string): Promise<Contents> {
   const { manifest, groups } = await readBackupFile(file)
   return {
+    isIncomplete: isIncomplete(manifest),
     revision: groups.find(({ group }) => group === 1)?.revision ?? 0,
     groups: groups.map(({ name }) => `group ${name}`),
     lacks: (manifest.lacks ?? []).filter(({ reason }) => reason !== 'elsewhere').map(({ part }) => part),

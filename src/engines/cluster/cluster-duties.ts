@@ -9,6 +9,7 @@ import type { SyncSet } from '../../protocols/machine.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../../replication/group-id.ts'
 import type { ReplicatedGroup } from '../../replication/replicated-group.ts'
+import type { NodeStorage } from '../../replication/storage/node-storage.ts'
 import type { PeerTransport } from '../../replication/transport/peer-transport.ts'
 import type { StoreHost } from '../core/store-host.ts'
 import { BlockDuties, type BlockDutiesOptions } from './blobs/block-duties.ts'
@@ -45,13 +46,13 @@ import { ShardDuties } from './shards/shard-duties.ts'
 import { SystemStore } from './system-store.ts'
 import { type GroupsView, TroubledGroups } from './operating/troubled-groups.ts'
 
-export interface ClusterDutiesOptions
-  extends Pick<BlockDutiesOptions, 'directory' | 'storage' | 'spaceLowBytes'> {
+export interface ClusterDutiesOptions extends Pick<BlockDutiesOptions, 'directory' | 'spaceLowBytes'> {
   readonly world: World
   readonly self: NodeId
   readonly clusterId: string
   readonly protocol: ClusterProtocol
   readonly address: string
+  readonly storage: NodeStorage
   readonly storageId: string
   readonly location: NodeLocation
   readonly electionTimeoutMs: number

@@ -149,7 +149,7 @@ test('a member that joins a restored cluster does not lead a node with other sta
     const { nodes } = restore(old, [late, late, early])
     await sleep(world, 5_000)
     const client = await NodeClient.open(world, 'new1:7400')
-    const { token } = (await client.operate('member.add', { force: true })) as { token: string }
+    const { token } = (await client.operate('member.add')) as { token: string }
     const { id, members, secret } = decodeJoinToken(token)
     const place = { id, members: [...members, { id, address: 'new4:7400' }], join: { secret } }
     old.simulation.process('new4', async (own) => {
@@ -184,7 +184,7 @@ test.each(consensusProtocols)(
       await old.operate(world, 'group.create', { name: 'orders', replicas: size, protocol: 'chain' })
       for (const store of await storesAt('node1:7400')) await put(store, 'key', 'paid')
       const log = await old.store(world).openLog()
-      await log.createTopic({ name: at.topic, partitions: 1, replicas: size })
+      await log.create({ name: at.topic, partitions: 1, replicas: size })
       await log.append(at, { records: [{ value: Buffer.from('paid') }] })
       await sleep(world, 500)
       for (const { id } of old.running) old.processOf(id).crash()
