@@ -7,16 +7,24 @@ import { SharedSlots } from '../protocols/lease/shared-slots.ts'
 
 const aliveIntervalMs = 250
 
+/** The renewal thread of an engine, which only says how to connect. The module at `moduleUrl` must export `renewLeases`: the thread loads it by that name. */
+export function renewalThread(
+  moduleUrl: string,
+  connect: (world: World, engine: never) => LeaseStore | Promise<LeaseStore>,
+) {
+  const run: RenewalSource['entry']['run'] = (world, channel, data) => {
+    const start = (store: LeaseStore): void => runRenewals(world, channel, data, store)
+    const store = connect(world, data.engine as never)
+    return store instanceof Promise ? store.then(start) : start(store)
+  }
+  return { renewLeases: run, renewalEntry: { moduleUrl, exportName: 'renewLeases', run } }
+}
+
 /**
  * What the thread of any engine does: it renews leases with connections of its own, whatever the application's loop does, and says through the shared memory that
  * its own loop runs, so that the application can tell a blocked loop from a stopped process.
  */
-export function runRenewals(
-  world: World,
-  channel: Channel,
-  data: RenewalThreadData,
-  store: LeaseStore,
-): void {
+function runRenewals(world: World, channel: Channel, data: RenewalThreadData, store: LeaseStore): void {
   const slots = new SharedSlots(data.shared)
   const runner = new RenewalRunner({
     store,

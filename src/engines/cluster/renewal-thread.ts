@@ -1,8 +1,7 @@
-import type { RenewalThreadData } from '../../contracts/store.ts'
-import type { Channel, ThreadEntry, World } from '../../contracts/world.ts'
+import type { World } from '../../contracts/world.ts'
 import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
 import { defaultTimeoutMs } from '../core/deadline.ts'
-import { runRenewals } from '../renewal.ts'
+import { renewalThread } from '../renewal.ts'
 import { callCluster } from './client/call.ts'
 import { EndpointPool } from './client/endpoint-pool.ts'
 import { decodeRenewals, type Hello, methods } from './protocol.ts'
@@ -12,11 +11,6 @@ export interface RenewalEngine {
   readonly endpoints: readonly string[]
   readonly clusterId?: string
   readonly greeting?: Pick<Hello, 'group' | 'credentials' | 'region'>
-}
-
-/** With connections of its own; see {@link runRenewals}. */
-export function renewLeases(world: World, channel: Channel, data: RenewalThreadData): void {
-  runRenewals(world, channel, data, connectLeaseStore(world, data.engine as RenewalEngine))
 }
 
 /** Renewals only: they need no session, and may be repeated at another node. */
@@ -47,8 +41,4 @@ export function connectLeaseStore(
   }
 }
 
-export const renewalEntry: ThreadEntry<RenewalThreadData> = {
-  moduleUrl: import.meta.url,
-  exportName: 'renewLeases',
-  run: renewLeases,
-}
+export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)

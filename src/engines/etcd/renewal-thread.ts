@@ -1,7 +1,6 @@
-import type { CallOptions, LeaseId, RenewalThreadData } from '../../contracts/store.ts'
-import type { Channel, ThreadEntry, World } from '../../contracts/world.ts'
+import type { World } from '../../contracts/world.ts'
 import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
-import { runRenewals } from '../renewal.ts'
+import { renewalThread } from '../renewal.ts'
 import type { EtcdUser } from './authentication.ts'
 import { EtcdCalls } from './calls.ts'
 import { Endpoints, type EtcdTls } from './endpoints.ts'
@@ -15,30 +14,13 @@ export interface EtcdRenewalEngine {
   readonly user?: EtcdUser
 }
 
-export function renewEtcdLeases(world: World, channel: Channel, data: RenewalThreadData): void {
-  runRenewals(world, channel, data, connectLeaseStore(world, data.engine as EtcdRenewalEngine))
-}
-
-/** Connects when the first lease is to be renewed. */
-function connectLeaseStore(world: World, engine: EtcdRenewalEngine): LeaseStore {
-  let leases: Promise<EtcdLeases> | undefined
-  const connected = (): Promise<EtcdLeases> => {
-    leases ??= loadGrpc().then((grpc) => {
-      const endpoints = new Endpoints(world, grpc, engine.endpoints, engine.tls)
-      return new EtcdLeases(world, new EtcdCalls(world, endpoints, { user: engine.user }))
-    })
-    return leases
-  }
+async function connectLeaseStore(world: World, engine: EtcdRenewalEngine): Promise<LeaseStore> {
+  const endpoints = new Endpoints(world, await loadGrpc(), engine.endpoints, engine.tls)
+  const leases = new EtcdLeases(world, new EtcdCalls(world, endpoints, { user: engine.user }))
   return {
-    keepLeaseAlive: async (lease: LeaseId, options: CallOptions) =>
-      (await connected()).keepAlive(lease, options),
-    keepLeasesAlive: async (many: readonly LeaseId[], options: CallOptions) =>
-      (await connected()).keepManyAlive(many, options),
+    keepLeaseAlive: (lease, options) => leases.keepAlive(lease, options),
+    keepLeasesAlive: (many, options) => leases.keepManyAlive(many, options),
   }
 }
 
-export const renewalEntry: ThreadEntry<RenewalThreadData> = {
-  moduleUrl: import.meta.url,
-  exportName: 'renewEtcdLeases',
-  run: renewEtcdLeases,
-}
+export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)

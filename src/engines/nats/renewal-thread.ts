@@ -1,6 +1,6 @@
-import type { RenewalThreadData } from '../../contracts/store.ts'
-import type { Channel, ThreadEntry, World } from '../../contracts/world.ts'
-import { runRenewals } from '../renewal.ts'
+import type { World } from '../../contracts/world.ts'
+import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
+import { renewalThread } from '../renewal.ts'
 import { checkNatsOptions, type NatsStoreOptions } from './nats-options.ts'
 import { openNatsLog } from './open-nats-log.ts'
 import { NatsStore } from './nats-store.ts'
@@ -14,8 +14,7 @@ export interface NatsRenewalEngine {
  * The thread renews with a connection and a copy of its own: whether a lease is there still, only a copy can tell. So a process that keeps leases holds the store twice. The copy is read when the
  * thread starts, and again when that has failed and a lease is to be renewed.
  */
-export function renewLeases(world: World, channel: Channel, data: RenewalThreadData): void {
-  const { options } = data.engine as NatsRenewalEngine
+function connectLeaseStore(world: World, { options }: NatsRenewalEngine): LeaseStore {
   let store: Promise<NatsStore> | undefined
   const opened = (): Promise<NatsStore> => {
     store ??= openCopy(world, options).catch((error: unknown) => {
@@ -26,10 +25,10 @@ export function renewLeases(world: World, channel: Channel, data: RenewalThreadD
   }
   // Who renews is told of a failure; here it is only tried early.
   opened().catch(() => undefined)
-  runRenewals(world, channel, data, {
+  return {
     keepLeaseAlive: async (lease, call) => (await opened()).keepLeaseAlive(lease, call),
     keepLeasesAlive: async (leases, call) => (await opened()).keepLeasesAlive(leases, call),
-  })
+  }
 }
 
 async function openCopy(world: World, options: NatsStoreOptions): Promise<NatsStore> {
@@ -38,8 +37,4 @@ async function openCopy(world: World, options: NatsStoreOptions): Promise<NatsSt
   return await NatsStore.open(world, log, { ...options, keepRevisions: 0, keepMs: 0, capabilities })
 }
 
-export const renewalEntry: ThreadEntry<RenewalThreadData> = {
-  moduleUrl: import.meta.url,
-  exportName: 'renewLeases',
-  run: renewLeases,
-}
+export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)

@@ -1,8 +1,7 @@
-import type { RenewalThreadData } from '../../contracts/store.ts'
-import type { Channel, ThreadEntry, World } from '../../contracts/world.ts'
+import type { World } from '../../contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
 import { LeaseCalls } from '../polling/lease-calls.ts'
-import { runRenewals } from '../renewal.ts'
+import { renewalThread } from '../renewal.ts'
 import { factoryOfOptions, type RedisOptions } from './library.ts'
 import { placeOf } from './place.ts'
 import { RedisCommands } from './redis-commands.ts'
@@ -17,9 +16,8 @@ export interface RenewalEngine {
   readonly mayBeginAnew: boolean
 }
 
-/** The thread that renews leases with a connection of its own. */
-export async function renewLeases(world: World, channel: Channel, data: RenewalThreadData): Promise<void> {
-  const { config, name, timeoutMs, ...rest } = data.engine as RenewalEngine
+async function connectLeaseStore(world: World, engine: RenewalEngine): Promise<LeaseCalls> {
+  const { config, name, timeoutMs, ...rest } = engine
   const silentMsMax = timeoutMs / 2
   const factory = await factoryOfOptions(config, silentMsMax)
   const place = placeOf(name)
@@ -28,11 +26,7 @@ export async function renewLeases(world: World, channel: Channel, data: RenewalT
     new RedisConnection({ world, factory, place, silentMsMax, ...rest }),
     timeoutMs,
   )
-  runRenewals(world, channel, data, new LeaseCalls(calls, new RedisCommands({ calls, place })))
+  return new LeaseCalls(calls, new RedisCommands({ calls, place }))
 }
 
-export const renewalEntry: ThreadEntry<RenewalThreadData> = {
-  moduleUrl: import.meta.url,
-  exportName: 'renewLeases',
-  run: renewLeases,
-}
+export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, connectLeaseStore)

@@ -1,5 +1,6 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { Random } from '../../contracts/world.ts'
+import { LeaderMachine } from '../leader-machine.ts'
 import type {
   GroupMachine,
   GroupView,
@@ -12,14 +13,7 @@ import { acceptEntries, refuseStaleEntries } from '../raft/append.ts'
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads, refuseReadIndex } from '../raft/read-index.ts'
 import { acceptChunk, completeInstall, refuseStaleChunk } from '../raft/snapshot.ts'
-import type {
-  Configuration,
-  Message,
-  NodeId,
-  RaftStatus,
-  RestoredState,
-  SnapshotMeta,
-} from '../raft/types.ts'
+import type { Configuration, Message, NodeId, RaftStatus, RestoredState } from '../raft/types.ts'
 import type { Feed } from './feed.ts'
 import { Reign } from './reign.ts'
 import type { Relay, Style } from './style.ts'
@@ -38,12 +32,12 @@ import { SyncCore } from './sync-core.ts'
  * Why nothing acknowledged is lost: each member of the set holds all that is committed, and only a member may lead. Why an old leader does no harm: the next one
  * was in its set, and answers it no more.
  */
-export class SyncMachine implements GroupMachine {
+export class SyncMachine extends LeaderMachine implements GroupMachine {
   readonly #style: Style
-  readonly #core: SyncCore
+  protected readonly core: SyncCore
   readonly #relay: Relay | undefined
   readonly #succession: Succession
-  readonly #forwardedReads: ForwardedReads
+  protected readonly forwardedReads: ForwardedReads
   /** Copies that are thought to have stopped, until they are heard again. */
   readonly #gone = new Set<NodeId>()
   #view: GroupView | undefined
@@ -51,40 +45,41 @@ export class SyncMachine implements GroupMachine {
   #reign: Reign | undefined
 
   constructor(style: Style, options: MachineOptions, restored: RestoredState, random: Random, nowMs: number) {
+    super()
     this.#style = style
-    this.#core = new SyncCore(completeOptions(options), restored, random, nowMs)
-    this.#relay = style.makeRelay?.(this.#core)
-    this.#core.isRelayed = this.#relay !== undefined
-    this.#succession = new Succession(this.#core, this.#gone)
-    this.#forwardedReads = new ForwardedReads(this.#core, random)
+    this.core = new SyncCore(completeOptions(options), restored, random, nowMs)
+    this.#relay = style.makeRelay?.(this.core)
+    this.core.isRelayed = this.#relay !== undefined
+    this.#succession = new Succession(this.core, this.#gone)
+    this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
   step(event: MachineEvent, nowMs: number): readonly MachineEffect[] {
-    this.#core.beginStep(nowMs)
+    this.core.beginStep(nowMs)
     this.#handle(event)
-    if (this.#reign?.isOver === true) this.#enter(this.#core.term)
+    if (this.#reign?.isOver === true) this.#enter(this.core.term)
     this.#relay?.passOn()
-    this.#forwardedReads.check()
-    return this.#core.takeEffects()
+    this.forwardedReads.check()
+    return this.core.takeEffects()
   }
 
   get nextDeadlineMs(): number {
     if (this.#reign !== undefined) return this.#reign.nextDeadlineMs
-    const { leader, heardMs, options } = this.#core
+    const { leader, heardMs, options } = this.core
     const never = Number.POSITIVE_INFINITY
     const silenceMs = leader === 0 ? never : heardMs + options.electionTimeoutMs
     const claimMs = this.#view === undefined ? never : this.#succession.dueMs(this.#view)
-    return Math.min(silenceMs, claimMs, this.#forwardedReads.deadlineMs)
+    return Math.min(silenceMs, claimMs, this.forwardedReads.deadlineMs)
   }
 
   /** The copies in sync, in their order, stand as voters, the other members as learners. */
-  get configuration(): Configuration {
+  override get configuration(): Configuration {
     return this.#configuration
   }
 
   status(): RaftStatus {
     return {
-      ...this.#core.status(),
+      ...this.core.status(),
       configuration: this.#configuration,
       configurationIndex: 0,
       progress: this.#reign?.feed.peers ?? new Map(),
@@ -94,7 +89,7 @@ export class SyncMachine implements GroupMachine {
   }
 
   standing(): Standing {
-    const { id, leader, term, log, commitIndex } = this.#core
+    const { id, leader, term, log, commitIndex } = this.core
     const { voters } = this.#configuration
     const role = voters.includes(id) ? this.#style.roleAt(voters.indexOf(id), voters.length) : 'catching up'
     // A leader that cannot commit begins a new epoch, in which nothing is committed until it can.
@@ -102,41 +97,20 @@ export class SyncMachine implements GroupMachine {
     return { role, hasQuorum: isServed && this.#reign?.hasEnough !== false }
   }
 
-  configurationAt(index: number): Configuration {
-    return this.#core.configurationAt(index)
-  }
-
   term(index: number): number | undefined {
-    return this.#core.log.term(index)
+    return this.core.log.term(index)
   }
 
-  snapshotMessage(
-    to: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    offset: number,
-    data: Uint8Array,
-    done: boolean,
-  ): Message | undefined {
-    const round = this.#feed?.round
-    if (round === undefined) return undefined
-    const { id: from, term } = this.#core
-    return { type: 'installSnapshot', from, to, term, snapshot, transferId, offset, data, done, round }
+  protected get reader(): Reign | undefined {
+    return this.#reign
   }
 
-  snapshotReply(to: NodeId, transferId: number, index: number, offset: number): Message {
-    const { id: from, term, round } = this.#core
-    return {
-      type: 'installSnapshotReply',
-      from,
-      to,
-      term,
-      transferId,
-      offset,
-      installed: false,
-      index,
-      round,
-    }
+  protected get sentRound(): number | undefined {
+    return this.#feed?.round
+  }
+
+  protected heardRound(): number {
+    return this.core.round
   }
 
   get #feed(): Feed | undefined {
@@ -144,7 +118,7 @@ export class SyncMachine implements GroupMachine {
   }
 
   #handle(event: MachineEvent): void {
-    const core = this.#core
+    const core = this.core
     switch (event.type) {
       case 'tick':
         return this.#tick()
@@ -158,13 +132,6 @@ export class SyncMachine implements GroupMachine {
       case 'persisted':
         core.durability.complete(event.sequence)
         return this.#reign?.advance()
-      case 'applied':
-        return core.applied(event.index)
-      case 'read':
-        if (this.#reign !== undefined) return this.#reign.read(core.id, event.id)
-        return this.#forwardedReads.add(event.id)
-      case 'compacted':
-        return core.compact(event.snapshot, event.keepEntries)
       case 'snapshotInstalled':
         completeInstall(core, event.from, event.transferId, event.snapshot)
         return this.#reign?.recountBytes()
@@ -179,27 +146,22 @@ export class SyncMachine implements GroupMachine {
       case 'setEligible':
         core.setEligible(event.eligible)
         return this.#reign?.look()
-      case 'snapshotWanted':
-        return
       case 'changeConfiguration':
-      case 'request':
-        return assert(false, 'the members come with the view, and there are no requests', {
-          type: event.type,
-        })
+        return assert(false, 'the members come with the view')
       default:
-        return unreachable(event)
+        return this.handleShared(event)
     }
   }
 
   #tick(): void {
     if (this.#reign !== undefined) return this.#reign.tick()
-    const { nowMs, heardMs, options, term } = this.#core
-    if (nowMs >= heardMs + options.electionTimeoutMs) this.#core.becomeFollower(term, 0)
+    const { nowMs, heardMs, options, term } = this.core
+    if (nowMs >= heardMs + options.electionTimeoutMs) this.core.becomeFollower(term, 0)
     if (this.#view !== undefined) this.#succession.tick(this.#view)
   }
 
   #viewChanged(view: GroupView): void {
-    const core = this.#core
+    const core = this.core
     const { epoch, inSync } = view.sync
     // Who has won an epoch is alive. Two that still suspected each other would take it from each other without a pause.
     if (epoch > (this.#view?.sync.epoch ?? epoch)) this.#gone.delete(inSync[0] as NodeId)
@@ -217,21 +179,21 @@ export class SyncMachine implements GroupMachine {
   #enter(epoch: number): void {
     this.#reign?.end()
     this.#reign = undefined
-    this.#core.enterEpoch(epoch)
+    this.core.enterEpoch(epoch)
   }
 
   #peerUnreachable(peer: NodeId, isGone: boolean): void {
-    const { leader, term } = this.#core
+    const { leader, term } = this.core
     this.#feed?.peerUnreachable(peer)
-    if (peer === leader) this.#forwardedReads.dropAll()
+    if (peer === leader) this.forwardedReads.dropAll()
     if (!isGone) return
     this.#gone.add(peer)
-    if (peer === leader) this.#core.becomeFollower(term, 0)
+    if (peer === leader) this.core.becomeFollower(term, 0)
     this.#reign?.look()
   }
 
   #receive(message: Message): void {
-    const core = this.#core
+    const core = this.core
     if (message.term > core.term) this.#enter(message.term)
     if (message.term < core.term) return this.#refuse(message)
     this.#gone.delete(message.from)
@@ -249,10 +211,8 @@ export class SyncMachine implements GroupMachine {
       case 'timeoutNow':
         return this.#succession.invited()
       case 'readIndex':
-        if (this.#reign !== undefined) return this.#reign.read(message.from, message.id)
-        return refuseReadIndex(core, message.from, message.id)
       case 'readIndexReply':
-        return this.#forwardedReads.answered(message.id, message.index)
+        return this.receiveRead(message)
       case 'requestVote':
       case 'requestVoteReply':
         return
@@ -263,8 +223,8 @@ export class SyncMachine implements GroupMachine {
 
   /** Of an earlier epoch: those who ask are told the present one. */
   #refuse(message: Message): void {
-    if (message.type === 'appendEntries') refuseStaleEntries(this.#core, { ...message, round: 0 })
-    else if (message.type === 'installSnapshot') refuseStaleChunk(this.#core, { ...message, round: 0 })
-    else if (message.type === 'readIndex') refuseReadIndex(this.#core, message.from, message.id)
+    if (message.type === 'appendEntries') refuseStaleEntries(this.core, { ...message, round: 0 })
+    else if (message.type === 'installSnapshot') refuseStaleChunk(this.core, { ...message, round: 0 })
+    else if (message.type === 'readIndex') refuseReadIndex(this.core, message.from, message.id)
   }
 }

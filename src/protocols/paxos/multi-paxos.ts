@@ -1,10 +1,10 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { Random } from '../../contracts/world.ts'
+import { LeaderMachine } from '../leader-machine.ts'
 import type { GroupMachine, MachineEvent, MachineOptions, Standing } from '../machine.ts'
 import { completeOptions } from '../raft/options.ts'
-import { ForwardedReads, refuseReadIndex } from '../raft/read-index.ts'
+import { ForwardedReads } from '../raft/read-index.ts'
 import type {
-  Configuration,
   Message,
   NodeId,
   ProgressStatus,
@@ -33,34 +33,35 @@ const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
  *
  * Slots are accepted in any order, but learned in order. So a slot is only ever learned by the voters that the chosen slots before it name.
  */
-export class MultiPaxos implements GroupMachine {
-  readonly #member: Member
+export class MultiPaxos extends LeaderMachine implements GroupMachine {
+  protected readonly core: Member
   readonly #patience: Patience
   readonly #acceptor: Acceptor
   readonly #campaign: Campaign
-  readonly #forwardedReads: ForwardedReads
+  protected readonly forwardedReads: ForwardedReads
   #leader: Leader | undefined
 
   constructor(options: MachineOptions, restored: RestoredState, random: Random, nowMs: number) {
-    this.#member = new Member(completeOptions(options), restored, nowMs)
-    this.#patience = new Patience(this.#member, random)
-    this.#acceptor = new Acceptor(this.#member, this.#patience)
-    this.#campaign = new Campaign(this.#member, this.#patience)
-    this.#forwardedReads = new ForwardedReads(this.#member, random)
+    super()
+    this.core = new Member(completeOptions(options), restored, nowMs)
+    this.#patience = new Patience(this.core, random)
+    this.#acceptor = new Acceptor(this.core, this.#patience)
+    this.#campaign = new Campaign(this.core, this.#patience)
+    this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
-    this.#member.beginStep(nowMs)
+    this.core.beginStep(nowMs)
     // This comes first: after a stall, the others may long have a new leader.
     if (this.#leader?.hasQuorumContact() === false) this.#endBallot()
     this.#handle(event)
     this.#settle()
-    return this.#member.endStep()
+    return this.core.endStep()
   }
 
   status(): RaftStatus {
     return {
-      ...this.#member.status(),
+      ...this.core.status(),
       progress: this.#leader?.peers.all ?? noProgress,
       nextDeadlineMs: this.nextDeadlineMs,
       committedInTerm: this.#leader?.isReady ?? false,
@@ -68,7 +69,7 @@ export class MultiPaxos implements GroupMachine {
   }
 
   standing(): Standing {
-    const { role, quorum, id } = this.#member
+    const { role, quorum, id } = this.core
     const follows = quorum.has(id) ? 'acceptor' : 'learner'
     const roles = { leader: 'leader', candidate: 'proposer', follower: follows }
     return { role: roles[role], hasQuorum: this.#patience.isInTouchWithLeader }
@@ -76,54 +77,28 @@ export class MultiPaxos implements GroupMachine {
 
   get nextDeadlineMs(): number {
     return (
-      this.#leader?.nextDeadlineMs ?? Math.min(this.#campaign.nextDeadlineMs, this.#forwardedReads.deadlineMs)
+      this.#leader?.nextDeadlineMs ?? Math.min(this.#campaign.nextDeadlineMs, this.forwardedReads.deadlineMs)
     )
   }
 
-  get configuration(): Configuration {
-    return this.#member.configuration
-  }
-
-  configurationAt(index: number): Configuration {
-    return this.#member.configurationAt(index)
-  }
-
   term(index: number): number | undefined {
-    return this.#member.slots.term(index)
+    return this.core.slots.term(index)
   }
 
-  snapshotMessage(
-    to: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    offset: number,
-    data: Uint8Array,
-    done: boolean,
-  ): Message | undefined {
-    if (this.#leader === undefined) return undefined
-    const { id: from, term } = this.#member
-    const { round } = this.#leader
-    return { type: 'installSnapshot', from, to, term, snapshot, transferId, offset, data, done, round }
+  protected get reader(): Leader | undefined {
+    return this.#leader
   }
 
-  snapshotReply(to: NodeId, transferId: number, index: number, offset: number): Message {
-    const { id: from, term } = this.#member
-    const round = this.#acceptor.heardRound
-    return {
-      type: 'installSnapshotReply',
-      from,
-      to,
-      term,
-      transferId,
-      offset,
-      installed: false,
-      index,
-      round,
-    }
+  protected get sentRound(): number | undefined {
+    return this.#leader?.round
+  }
+
+  protected heardRound(): number {
+    return this.#acceptor.heardRound
   }
 
   #handle(event: MachineEvent): void {
-    const member = this.#member
+    const member = this.core
     const leader = this.#leader
     switch (event.type) {
       case 'tick':
@@ -136,12 +111,6 @@ export class MultiPaxos implements GroupMachine {
       case 'persisted':
         member.durability.complete(event.sequence)
         return leader?.learn()
-      case 'applied':
-        return member.applied(event.index)
-      case 'read':
-        return leader === undefined ? this.#forwardedReads.add(event.id) : leader.read(member.id, event.id)
-      case 'compacted':
-        return member.compact(event.snapshot, event.keepEntries)
       case 'snapshotInstalled':
         this.#install(event.snapshot)
         return this.#acceptor.confirmSnapshot(event.from, event.transferId, event.snapshot)
@@ -159,18 +128,13 @@ export class MultiPaxos implements GroupMachine {
         return member.emit({ type: 'configurationRefused', id: event.id, reason: 'not-leader' })
       case 'setEligible':
         return this.#setEligible(event.eligible)
-      case 'view':
-      case 'snapshotWanted':
-        return
-      case 'request':
-        return assert(false, 'Paxos takes no requests')
       default:
-        return unreachable(event)
+        return this.handleShared(event)
     }
   }
 
   #receive(message: Message): void {
-    const member = this.#member
+    const member = this.core
     const { from, to, term: ballot } = message
     assert(to === member.id && from !== member.id, 'a message is for this node', { id: member.id, from, to })
     if (message.type === 'protocol') {
@@ -180,16 +144,13 @@ export class MultiPaxos implements GroupMachine {
       if (proposerOf(ballot) === from) this.#acceptor.takeChunk(message)
     } else if (message.type === 'installSnapshotReply') {
       if (ballot === member.term) this.#leader?.snapshotAnswered(message)
-    } else if (message.type === 'readIndex') {
-      if (this.#leader === undefined) refuseReadIndex(member, from, message.id)
-      else this.#leader.read(from, message.id)
-    } else if (message.type === 'readIndexReply') {
-      this.#forwardedReads.answered(message.id, message.index)
+    } else if (message.type === 'readIndex' || message.type === 'readIndexReply') {
+      this.receiveRead(message)
     }
   }
 
   #receiveOwn(from: NodeId, ballot: number, message: PaxosMessage): void {
-    const member = this.#member
+    const member = this.core
     const isProposer = proposerOf(ballot) === from
     switch (message.kind) {
       case 'canvass':
@@ -219,8 +180,8 @@ export class MultiPaxos implements GroupMachine {
 
   /** The higher ballot may have failed long ago. So a leader soon canvasses again, and its followers support it unless they have found another. */
   #preempted(ballot: number): void {
-    if (ballot <= this.#member.term) return
-    this.#member.promise(ballot)
+    if (ballot <= this.core.term) return
+    this.core.promise(ballot)
     if (this.#leader === undefined) return
     this.#endBallot()
     this.#patience.shorten()
@@ -228,30 +189,30 @@ export class MultiPaxos implements GroupMachine {
 
   /** A snapshot that was under way may end after this member has begun a ballot. That ballot started from other slots, so it ends. */
   #install(snapshot: SnapshotMeta): void {
-    if (snapshot.index <= this.#member.commitIndex) return
-    if (this.#member.role !== 'follower') this.#endBallot()
-    this.#member.install(snapshot)
+    if (snapshot.index <= this.core.commitIndex) return
+    if (this.core.role !== 'follower') this.#endBallot()
+    this.core.install(snapshot)
   }
 
   #peerUnreachable(peer: NodeId, isGone: boolean): void {
     this.#leader?.peerUnreachable(peer)
-    if (peer !== this.#member.leader) return
-    this.#forwardedReads.dropAll()
+    if (peer !== this.core.leader) return
+    this.forwardedReads.dropAll()
     if (!isGone) return
-    this.#member.become('follower')
+    this.core.become('follower')
     this.#patience.leaderGone()
   }
 
   #setEligible(isEligible: boolean): void {
-    if (isEligible === this.#member.isEligible) return
-    this.#member.isEligible = isEligible
+    if (isEligible === this.core.isEligible) return
+    this.core.isEligible = isEligible
     if (isEligible) this.#patience.restart()
     else this.#leader?.handOver.resignSoon()
   }
 
   /** Begins and ends the lead as the step has left things. */
   #settle(): void {
-    const member = this.#member
+    const member = this.core
     const leader = this.#leader
     if (leader !== undefined && member.role !== 'leader') this.#endBallot()
     else if (leader?.isOver === true) {
@@ -264,11 +225,11 @@ export class MultiPaxos implements GroupMachine {
       member.become('leader', member.id)
       this.#leader = new Leader(member, recovered)
     }
-    this.#forwardedReads.check()
+    this.forwardedReads.check()
   }
 
   #endBallot(): void {
-    if (this.#member.role !== 'follower') this.#member.become('follower')
+    if (this.core.role !== 'follower') this.core.become('follower')
     this.#leader?.end()
     this.#leader = undefined
     this.#patience.awaitBallot()

@@ -1,5 +1,6 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { Random } from '../../contracts/world.ts'
+import { LeaderMachine } from '../leader-machine.ts'
 import type { GroupMachine, MachineEvent, Standing } from '../machine.ts'
 import { acceptEntries, refuseStaleEntries } from './append.ts'
 import { Core } from './core.ts'
@@ -8,21 +9,18 @@ import { Leadership } from './leadership.ts'
 import { completeOptions } from './options.ts'
 import { ForwardedReads, refuseReadIndex } from './read-index.ts'
 import { acceptChunk, completeInstall, refuseStaleChunk } from './snapshot.ts'
-import {
-  type Configuration,
-  type Entry,
-  type Message,
-  type NodeId,
-  type ProgressStatus,
-  type RaftEffect,
-  type RaftOptions,
-  type RaftStatus,
-  type RestoredState,
-  type SnapshotMeta,
+import type {
+  Entry,
+  Message,
+  NodeId,
+  ProgressStatus,
+  RaftEffect,
+  RaftOptions,
+  RaftStatus,
+  RestoredState,
 } from './types.ts'
 
 type RaftMessage = Exclude<Message, { type: 'protocol' }>
-type InstallSnapshot = Extract<Message, { type: 'installSnapshot' }>
 
 const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
 
@@ -39,10 +37,10 @@ const noProgress: ReadonlyMap<NodeId, ProgressStatus> = new Map()
  * It throws an `AssertionError` when an invariant of raft is broken (a bug, or a disk that lost what it had called durable); the node must then
  * stop, for nothing it says can be trusted.
  */
-export class Raft implements GroupMachine {
-  readonly #core: Core
+export class Raft extends LeaderMachine implements GroupMachine {
+  protected readonly core: Core
   readonly #election: Election
-  readonly #forwardedReads: ForwardedReads
+  protected readonly forwardedReads: ForwardedReads
   #leadership: Leadership | undefined
 
   /**
@@ -55,28 +53,29 @@ export class Raft implements GroupMachine {
     random: Random,
     nowMs: number,
   ) {
-    this.#core = new Core(completeOptions(options), restored, random, nowMs)
-    this.#election = new Election(this.#core)
-    this.#forwardedReads = new ForwardedReads(this.#core, random)
+    super()
+    this.core = new Core(completeOptions(options), restored, random, nowMs)
+    this.#election = new Election(this.core)
+    this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
   /** Handles one event. `nowMs` never goes back. The effects are the caller's to perform, in order: see {@link RaftEffect}. */
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
-    this.#core.beginStep(nowMs)
+    this.core.beginStep(nowMs)
     // Before anything else: after a stall this node may have been deposed without having heard of it.
     if (this.#leadership?.hasQuorumContact() === false) {
-      this.#core.becomeFollower(this.#core.term, 0)
+      this.core.becomeFollower(this.core.term, 0)
       this.#settle()
     }
     this.#handle(event)
     this.#settle()
-    return this.#core.endStep()
+    return this.core.endStep()
   }
 
   /** A fresh object; `progress` in it is a live view. */
   status(): RaftStatus {
     return {
-      ...this.#core.status(),
+      ...this.core.status(),
       progress: this.#leadership?.progress ?? noProgress,
       nextDeadlineMs: this.nextDeadlineMs,
       committedInTerm: this.#leadership?.committedInTerm ?? false,
@@ -84,7 +83,7 @@ export class Raft implements GroupMachine {
   }
 
   standing(): Standing {
-    const { role, isVoter, leader, isInTouchWithLeader } = this.#core
+    const { role, isVoter, leader, isInTouchWithLeader } = this.core
     const follows = isVoter ? 'follower' : 'catching up'
     return { role: role === 'leader' ? role : follows, hasQuorum: leader !== 0 && isInTouchWithLeader }
   }
@@ -92,72 +91,34 @@ export class Raft implements GroupMachine {
   /** When `tick` has something to do next; `Infinity` for never. Allocates nothing. */
   get nextDeadlineMs(): number {
     if (this.#leadership !== undefined) return this.#leadership.nextDeadlineMs
-    const electionMs = this.#core.mayCampaign ? this.#core.electionDeadlineMs : Number.POSITIVE_INFINITY
-    return Math.min(electionMs, this.#forwardedReads.deadlineMs)
-  }
-
-  /** The newest in the log: the one in use. */
-  get configuration(): Configuration {
-    return this.#core.configuration
-  }
-
-  /** The configuration that a snapshot of the state at `index` carries. `index` is not before the last `applied`. */
-  configurationAt(index: number): Configuration {
-    return this.#core.configurationAt(index)
+    const electionMs = this.core.mayCampaign ? this.core.electionDeadlineMs : Number.POSITIVE_INFINITY
+    return Math.min(electionMs, this.forwardedReads.deadlineMs)
   }
 
   /** Term of the entry at `index`; `undefined` when it is past the end or was cut off (the one right before `firstIndex` is known). */
   term(index: number): number | undefined {
-    return this.#core.log.term(index)
+    return this.core.log.term(index)
   }
 
   /** Entries `from..through`, both included and held, as many as fit into `bytesMax` but at least one. The array is never changed. */
   entries(from: number, through: number, bytesMax: number): readonly Entry[] {
-    return this.#core.log.entries(from, through, bytesMax)
+    return this.core.log.entries(from, through, bytesMax)
   }
 
-  /** One chunk for the transfer that `sendSnapshot` asked for; `undefined` when this node leads no more. May be sent at once. */
-  snapshotMessage(
-    to: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    offset: number,
-    data: Uint8Array,
-    done: boolean,
-  ): InstallSnapshot | undefined {
-    const leadership = this.#leadership
-    if (leadership === undefined) return undefined
-    const { id: from, term } = this.#core
-    const { round } = leadership
-    return { type: 'installSnapshot', from, to, term, snapshot, transferId, offset, data, done, round }
+  protected get reader(): Leadership | undefined {
+    return this.#leadership
   }
 
-  /**
-   * The answer to a chunk of `acceptSnapshot`: `offset` bytes of the snapshot at `index` have come without a gap. May be sent at once. That
-   * the snapshot is installed is not said with it but by the effects of `snapshotInstalled`.
-   */
-  snapshotReply(
-    to: NodeId,
-    transferId: number,
-    index: number,
-    offset: number,
-  ): Extract<Message, { type: 'installSnapshotReply' }> {
-    const { id: from, term, leader, heardRound } = this.#core
-    return {
-      type: 'installSnapshotReply',
-      from,
-      to,
-      term,
-      transferId,
-      offset,
-      installed: false,
-      index,
-      round: leader === to ? heardRound : 0,
-    }
+  protected get sentRound(): number | undefined {
+    return this.#leadership?.round
+  }
+
+  protected heardRound(sender: NodeId): number {
+    return this.core.leader === sender ? this.core.heardRound : 0
   }
 
   #handle(event: MachineEvent): void {
-    const core = this.#core
+    const core = this.core
     switch (event.type) {
       case 'tick':
         this.#election.tick()
@@ -171,13 +132,6 @@ export class Raft implements GroupMachine {
         core.durability.complete(event.sequence)
         this.#election.persisted()
         return this.#leadership?.persisted()
-      case 'applied':
-        return core.applied(event.index)
-      case 'read':
-        if (this.#leadership !== undefined) return this.#leadership.read(core.id, event.id)
-        return this.#forwardedReads.add(event.id)
-      case 'compacted':
-        return core.compact(event.snapshot, event.keepEntries)
       case 'snapshotInstalled':
         completeInstall(core, event.from, event.transferId, event.snapshot)
         return this.#leadership?.snapshotInstalled()
@@ -185,7 +139,7 @@ export class Raft implements GroupMachine {
         return this.#leadership?.snapshotSent(event.to, event.index, event.ok)
       case 'peerUnreachable':
         this.#leadership?.peerUnreachable(event.peer)
-        if (event.peer === core.leader) this.#forwardedReads.dropAll()
+        if (event.peer === core.leader) this.forwardedReads.dropAll()
         if (event.isGone === true) core.leaderGone(event.peer)
         return
       case 'peerReachable':
@@ -200,18 +154,13 @@ export class Raft implements GroupMachine {
         core.setEligible(event.eligible)
         if (!event.eligible) this.#leadership?.handOver()
         return
-      case 'view':
-      case 'snapshotWanted':
-        return
-      case 'request':
-        return assert(false, 'raft takes no requests')
       default:
-        return unreachable(event)
+        return this.handleShared(event)
     }
   }
 
   #receive(message: Message): void {
-    const core = this.#core
+    const core = this.core
     assert(message.to === core.id && message.from !== core.id, 'a message is for this node', {
       id: core.id,
       from: message.from,
@@ -225,7 +174,7 @@ export class Raft implements GroupMachine {
 
   /** Takes on a later term (paper section 5.1). Returns whether the message is to be handled. */
   #entersTerm(message: Message): boolean {
-    const core = this.#core
+    const core = this.core
     // Neither a question about a term nor its answer makes anyone enter it (thesis section 9.6).
     if (message.type === 'requestVote' && message.preVote) return true
     if (message.type === 'requestVoteReply' && message.preVote && message.granted) return true
@@ -239,7 +188,7 @@ export class Raft implements GroupMachine {
 
   /** Of an earlier term: those who ask are told the present one, the rest is void. */
   #handleStale(message: RaftMessage): void {
-    const core = this.#core
+    const core = this.core
     switch (message.type) {
       case 'requestVote': {
         const { preVote } = message
@@ -265,7 +214,7 @@ export class Raft implements GroupMachine {
   }
 
   #handleCurrent(message: RaftMessage): void {
-    const core = this.#core
+    const core = this.core
     switch (message.type) {
       case 'appendEntries':
         return acceptEntries(core, message)
@@ -282,10 +231,8 @@ export class Raft implements GroupMachine {
       case 'timeoutNow':
         return this.#election.handleTimeoutNow()
       case 'readIndex':
-        if (this.#leadership !== undefined) return this.#leadership.read(message.from, message.id)
-        return refuseReadIndex(core, message.from, message.id)
       case 'readIndexReply':
-        return this.#forwardedReads.answered(message.id, message.index)
+        return this.receiveRead(message)
       default:
         return unreachable(message)
     }
@@ -293,14 +240,14 @@ export class Raft implements GroupMachine {
 
   /** Opens and ends reigns as the role says, and gives up on what was asked of a leader that is none any more. */
   #settle(): void {
-    const core = this.#core
+    const core = this.core
     if (this.#leadership?.isOver === true && core.role === 'leader') core.becomeFollower(core.term, 0)
     if (this.#leadership !== undefined && core.role !== 'leader') {
       const ended = this.#leadership
       this.#leadership = undefined
       ended.end()
     }
-    this.#forwardedReads.check()
+    this.forwardedReads.check()
     if (this.#leadership === undefined && core.role === 'leader') {
       this.#leadership = new Leadership(core)
       this.#leadership.begin()

@@ -1,19 +1,13 @@
-import { assert, unreachable } from '../../base/assert.ts'
+import { assert } from '../../base/assert.ts'
 import type { Random } from '../../contracts/world.ts'
+import { LeaderMachine } from '../leader-machine.ts'
 import type { GroupMachine, MachineEvent, MachineOptions, MakeMachine, Standing } from '../machine.ts'
 import { completeOptions } from '../raft/options.ts'
-import { ForwardedReads, refuseReadIndex } from '../raft/read-index.ts'
+import { ForwardedReads } from '../raft/read-index.ts'
 import { acceptChunk, completeInstall } from '../raft/snapshot.ts'
-import type {
-  Configuration,
-  Message,
-  NodeId,
-  RaftEffect,
-  RaftStatus,
-  RestoredState,
-  SnapshotMeta,
-} from '../raft/types.ts'
+import type { Message, NodeId, RaftEffect, RaftStatus, RestoredState, SnapshotMeta } from '../raft/types.ts'
 import { Member } from './member.ts'
+import type { Pings } from './pings.ts'
 import { ZabCore } from './zab-core.ts'
 
 export const makeZab: MakeMachine = (...start) => new Zab(...start)
@@ -31,31 +25,32 @@ export const makeZab: MakeMachine = (...start) => new Zab(...start)
  *
  * `status().term` is the accepted epoch, and `status().vote` the current epoch. A prospective leader is a `candidate` from NEWEPOCH until it is established.
  */
-export class Zab implements GroupMachine {
-  readonly #core: ZabCore
+export class Zab extends LeaderMachine implements GroupMachine {
+  protected readonly core: ZabCore
   readonly #member: Member
-  readonly #forwardedReads: ForwardedReads
+  protected readonly forwardedReads: ForwardedReads
 
   constructor(options: MachineOptions, restored: RestoredState, random: Random, nowMs: number) {
-    this.#core = new ZabCore(completeOptions(options), restored, random, nowMs)
-    this.#member = new Member(this.#core, random)
-    this.#forwardedReads = new ForwardedReads(this.#core, random)
+    super()
+    this.core = new ZabCore(completeOptions(options), restored, random, nowMs)
+    this.#member = new Member(this.core, random)
+    this.forwardedReads = new ForwardedReads(this.core, random)
   }
 
   step(event: MachineEvent, nowMs: number): RaftEffect[] {
-    this.#core.beginStep(nowMs)
+    this.core.beginStep(nowMs)
     // After a stall this member may have been deposed without having heard of it.
     if (this.#member.leading?.isOver() === true) this.#member.look()
     this.#handle(event)
     this.#member.settle()
-    this.#forwardedReads.check()
-    return this.#core.endStep()
+    this.forwardedReads.check()
+    return this.core.endStep()
   }
 
   status(): RaftStatus {
     const established = this.#member.established
     return {
-      ...this.#core.status(),
+      ...this.core.status(),
       progress: established?.learners.all ?? new Map(),
       nextDeadlineMs: this.nextDeadlineMs,
       committedInTerm: established !== undefined,
@@ -63,56 +58,32 @@ export class Zab implements GroupMachine {
   }
 
   standing(): Standing {
-    const { leader, isInTouchWithLeader } = this.#core
+    const { leader, isInTouchWithLeader } = this.core
     return { role: this.#member.role, hasQuorum: leader !== 0 && isInTouchWithLeader }
   }
 
   get nextDeadlineMs(): number {
-    return Math.min(this.#member.nextDeadlineMs, this.#forwardedReads.deadlineMs)
-  }
-
-  get configuration(): Configuration {
-    return this.#core.configuration
-  }
-
-  configurationAt(index: number): Configuration {
-    return this.#core.configurationAt(index)
+    return Math.min(this.#member.nextDeadlineMs, this.forwardedReads.deadlineMs)
   }
 
   term(index: number): number | undefined {
-    return this.#core.log.term(index)
+    return this.core.log.term(index)
   }
 
-  snapshotMessage(
-    to: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    offset: number,
-    data: Uint8Array,
-    done: boolean,
-  ): Message | undefined {
-    if (this.#member.leading?.broadcast === undefined) return undefined
-    const { id: from, term } = this.#core
-    return { type: 'installSnapshot', from, to, term, snapshot, transferId, offset, data, done, round: 0 }
+  protected get reader(): Pings | undefined {
+    return this.#member.established?.pings
   }
 
-  snapshotReply(to: NodeId, transferId: number, index: number, offset: number): Message {
-    const { id: from, term } = this.#core
-    return {
-      type: 'installSnapshotReply',
-      from,
-      to,
-      term,
-      transferId,
-      offset,
-      installed: false,
-      index,
-      round: 0,
-    }
+  protected get sentRound(): number | undefined {
+    return this.#member.leading?.broadcast === undefined ? undefined : 0
+  }
+
+  protected heardRound(): number {
+    return 0
   }
 
   #handle(event: MachineEvent): void {
-    const core = this.#core
+    const core = this.core
     const member = this.#member
     const broadcast = member.established?.broadcast
     switch (event.type) {
@@ -126,19 +97,12 @@ export class Zab implements GroupMachine {
       case 'persisted':
         core.durability.complete(event.sequence)
         return (member.leading ?? member.following)?.persisted()
-      case 'applied':
-        return core.applied(event.index)
-      case 'read':
-        if (member.established !== undefined) return member.established.pings.read(core.id, event.id)
-        return this.#forwardedReads.add(event.id)
-      case 'compacted':
-        return core.compact(event.snapshot, event.keepEntries)
       case 'snapshotInstalled':
         return this.#snapshotInstalled(event.from, event.transferId, event.snapshot)
       case 'snapshotSent':
         return member.leading?.learners.handler(event.to)?.snapshotEnded()
       case 'peerUnreachable':
-        if (event.peer === core.leader) this.#forwardedReads.dropAll()
+        if (event.peer === core.leader) this.forwardedReads.dropAll()
         return member.peerUnreachable(event.peer, event.isGone === true)
       case 'peerReachable':
         return member.peerReachable(event.peer)
@@ -151,20 +115,15 @@ export class Zab implements GroupMachine {
         if (event.eligible === core.isEligible) return
         core.setEligible(event.eligible)
         return event.eligible ? undefined : broadcast?.handOver.giveWay()
-      case 'view':
-      case 'snapshotWanted':
-        return
-      case 'request':
-        return assert(false, 'Zab takes no requests')
       default:
-        return unreachable(event)
+        return this.handleShared(event)
     }
   }
 
   #receive(message: Message): void {
-    const core = this.#core
+    const core = this.core
     const { from, to, term } = message
-    const { leading, following, established } = this.#member
+    const { leading, following } = this.#member
     assert(to === core.id && from !== core.id, 'a message is for this node', { id: core.id, from, to })
     switch (message.type) {
       case 'protocol':
@@ -174,10 +133,8 @@ export class Zab implements GroupMachine {
       case 'installSnapshotReply':
         return leading === undefined ? undefined : core.emit({ type: 'snapshotProgress', message })
       case 'readIndex':
-        if (established !== undefined) return established.pings.read(from, message.id)
-        return refuseReadIndex(core, from, message.id)
       case 'readIndexReply':
-        return this.#forwardedReads.answered(message.id, message.index)
+        return this.receiveRead(message)
       default:
         return
     }
@@ -185,7 +142,7 @@ export class Zab implements GroupMachine {
 
   /** A snapshot may come late, in any role. If it replaces the history, all that was said about the old one is void. */
   #snapshotInstalled(from: NodeId, transferId: number, snapshot: SnapshotMeta): void {
-    const core = this.#core
+    const core = this.core
     const member = this.#member
     const replacesHistory =
       snapshot.index > core.commitIndex && core.log.term(snapshot.index) !== snapshot.term

@@ -1,0 +1,96 @@
+import { assert, unreachable } from '../base/assert.ts'
+import type { MachineEvent } from './machine.ts'
+import type { Core } from './raft/core.ts'
+import { type ForwardedReads, type ReadingMember, refuseReadIndex } from './raft/read-index.ts'
+import type { Configuration, Message, NodeId, SnapshotMeta } from './raft/types.ts'
+
+type Of<Union, Type> = Extract<Union, { type: Type }>
+type SharedEvent = Of<MachineEvent, 'applied' | 'read' | 'compacted' | 'view' | 'snapshotWanted' | 'request'>
+
+/** The shell of raft, Paxos, Zab, primary-backup and chain: they read, compact and transfer snapshots alike. PBFT cannot, since its leader may lie. */
+export abstract class LeaderMachine {
+  protected abstract readonly core: ReadingMember &
+    Pick<Core, 'configuration' | 'configurationAt' | 'applied' | 'compact'>
+  protected abstract readonly forwardedReads: ForwardedReads
+
+  /** Confirms reads while this member leads. */
+  protected abstract get reader(): { read(from: NodeId, id: number): void } | undefined
+  /** The round that a snapshot chunk carries; `undefined` when this member sends none. */
+  protected abstract get sentRound(): number | undefined
+  /** The round that a reply to `sender` acknowledges. */
+  protected abstract heardRound(sender: NodeId): number
+
+  /** The one in use. */
+  get configuration(): Configuration {
+    return this.core.configuration
+  }
+
+  /** The configuration that a snapshot of the state at `index` carries. `index` is not before the last `applied`. */
+  configurationAt(index: number): Configuration {
+    return this.core.configurationAt(index)
+  }
+
+  /** One chunk for the transfer that `sendSnapshot` asked for; `undefined` when this node leads no more. May be sent at once. */
+  snapshotMessage(
+    to: NodeId,
+    transferId: number,
+    snapshot: SnapshotMeta,
+    offset: number,
+    data: Uint8Array,
+    done: boolean,
+  ): Of<Message, 'installSnapshot'> | undefined {
+    const round = this.sentRound
+    if (round === undefined) return undefined
+    const { id: from, term } = this.core
+    return { type: 'installSnapshot', from, to, term, snapshot, transferId, offset, data, done, round }
+  }
+
+  /**
+   * The answer to a chunk of `acceptSnapshot`: `offset` bytes of the snapshot at `index` have come without a gap. May be sent at once. That
+   * the snapshot is installed is not said with it but by the effects of `snapshotInstalled`.
+   */
+  snapshotReply(
+    to: NodeId,
+    transferId: number,
+    index: number,
+    offset: number,
+  ): Of<Message, 'installSnapshotReply'> {
+    const { id: from, term } = this.core
+    return {
+      type: 'installSnapshotReply',
+      from,
+      to,
+      term,
+      transferId,
+      offset,
+      installed: false,
+      index,
+      round: this.heardRound(to),
+    }
+  }
+
+  protected handleShared(event: SharedEvent): void {
+    switch (event.type) {
+      case 'applied':
+        return this.core.applied(event.index)
+      case 'read':
+        if (this.reader !== undefined) return this.reader.read(this.core.id, event.id)
+        return this.forwardedReads.add(event.id)
+      case 'compacted':
+        return this.core.compact(event.snapshot, event.keepEntries)
+      case 'view':
+      case 'snapshotWanted':
+        return
+      case 'request':
+        return assert(false, 'this protocol takes no requests')
+      default:
+        return unreachable(event)
+    }
+  }
+
+  protected receiveRead(message: Of<Message, 'readIndex' | 'readIndexReply'>): void {
+    if (message.type === 'readIndexReply') this.forwardedReads.answered(message.id, message.index)
+    else if (this.reader === undefined) refuseReadIndex(this.core, message.from, message.id)
+    else this.reader.read(message.from, message.id)
+  }
+}
