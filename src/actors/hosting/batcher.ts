@@ -1,7 +1,8 @@
 import { detached } from '../../base/async-context.ts'
+import { Batcher } from '../../base/batcher.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 
-export interface BatcherOptions<Item> {
+export interface LingeringBatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
   /** With so many items a batch starts at once, beside those under way. */
   readonly fullCount: number
@@ -25,59 +26,44 @@ const restMs = 200
  *
  * Callers that each wait for their last answer look like load, but lingering only slows them down. They show by arriving early in each linger.
  */
-export class Batcher<Item> {
-  readonly #options: BatcherOptions<Item>
-  readonly #items: Item[] = []
-  readonly #freeLanes = Array.from({ length: laneCount }, (_, index) => laneCount - 1 - index)
+export class LingeringBatcher<Item> {
+  readonly #options: LingeringBatcherOptions<Item>
+  readonly #items: Batcher<Item>
   #linger: Timer | undefined
   #addedMs = 0
   #misses = 0
   #restUntilMs = 0
-  #isDue = false
 
-  constructor(options: BatcherOptions<Item>) {
+  constructor(options: LingeringBatcherOptions<Item>) {
     this.#options = options
+    this.#items = new Batcher({
+      lanes: laneCount,
+      countMax: (items) => options.fit(items),
+      // A batch serves many calls, and belongs to none.
+      defer: (start) => detached(() => options.world.timers.immediate(start)),
+      isHeld: (inFlight) =>
+        this.#items.length < options.fullCount && (inFlight > 0 || this.#linger !== undefined),
+      run: (items, lane) => this.#run(items, lane),
+    })
   }
 
   add(item: Item): void {
-    this.#items.push(item)
+    this.#items.add(item)
     if (this.#linger !== undefined) this.#addedMs = this.#options.world.clock.monotonicMs()
-    this.#startSoon()
   }
 
   clear(): void {
-    this.#items.length = 0
+    this.#items.clear()
     this.#linger?.cancel()
   }
 
-  get #mayStart(): boolean {
-    if (this.#items.length >= this.#options.fullCount) return this.#freeLanes.length > 0
-    return this.#items.length > 0 && this.#freeLanes.length === laneCount && this.#linger === undefined
-  }
-
-  #startSoon(): void {
-    if (this.#isDue || !this.#mayStart) return
-    this.#isDue = true
-    // A batch serves many calls, and belongs to none.
-    detached(() =>
-      this.#options.world.timers.immediate(() => {
-        this.#isDue = false
-        while (this.#mayStart) void this.#run()
-      }),
-    )
-  }
-
-  async #run(): Promise<void> {
+  async #run(items: Item[], lane: number): Promise<void> {
     const { world, lingerMs } = this.#options
-    const lane = this.#freeLanes.pop() as number
-    const items = this.#items.splice(0, this.#options.fit(this.#items))
     const startMs = world.clock.monotonicMs()
     this.#linger?.cancel()
     this.#linger = undefined
     await this.#options.run(items, lane)
-    this.#freeLanes.push(lane)
     if (this.#items.length + items.length >= loadCountMin) this.#lingerUntil(startMs + lingerMs)
-    this.#startSoon()
   }
 
   #lingerUntil(endMs: number): void {
@@ -88,7 +74,7 @@ export class Batcher<Item> {
       this.#linger = undefined
       this.#misses = this.#addedMs > (nowMs + endMs) / 2 ? 0 : this.#misses + 1
       if (this.#misses >= missesMax) this.#restUntilMs = endMs + restMs
-      this.#startSoon()
+      this.#items.schedule()
     })
   }
 }

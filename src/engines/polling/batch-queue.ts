@@ -1,3 +1,4 @@
+import { Batcher } from '../../base/batcher.ts'
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
 import type { Timer } from '../../contracts/world.ts'
@@ -50,10 +51,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   readonly #batches: Batches<Request, Reply, Call, Answer>
   readonly #options: BatchQueueOptions
   readonly #sent = new Set<Batch<Request, Reply>>()
-  #waiting: Waiting<Request, Reply>[] = []
-  #waitingBytes = 0
+  readonly #waiting: Batcher<Waiting<Request, Reply>>
   #number = 0
-  #isScheduled = false
   #isClosed = false
   #lastError: AlthingError | undefined
 
@@ -65,12 +64,20 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     this.#calls = calls
     this.#batches = batches
     this.#options = options
+    this.#waiting = new Batcher({
+      lanes: options.sentMax,
+      bytesMax: batchBytesMax,
+      bytesOf: ({ bytes }) => bytes,
+      countMax: () => options.requestsMax ?? 256,
+      defer: (start) => queueMicrotask(start),
+      run: (entries) => this.#sendNew(entries),
+    })
   }
 
   submit(request: Request, options: CallOptions): Promise<Reply> {
     if (this.#isClosed) return Promise.reject(closedError(this.#outcomeOf(undefined)))
     const bytes = this.#batches.bytesOf(request)
-    if (this.#waiting.length >= waitingMax || this.#waitingBytes + bytes > waitingBytesMax) {
+    if (this.#waiting.length >= waitingMax || this.#waiting.bytes + bytes > waitingBytesMax) {
       return Promise.reject(this.#overloaded())
     }
     let entry: Waiting<Request, Reply> | undefined
@@ -84,16 +91,13 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     }
     return withDeadline<Reply>(this.#calls.world, options, bound, (settle) => {
       entry = { request, bytes, settle, isOver: false, batch: undefined }
-      this.#waiting.push(entry)
-      this.#waitingBytes += bytes
-      this.#schedule()
+      this.#waiting.add(entry)
     })
   }
 
   close(): void {
     this.#isClosed = true
-    const entries = [...this.#waiting, ...[...this.#sent].flatMap((batch) => batch.entries)]
-    this.#waiting = []
+    const entries = [...this.#waiting.clear(), ...[...this.#sent].flatMap((batch) => batch.entries)]
     for (const entry of entries) {
       const outcome = this.#outcomeOf(entry)
       settleWith(entry, () => entry.settle.reject(closedError(outcome)))
@@ -101,19 +105,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     for (const batch of this.#sent) giveUp(batch)
   }
 
-  /** What is asked for in the same turn of the loop goes out together. */
-  #schedule(): void {
-    if (this.#isScheduled || this.#sent.size >= this.#options.sentMax) return
-    this.#isScheduled = true
-    queueMicrotask(() => {
-      this.#isScheduled = false
-      this.#sendNext()
-    })
-  }
-
-  #sendNext(): void {
-    const entries = this.#take()
-    if (entries.length === 0 || this.#isClosed) return
+  async #sendNew(entries: readonly Waiting<Request, Reply>[]): Promise<void> {
     const batch: Batch<Request, Reply> = {
       number: ++this.#number,
       entries,
@@ -123,23 +115,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     }
     for (const entry of entries) entry.batch = batch
     this.#sent.add(batch)
-    void this.#send(batch).finally(() => {
-      this.#sent.delete(batch)
-      if (this.#waiting.length > 0) this.#schedule()
-    })
-  }
-
-  #take(): Waiting<Request, Reply>[] {
-    const { requestsMax = 256 } = this.#options
-    let count = 0
-    let bytes = 0
-    for (const entry of this.#waiting) {
-      if (count > 0 && (count >= requestsMax || bytes + entry.bytes > batchBytesMax)) break
-      count++
-      bytes += entry.bytes
-    }
-    this.#waitingBytes -= bytes
-    return this.#waiting.splice(0, count)
+    await this.#send(batch)
+    this.#sent.delete(batch)
   }
 
   async #send(batch: Batch<Request, Reply>): Promise<void> {
@@ -176,11 +153,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     }
     // The server has stopped before them: they are the first of the next.
     const left = batch.entries.slice(replies.length).filter((entry) => !entry.isOver)
-    for (const entry of left) {
-      entry.batch = undefined
-      this.#waitingBytes += entry.bytes
-    }
-    this.#waiting.unshift(...left)
+    for (const entry of left) entry.batch = undefined
+    this.#waiting.putBack(left)
   }
 
   #refuse(batch: Batch<Request, Reply>, error: AlthingError): void {
@@ -206,12 +180,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   #abandon(entry: Waiting<Request, Reply>): void {
     entry.isOver = true
     const { batch } = entry
-    if (batch === undefined) {
-      const at = this.#waiting.indexOf(entry)
-      if (at < 0) return
-      this.#waiting.splice(at, 1)
-      this.#waitingBytes -= entry.bytes
-    } else if (!isWanted(batch)) giveUp(batch)
+    if (batch === undefined) this.#waiting.remove(entry)
+    else if (!isWanted(batch)) giveUp(batch)
   }
 
   /** Of a call that is given up now. */

@@ -1,4 +1,5 @@
 import { detached } from '../../base/async-context.ts'
+import { Batcher } from '../../base/batcher.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { CallOptions } from '../../contracts/store.ts'
@@ -27,12 +28,18 @@ const timeoutMsDefault = 5_000
 /** What gathers while a batch is being written goes out together in the next: so many messages cost one write, and keep their order. */
 export class Outbox {
   readonly #options: OutboxOptions
-  #waiting: Waiting[] = []
-  #bytes = 0
-  #isWriting = false
+  readonly #waiting: Batcher<Waiting>
 
   constructor(options: OutboxOptions) {
     this.#options = options
+    this.#waiting = new Batcher({
+      lanes: 1,
+      bytesMax: options.bytesMax,
+      bytesOf: ({ message }) => headBytes + message.length,
+      countMax: (waiting) => waiting.length,
+      defer: (start) => detached(() => void Promise.resolve().then(start)),
+      run: (taken) => this.#write(taken.filter(({ state }) => state === 'waiting')),
+    })
   }
 
   async send(message: Uint8Array, { signal, timeoutMs = timeoutMsDefault }: CallOptions): Promise<void> {
@@ -45,8 +52,9 @@ export class Outbox {
           limit,
         },
       )
-    if (this.#bytes + message.length > waitingBytesMax)
-      throw refusal('overloaded', `${this.#bytes} bytes of messages wait for the store already`, {
+    const bytes = this.#waiting.bytes - headBytes * this.#waiting.length
+    if (bytes + message.length > waitingBytesMax)
+      throw refusal('overloaded', `${bytes} bytes of messages wait for the store already`, {
         limit: waitingBytesMax,
       })
     const waiting: Waiting = { message, written: createDeferred(), state: 'waiting' }
@@ -62,45 +70,22 @@ export class Outbox {
       )
     try {
       wait.throwIfEnded()
-      this.#waiting.push(waiting)
-      this.#bytes += message.length
-      if (!this.#isWriting) void detached(() => this.#write())
+      this.#waiting.add(waiting)
       await untilAborted(waiting.written.promise, wait.signal, ({ reason }) => reason)
     } finally {
       wait.dispose()
     }
   }
 
-  async #write(): Promise<void> {
-    this.#isWriting = true
-    // What is sent in the same turn of the loop goes out together.
-    await Promise.resolve()
-    while (this.#waiting.length > 0) {
-      const batch = this.#take()
-      if (batch.length === 0) continue
-      try {
-        await this.#options.write(batchOf(batch.map(({ message }) => message)))
-        for (const { written } of batch) written.resolve()
-      } catch (error) {
-        for (const { written } of batch) written.reject(error)
-      }
-    }
-    this.#isWriting = false
-  }
-
-  #take(): readonly Waiting[] {
-    let bytes = 0
-    let count = 0
-    for (const { message } of this.#waiting) {
-      bytes += headBytes + message.length
-      if (bytes > this.#options.bytesMax) break
-      count++
-    }
-    const taken = this.#waiting.splice(0, count)
-    for (const { message } of taken) this.#bytes -= message.length
-    const batch = taken.filter(({ state }) => state === 'waiting')
+  async #write(batch: readonly Waiting[]): Promise<void> {
+    if (batch.length === 0) return
     for (const each of batch) each.state = 'sent'
-    return batch
+    try {
+      await this.#options.write(batchOf(batch.map(({ message }) => message)))
+      for (const { written } of batch) written.resolve()
+    } catch (error) {
+      for (const { written } of batch) written.reject(error)
+    }
   }
 }
 
