@@ -2,7 +2,7 @@ import type { BlockName } from './blocks.ts'
 import type { BlockOperations } from './coordination/operation.ts'
 
 /** What can be asked for and is no block of a store. */
-type OtherName = 'alerts' | 'gateway' | 'traces' | 'figures' | 'logs'
+type OtherName = 'service' | 'alerts' | 'gateway' | 'traces' | 'figures' | 'logs'
 
 /** From these follow HTTP routes, commands and the console's client. */
 export const operationLoaders = {
@@ -23,6 +23,7 @@ export const operationLoaders = {
   sessions: () => import('./traffic/sessions/session-operations.ts'),
   actors: () => import('./actors/actor-operations.ts'),
   semaphores: () => import('./coordination/semaphores/semaphore-operations.ts'),
+  service: () => import('./coordination/discovery/service-operations.ts'),
   alerts: () => import('./node/observe/alerts/alert-operations.ts'),
   gateway: () => import('./node/gateway/gateway-operations.ts'),
   traces: () => import('./node/observe/traces/trace-operations.ts'),

@@ -1,12 +1,15 @@
+import type { z } from 'zod'
 import { NodeAesGcm } from '../base/aes-gcm.ts'
+import { visibleJson } from '../base/visible-text.ts'
 import type { World } from '../contracts/world.ts'
-import type { Desk } from '../coordination/operation.ts'
+import type { Desk, Fields, Given, Operation } from '../coordination/operation.ts'
 import type { Plain } from '../engines/cluster/operating/operator-calls.ts'
 import { masterKeysOf } from '../node/config-keys.ts'
 import { openPairedBlobs, type PairedBlobs } from '../node/paired-blobs.ts'
 import { openPairedLog, type PairedLog } from '../node/paired-log.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { openNode } from './open-node.ts'
+import { print } from './output.ts'
 import { addressesOf, type TargetOptions, withStore } from './target.ts'
 import { userName } from './user-name.ts'
 
@@ -16,6 +19,22 @@ const askTimeoutMs = 10_000
 export interface DeskOptions extends TargetOptions {
   /** Where the bytes of files are kept. */
   readonly blobs?: string
+  /** The file of keys for secrets. */
+  readonly configKeys?: string | undefined
+}
+
+/** Runs an operation on checked input, and prints its answer. */
+export function runOperation<Input extends Fields, Answer extends z.ZodType>(
+  operation: Operation<Input, Answer>,
+  input: NoInfer<z.output<z.ZodObject<Input>>>,
+  options: DeskOptions,
+): Promise<void> {
+  const given = input as Given<Input>
+  return withDesk(options, async (desk) => {
+    const answer = await operation.run(desk, given, {})
+    const text = operation.show?.(answer, given, desk.world.clock.wallMs())
+    await print(options.json, answer, text ?? `${visibleJson(indented(answer))}\n`)
+  })
 }
 
 /** Opens the store for operations, and closes it afterwards. */
@@ -28,6 +47,7 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk) => Promise<
     const desk: Desk = {
       store,
       world,
+      allowsScripts: true,
       // Only when it is needed: the commands of other blocks work while that server is away.
       openLog:
         logUrl === undefined
@@ -38,7 +58,7 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk) => Promise<
           ? undefined
           : async () => (await (blobs ??= openPairedBlobs(blobsUrl, {}))).openBlobs(),
       openDisk: (folder) => new NodeDisk(folder),
-      secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }),
+      secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(options.configKeys) }),
       signer: (given) => given ?? userName(),
       ...(url.startsWith('althing:')
         ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }
@@ -68,4 +88,8 @@ async function askAnyNode(world: World, url: string, call: string, argument: unk
     }
   }
   throw problem
+}
+
+function indented(answer: unknown): string {
+  return JSON.stringify(answer, (_, part: unknown) => (typeof part === 'bigint' ? String(part) : part), 2)
 }

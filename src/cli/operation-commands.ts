@@ -1,13 +1,11 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
-import { visibleJson } from '../base/visible-text.ts'
 import { storeLimits } from '../contracts/store.ts'
 import type { Operation } from '../coordination/operation.ts'
 import { declaredOperations } from '../declared-operations.ts'
 import { checkedDocument } from '../coordination/checked-document.ts'
 import { kindOf, typedText } from '../node/typed-text.ts'
-import { withDesk } from './command-desk.ts'
-import { print } from './output.ts'
+import { runOperation } from './command-desk.ts'
 import { readTextInput } from './read-input.ts'
 import { type TargetOptions, withTargetOptions } from './target.ts'
 
@@ -93,7 +91,11 @@ export function registerOperation(parent: Command, name: string, operation: Oper
       ...Object.entries(flags).map(([field, flag]) => [field, flag, options[field]] as const),
     ]
     const values = valuesOf(input, typed)
-    await run(operation, needed.includes('data') ? await withData(operation, values) : values, options)
+    await runOperation(
+      operation,
+      needed.includes('data') ? await withData(operation, values) : values,
+      options,
+    )
   })
 }
 
@@ -106,14 +108,6 @@ async function withData(
   if (values['encoding'] === 'text' || !/^(-$|@)/.test(typed)) return values
   const text = await readTextInput(typed, bytesMax)
   return { ...values, data: values['encoding'] === 'base64' ? text.replaceAll(/\s/g, '') : text.trim() }
-}
-
-function run(operation: Operation, input: Values, options: TargetOptions): Promise<void> {
-  return withDesk(options, async (desk) => {
-    const answer = await operation.run(desk, input, {})
-    const text = operation.show?.(answer, input, desk.world.clock.wallMs())
-    await print(options.json, answer, text ?? `${visibleJson(indented(answer))}\n`)
-  })
 }
 
 /** Checks what was typed: `typed` has each field with the name that its user knows it by. */
@@ -146,8 +140,4 @@ function placeholderOf(schema: z.ZodType): string {
 /** `runNow` as `run-now`. */
 function dashed(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
-}
-
-function indented(answer: unknown): string {
-  return JSON.stringify(answer, (_, part: unknown) => (typeof part === 'bigint' ? String(part) : part), 2)
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod'
+import { durationForm, parseDurationMs } from '../base/duration.ts'
 import { parseExactJson } from '../base/exact-json.ts'
 import { jsonMistake } from '../base/json-mistake.ts'
 import { invalidArgument } from '../contracts/errors.ts'
@@ -9,6 +10,13 @@ export const whole = z.number().int()
 export const wholeFrom = (least: number, most: number = Number.MAX_SAFE_INTEGER) => whole.min(least).max(most)
 
 export const text = (charactersMax: number) => z.string().min(1).max(charactersMax)
+
+export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
+
+export const durationField = z
+  .string()
+  .refine((text) => parseDurationMs(text) !== undefined, durationForm)
+  .transform((text) => parseDurationMs(text) as number)
 
 /** What a field says as JSON. Throws `invalid-argument`. */
 export function jsonFrom(field: string, given: string): unknown {

@@ -19,6 +19,8 @@ export interface Desk {
   readonly openBlobs?: (() => Promise<Blobs>) | undefined
   /** Any folder of this machine. Only a command has it: a node opens no files for its callers. */
   readonly openDisk?: ((folder: string) => Disk) | undefined
+  /** Callers may register health checks that run a program. */
+  readonly allowsScripts?: boolean | undefined
   /** Throws `invalid-argument` or `not-found` where the keys that were set up cannot be read. */
   secrets(): SecretKeys
   /** The name to record for a change: that of who has signed in, else the given one. `undefined`: nobody is named. */
@@ -43,7 +45,7 @@ export interface Operation<Input extends Fields = Fields, Answer extends z.ZodTy
   readonly http?: `${'GET' | 'PUT' | 'POST' | 'DELETE'} /${string}`
   /** Of the OpenAPI document. Default: the names of block and operation. */
   readonly id?: string
-  /** Of the body of a request. Default 8 KiB. */
+  /** Of the body of a request. Default 8 KiB. With 0, the input comes in the query. */
   readonly bytesMax?: number
   /** Who may ask for it. Default: whoever has signed in, as the keys allow. `'overview'`: who may read every key, and operators. `'operator'`: who has the right `admin`. */
   readonly access?: 'overview' | 'operator'

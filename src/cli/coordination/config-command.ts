@@ -1,24 +1,19 @@
 import type { Command } from 'commander'
 import { visibleJson } from '../../base/visible-text.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
+import { about, operations } from '../../coordination/config/config-operations.ts'
 import type { ConfigService } from '../../coordination/config/config.ts'
 import type { ConfigDocument, ShownValue } from '../../coordination/config/config-types.ts'
 import { newMasterKey } from '../../coordination/config/secret-box.ts'
 import { NodeRandom } from '../../world/random.ts'
 import { entriesIn, numberIn, requireOnce, wholeNumber } from '../arguments.ts'
+import { type DeskOptions, runOperation } from '../command-desk.ts'
 import { type ConfigValue, configValue } from './config-value.ts'
-import {
-  formatDifferences,
-  formatDocument,
-  formatHistory,
-  formatInstances,
-  formatScopes,
-} from '../../coordination/config/format-config.ts'
+import { formatDifferences, formatDocument } from '../../coordination/config/format-config.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { readJsonInput } from '../read-input.ts'
 import { type TargetOptions, withStore } from '../target.ts'
-import { userName } from '../user-name.ts'
 
 const scope = { '<scope>': "the service, or '*' for what all services share" } as const
 const read = { '--keys <file>': 'keys for secrets (or $ALTHING_CONFIG_KEYS_FILE)' } as const
@@ -48,9 +43,7 @@ JSON values (5, true, null, {"a":1}, "text") are stored as JSON, all others as t
 
 /** `althing config …` */
 export function registerConfigCommand(program: Command): void {
-  const config = program
-    .command('config')
-    .description('manage the settings of services: versions, releases, secrets')
+  const config = program.command('config').description(about)
   registerReads(config)
   registerWrites(config)
   registerRollbackAndSchema(config)
@@ -62,7 +55,7 @@ function registerReads(config: Command): void {
   addCommand(config, 'list', {
     about: 'show every configuration',
     takes: read,
-    run: (options) => run(options, (service) => service.list(), formatScopes),
+    run: (options) => runOperation(operations.list, {}, deskOf(options)),
   })
   addCommand(config, 'get', {
     about: 'show a configuration; --reveal shows secrets if you have their key',
@@ -76,11 +69,7 @@ function registerReads(config: Command): void {
     about: 'show who made each version, when and why',
     takes: { ...scope, ...read, '--limit <number>': ['versions', '20'] },
     run: ({ scope, limit, ...options }) =>
-      run(
-        options,
-        (service) => service.history(scope, { limit: wholeNumber('--limit', limit) }),
-        formatHistory,
-      ),
+      runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, deskOf(options)),
   })
   addCommand(config, 'diff', {
     about: 'show the differences between two versions',
@@ -99,7 +88,7 @@ function registerReads(config: Command): void {
   addCommand(config, 'instances', {
     about: 'show which version each instance runs',
     takes: { ...scope, ...read },
-    run: ({ scope, ...options }) => run(options, (service) => service.instances(scope), formatInstances),
+    run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, deskOf(options)),
   })
 }
 
@@ -123,7 +112,11 @@ function registerWrites(config: Command): void {
         values.map(({ key }) => key),
       )
       const set = Object.fromEntries(values.map(({ key, value }) => [key, value]))
-      await change(options, (service, write) => service.change(scope, { set, instance, secret }, write))
+      await runOperation(
+        operations.change,
+        { scope, set, instance, secret: secret?.slice(), ...writeOf(options) },
+        deskOf(options),
+      )
       for (const { notice } of values) if (notice !== undefined) process.stderr.write(`althing: ${notice}\n`)
     },
   })
@@ -131,7 +124,11 @@ function registerWrites(config: Command): void {
     about: 'remove values, in one new version',
     takes: { ...scope, '<keys...>': 'keys', ...written },
     run: ({ scope, rest: unset, instance, ...options }) =>
-      change(options, (service, write) => service.change(scope, { unset, instance }, write)),
+      runOperation(
+        operations.change,
+        { scope, unset: [...unset], instance, ...writeOf(options) },
+        deskOf(options),
+      ),
   })
 }
 
@@ -151,9 +148,8 @@ function registerRollbackAndSchema(config: Command): void {
           instance,
           'absent: a rollback restores the values of all instances',
         )
-      return change(options, (service, write) =>
-        service.rollback(scope, wholeNumber('version', version), write),
-      )
+      const to = wholeNumber('version', version)
+      return runOperation(operations.rollback, { scope, to, ...writeOf(options) }, deskOf(options))
     },
   })
   addCommand(config, 'schema', {
@@ -165,7 +161,9 @@ function registerRollbackAndSchema(config: Command): void {
     },
     run: async ({ scope, schema: given, ...options }) => {
       const schema = given === 'none' ? undefined : await readJsonInput('schema', given, schemaBytesMax)
-      await change(options, (service, write) => service.setSchema(scope, schema as never, write))
+      if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema, or none')
+      const input = { scope, schema: schema as never, ...writeOf(options) }
+      await runOperation(operations.schema, input, deskOf(options))
     },
   })
 }
@@ -177,18 +175,21 @@ function registerReleases(config: Command): void {
     run: ({ scope, instance, ...options }) => {
       if (instance !== undefined)
         throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
-      return change(options, (service, write) => service.release(scope, write.release ?? {}, write))
+      const { release, ...signature } = writeOf(options)
+      return runOperation(operations.release, { scope, ...release, ...signature }, deskOf(options))
     },
   })
   addCommand(config, 'promote', {
     about: 'give the staged version to all instances',
     takes: { ...scope, ...signed },
-    run: ({ scope, ...options }) => change(options, (service, write) => service.promote(scope, write)),
+    run: ({ scope, ...options }) =>
+      runOperation(operations.promote, { scope, ...writeOf(options) }, deskOf(options)),
   })
   addCommand(config, 'abort', {
     about: 'withdraw the staged version',
     takes: { ...scope, ...signed },
-    run: ({ scope, ...options }) => change(options, (service, write) => service.abort(scope, write)),
+    run: ({ scope, ...options }) =>
+      runOperation(operations.abort, { scope, ...writeOf(options) }, deskOf(options)),
   })
 }
 
@@ -224,7 +225,7 @@ function writeOf({ author, message, expect, share, match }: WriteOptions) {
   const percent = share === undefined ? undefined : numberIn(share)
   if (Number.isNaN(percent)) throw invalidArgument('--share', share, 'a percentage, such as 10')
   return {
-    author: author ?? userName(),
+    author,
     message,
     expectedVersion: wholeNumber('--expect', expect, 0),
     release:
@@ -234,20 +235,11 @@ function writeOf({ author, message, expect, share, match }: WriteOptions) {
   }
 }
 
-async function change(
-  options: WriteOptions,
-  work: (service: ConfigService, write: ReturnType<typeof writeOf>) => Promise<ConfigDocument>,
-): Promise<void> {
-  await run(
-    options,
-    (service) => work(service, writeOf(options)),
-    ({ latest, staged }) =>
-      staged === undefined
-        ? `version ${latest}\n`
-        : `version ${latest}, staged for ${staged.share} % of the instances\n`,
-  )
+function deskOf(options: ReadOptions): DeskOptions {
+  return { ...options, configKeys: options.keys }
 }
 
+/** For the commands that decrypt secrets, which no operation may do. */
 async function run<T>(
   options: ReadOptions,
   work: (service: ConfigService) => Promise<T>,

@@ -1,11 +1,9 @@
 import type { Command } from 'commander'
-import type { ActiveCheck } from '../../coordination/discovery/check-types.ts'
-import { type HostOptions, HostedRegistrations } from '../../coordination/discovery/hosted-registrations.ts'
+import { about, operations } from '../../coordination/discovery/service-operations.ts'
+import type { Operation } from '../../coordination/operation.ts'
 import { durationMs, entriesIn, wholeNumber } from '../arguments.ts'
+import { runOperation } from '../command-desk.ts'
 import { addCommand, required, type Typed } from '../command-form.ts'
-import { print } from '../output.ts'
-import { withStore } from '../target.ts'
-import { textLines } from '../../base/text-lines.ts'
 
 const registration = {
   '<name>': 'of the service',
@@ -27,13 +25,19 @@ const registration = {
 
 type RegisterOptions = Typed<typeof registration>
 
+const instanceCommands = [
+  ['renew', 'renew its registration'],
+  ['drain', 'send it no new work'],
+  ['deregister', 'remove it'],
+] as const
+
 const help = `
 The registration outlives this command. With --ttl, renew it in time: run \`althing service renew\` or the same command again. With a check, a node of the cluster
 watches the instance. You can use both. Only nodes started with --checks all run --check-script.`
 
 /** `althing service register|renew|drain|deregister`: what a shell script needs to be found. */
 export function registerServiceCommand(program: Command): void {
-  const service = program.command('service').description('register an instance of a service from a script')
+  const service = program.command('service').description(about)
   const command = addCommand(service, 'register', {
     about: 'register, change or renew an instance',
     more: help,
@@ -43,45 +47,19 @@ export function registerServiceCommand(program: Command): void {
   const checks = command.options.filter(({ long }) => long?.startsWith('--check-') === true)
   for (const check of checks)
     check.conflicts(checks.filter((each) => each !== check).map((each) => each.attributeName()))
-  const place = { '<name>': '', '<id>': '' }
-  addCommand(service, 'renew', {
-    about: 'renew its registration',
-    takes: place,
-    run: (typed) =>
-      withStore(typed, async ({ raw, world }) => {
-        const { name, id, json } = typed
-        const { ttlMs = null } = await new HostedRegistrations(raw, world).renew({ service: name, id })
-        await print(json, { ttlMs }, `renewed ${name}/${id}\n`)
-      }),
-  })
-  addCommand(service, 'drain', {
-    about: 'send it no new work',
-    takes: place,
-    run: (typed) =>
-      withStore(typed, async ({ raw, world }) => {
-        const { name, id, json } = typed
-        await new HostedRegistrations(raw, world).drain({ service: name, id })
-        await print(json, {}, `${name}/${id} is draining\n`)
-      }),
-  })
-  addCommand(service, 'deregister', {
-    about: 'remove it',
-    takes: place,
-    run: (typed) =>
-      withStore(typed, async ({ raw, world }) => {
-        const { name, id, json } = typed
-        const removed = await new HostedRegistrations(raw, world).deregister({ service: name, id })
-        const text = removed ? `removed ${name}/${id}\n` : `${name}/${id} was not registered\n`
-        await print(json, { removed }, text)
-      }),
-  })
+  for (const [name, text] of instanceCommands)
+    addCommand(service, name, {
+      about: text,
+      takes: { '<name>': '', '<id>': '' },
+      run: (typed) => runOperation(operations[name] as Operation, { name: typed.name, id: typed.id }, typed),
+    })
 }
 
 async function register(options: RegisterOptions): Promise<void> {
   const { name, id, address, zone, serviceVersion: version, weight, meta, ttl, takeOver } = options
   const check = checkFrom(options)
-  const wanted: HostOptions = {
-    service: name,
+  const wanted = {
+    name,
     id,
     address,
     zone,
@@ -92,13 +70,10 @@ async function register(options: RegisterOptions): Promise<void> {
     takeOver,
     check,
   }
-  await withStore(options, async ({ raw, world }) => {
-    const instance = await new HostedRegistrations(raw, world).register(wanted)
-    await print(options.json, instance, textLines([`registered ${name}/${id} at ${address}`]))
-  })
+  await runOperation(operations.register, wanted, options)
 }
 
-function checkFrom(options: RegisterOptions): ActiveCheck | undefined {
+function checkFrom(options: RegisterOptions): Parameters<typeof operations.register.run>[1]['check'] {
   const { checkHttp, checkTcp, checkScript, interval, timeout, removeAfter } = options
   const schedule = {
     by: 'cluster',

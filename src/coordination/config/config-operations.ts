@@ -14,6 +14,7 @@ import type {
   ScopeSummary,
 } from './config-types.ts'
 import type { ConfigWriteOptions } from './config-writer.ts'
+import { formatHistory, formatInstances, formatScopes } from './format-config.ts'
 import type { JsonSchema } from './json-schema.ts'
 
 export const about = 'manage the settings of services: versions, releases, secrets'
@@ -196,7 +197,14 @@ class ConfigDesk {
 const { read, change } = operationsOn((desk) => new ConfigDesk(desk))
 
 /** Changes that may bring values, or large schemas: the audit log has none of them, for they may be secrets. The history has their authors. */
-const written = { answer: configDocument, isAudited: false } as const
+const written = {
+  answer: configDocument,
+  isAudited: false,
+  show: ({ latest, staged }: ConfigDocument) =>
+    staged === undefined
+      ? `version ${latest}\n`
+      : `version ${latest}, staged for ${staged.share} % of the instances\n`,
+} as const
 const bodyBytesMax = 1_024 * 1_024
 const orderBytesMax = 64 * 1_024
 
@@ -216,6 +224,7 @@ export const operations = {
     id: 'listConfigs',
     summary: 'Every scope that has a configuration, the layer that all share first',
     answer: z.array(scopeSummary),
+    show: formatScopes,
     run: async (config, _, call) => config.service.list(call),
   }),
   get: read({
@@ -244,6 +253,7 @@ export const operations = {
     summary: 'Which instance runs which version, as each says itself; of * those of all services',
     input: { scope },
     answer: z.array(instanceReport),
+    show: formatInstances,
     run: async (config, { scope }, call) => config.service.instances(scope, call),
   }),
   history: read({
@@ -256,6 +266,7 @@ export const operations = {
       before: wholeFrom(0).optional().describe('only versions below this'),
     },
     answer: z.array(historyItem),
+    show: formatHistory,
     run: async (config, { scope, ...page }, call) => config.service.history(scope, { ...call, ...page }),
   }),
   version: read({

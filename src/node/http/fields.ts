@@ -1,20 +1,13 @@
 import { z } from 'zod'
-import { durationForm, parseDurationMs } from '../../base/duration.ts'
+import { durationField } from '../../coordination/operation-fields.ts'
 
 /** A whole number in a path or a query. */
 export const wholeField = z.number().int().min(0)
-
-export const flagField = z.stringbool({ truthy: ['true', '1', ''], falsy: ['false', '0'] })
 
 export const consistencyField = z
   .enum(['linearizable', 'serializable'])
   .optional()
   .describe("'serializable' reads this node's own copy, which may be behind, and works without a quorum")
-
-export const durationField = z
-  .string()
-  .refine((text) => parseDurationMs(text) !== undefined, durationForm)
-  .transform((text) => parseDurationMs(text) as number)
 
 /** Time for the call on the store: at most a minute. */
 export const timeoutField = durationField

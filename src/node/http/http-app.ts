@@ -29,7 +29,6 @@ import { leaseRoutes } from './store/lease-routes.ts'
 import { liveRoutes } from './live/live-routes.ts'
 import { loginRoutes } from './access/login-routes.ts'
 import { localRoutes } from './cluster/local-routes.ts'
-import { serviceRegistrationRoutes } from './discovery/service-registration-routes.ts'
 import { serviceRoutes } from './discovery/service-routes.ts'
 import { statusRoutes } from './cluster/status-routes.ts'
 import { systemRoutes } from './cluster/system-routes.ts'
@@ -55,7 +54,6 @@ export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
     ...leaseRoutes(http),
     ...watchRoutes(http),
     ...serviceRoutes(http),
-    ...serviceRegistrationRoutes(http),
     ...liveRoutes(http),
     ...localRoutes(http),
     ...systemRoutes(http),
@@ -73,6 +71,7 @@ async function blockRoutes(http: HttpContext): Promise<readonly Route[]> {
     world,
     files: () => currentCaller().files(),
     secrets: nodeSecrets,
+    allowsScripts: http.services?.allowsScripts,
     // Nobody can write in another's name: who has signed in is named too.
     signer: (given) => {
       const { name } = access.control.principal(currentCaller().principal)

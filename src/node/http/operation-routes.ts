@@ -18,7 +18,8 @@ export function operationRoutes(
     const isInPath = (field: string): boolean => path.includes(`{${field}}`)
     const params = fieldsOf(input, isInPath)
     const others = fieldsOf(input, (field) => !isInPath(field))
-    const hasBody = (method === 'post' || method === 'put') && others !== undefined
+    const hasBody =
+      (method === 'post' || method === 'put') && others !== undefined && operation.bytesMax !== 0
     return {
       method,
       path: `/api/v1${path}`,

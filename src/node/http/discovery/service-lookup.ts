@@ -6,17 +6,16 @@ import type { ServiceInstance } from '../../../coordination/discovery/discovery-
 import type { HttpContext } from '../http-context.ts'
 
 export interface ServiceFilter {
-  /** Only those that may be given new work. */
-  readonly isHealthyOnly: boolean
-  readonly zone: string | undefined
-  readonly appVersion: string | undefined
+  /** `healthy`, the default: only instances that may be given new work. */
+  readonly health?: 'healthy' | 'any' | undefined
+  readonly zone?: string | undefined
+  readonly version?: string | undefined
 }
 
-export function matches(instance: ServiceInstance, filter: ServiceFilter): boolean {
-  const { zone, appVersion, isHealthyOnly } = filter
-  if (isHealthyOnly && (instance.state !== 'up' || instance.health.state !== 'healthy')) return false
+export function matches(instance: ServiceInstance, { health, zone, version }: ServiceFilter): boolean {
+  if (health !== 'any' && (instance.state !== 'up' || instance.health.state !== 'healthy')) return false
   if (zone !== undefined && instance.zone !== zone) return false
-  return appVersion === undefined || instance.version === appVersion
+  return version === undefined || instance.version === version
 }
 
 /** What a part of the registry holds, and how far it can be relied on. */
@@ -53,24 +52,10 @@ export async function lookUp(
       if (!isCutOff || signal?.aborted === true) throw error
     }
   }
-  const { revision, kvs } = await readHere(http, range)
+  const { revision, kvs } = await readWholeRange({ range: (page) => http.node.rangeHere(page) }, range)
   const isCutOff = consistency === 'linearizable'
   const { stale, ageMs } = http.services?.freshness ?? { stale: isCutOff, ageMs: 0 }
   return { ...decoded(kvs), revision, stale: stale || isCutOff, ageMs }
-}
-
-async function readHere(
-  http: Pick<HttpContext, 'node'>,
-  range: { readonly key: string; readonly end: string },
-): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
-  const kvs: KeyValue[] = []
-  for (let key = range.key; ; ) {
-    const reply = await http.node.rangeHere({ ...range, key })
-    kvs.push(...reply.kvs)
-    const last = reply.kvs.at(-1)
-    if (!reply.more || last === undefined) return { revision: reply.revision, kvs }
-    key = `${last.key}\u0000`
-  }
 }
 
 function decoded(kvs: readonly KeyValue[]): { readonly instances: readonly ServiceInstance[] } {

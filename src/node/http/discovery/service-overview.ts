@@ -1,7 +1,7 @@
+import { grouped } from '../../../base/grouped.ts'
 import type { service } from './service-answers.ts'
 import type { z } from 'zod'
 import type { Sent } from '../../../coordination/operation.ts'
-import type { knownService } from './service-answers.ts'
 import type { ReadOptions, Store } from '../../../contracts/store.ts'
 import type { ServiceInstance } from '../../../coordination/discovery/discovery-types.ts'
 import { decodeInstance, serviceRange } from '../../../coordination/discovery/instance-entry.ts'
@@ -10,18 +10,9 @@ import { readWholeRange } from '../../../coordination/range-pages.ts'
 /** Its instances are ordered by id, whatever their state and health. */
 export type ServiceView = Sent<z.output<typeof service>>
 
-/** As much as a node knows of a service, and how far that can be relied on. */
-export type KnownServiceView = Sent<z.output<typeof knownService>>
-
 /** By service, in the order of their names. */
 export function groupServices(instances: readonly ServiceInstance[]): readonly ServiceView[] {
-  const byName = new Map<string, ServiceInstance[]>()
-  for (const instance of instances) {
-    const own = byName.get(instance.service)
-    if (own === undefined) byName.set(instance.service, [instance])
-    else own.push(instance)
-  }
-  return [...byName]
+  return [...grouped(instances, (each) => each.service)]
     .map(([name, own]) => ({ name, instances: own }))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
 }

@@ -27,21 +27,6 @@ const filterFields = {
 }
 const readFields = { ...filterFields, consistency: consistencyField, timeout: timeoutField }
 
-function filterOf(
-  query: {
-    readonly health?: string | undefined
-    readonly zone?: string | undefined
-    readonly version?: string | undefined
-  },
-  byDefault: 'healthy' | 'any',
-): ServiceFilter {
-  return {
-    isHealthyOnly: (query.health ?? byDefault) === 'healthy',
-    zone: query.zone,
-    appVersion: query.version,
-  }
-}
-
 /** Where services are. */
 export function serviceRoutes(http: HttpContext): Route[] {
   return [listRoute(http), getRoute(http), watchRoute(http)]
@@ -61,7 +46,7 @@ function listRoute(http: HttpContext): Route {
       const { consistency, timeout: timeoutMs = lookupTimeoutMs } = query
       const found = await lookUp(http, prefixRange(servicesPrefix), { consistency, timeoutMs, signal })
       if (found.stale) context.header('X-Althing-Stale-Ms', String(Math.round(found.ageMs)))
-      const filter = filterOf(query, 'any')
+      const filter = { ...query, health: query.health ?? 'any' }
       return groupServices(found.instances.filter((instance) => matches(instance, filter)))
     },
   })
@@ -90,11 +75,10 @@ function getRoute(http: HttpContext): Route {
           details: { stale: known.stale },
         })
       }
-      const filter = filterOf(query, 'healthy')
       return {
         name: params.name,
         ...known,
-        instances: instances.filter((instance) => matches(instance, filter)),
+        instances: instances.filter((instance) => matches(instance, query)),
       }
     },
   })
@@ -115,8 +99,7 @@ function watchRoute(http: HttpContext): Route {
     answer: { media: 'text/event-stream' },
     handle: ({ params, query, context }) => {
       serviceRange(params.name)
-      const filter = filterOf(query, 'healthy')
-      return Promise.resolve(eventStream(http, context, (ended) => states(http, params.name, filter, ended)))
+      return Promise.resolve(eventStream(http, context, (ended) => states(http, params.name, query, ended)))
     },
   })
 }

@@ -1,7 +1,8 @@
 import { z } from 'zod'
+import { durationField } from '../../../coordination/operation-fields.ts'
 import { keyView } from './key-value-view.ts'
 import * as answers from '../answers.ts'
-import { durationField, wholeField } from '../fields.ts'
+import { wholeField } from '../fields.ts'
 import { callOptions, type HttpContext } from '../http-context.ts'
 import { jsonRoute, plainRoute, type Route } from '../route.ts'
 
