@@ -84,3 +84,8 @@ export interface KeySpan {
 export function prefixRange(prefix: ByteString): KeySpan {
   return { key: prefix, end: prefixEnd(prefix) as ByteString }
 }
+
+/** The same memory, with the methods of a Buffer. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}

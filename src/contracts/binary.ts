@@ -257,3 +257,37 @@ export class BinaryReader {
     return value
   }
 }
+
+export function writeList<T>(
+  writer: BinaryWriter,
+  list: readonly T[],
+  write: (writer: BinaryWriter, each: T) => void,
+): void {
+  writer.uint(list.length)
+  for (const each of list) write(writer, each)
+}
+
+export function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): T[] {
+  const list: T[] = []
+  for (let left = reader.count(); left > 0; left--) list.push(read(reader))
+  return list
+}
+
+export function writeNumbers(writer: BinaryWriter, numbers: readonly number[]): void {
+  writer.uint(numbers.length)
+  for (const each of numbers) writer.uint(each)
+}
+
+export function readNumbers(reader: BinaryReader): number[] {
+  return readList(reader, () => reader.uint())
+}
+
+export function writeFlag(writer: BinaryWriter, flag: boolean): void {
+  writer.byte(flag ? 1 : 0)
+}
+
+export function readFlag(reader: BinaryReader): boolean {
+  const flag = reader.byte()
+  if (flag > 1) throw reader.corrupt('has a flag that is neither 0 nor 1')
+  return flag === 1
+}

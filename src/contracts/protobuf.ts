@@ -1,3 +1,4 @@
+import { asBuffer } from '../base/bytes.ts'
 import { errorText } from '../base/error-text.ts'
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import { AlthingError, isAlthingError } from './errors.ts'
@@ -299,10 +300,6 @@ const isNumber = (value: unknown): value is number | string =>
 
 function fromBase64(value: unknown): Buffer {
   return Buffer.from(given(isText, value), 'base64')
-}
-
-function asBuffer(data: Uint8Array): Buffer {
-  return Buffer.from(data.buffer, data.byteOffset, data.byteLength)
 }
 
 /** The library throws errors of its own at what is cut or damaged. */

@@ -1,5 +1,5 @@
 // The values of the keys in `file-keys.ts`. Each begins with a byte that says what it is.
-import { BinaryReader, BinaryWriter } from '../contracts/binary.ts'
+import { BinaryReader, BinaryWriter, readList, writeList } from '../contracts/binary.ts'
 import type { Fence } from '../coordination/fencing.ts'
 
 /** A stretch of a file, never empty: a slot of a pack, or a whole run of blocks. It belongs to one file only. */
@@ -164,17 +164,4 @@ function writeExtent(writer: BinaryWriter, extent: Extent): void {
 function readExtent(reader: BinaryReader): Extent {
   const [upload, length, blockBytes] = [reader.text(), reader.uint(), reader.uint()]
   return blockBytes === 0 ? { upload, length, slot: reader.uint() } : { upload, length, blockBytes }
-}
-
-function writeList<T>(
-  writer: BinaryWriter,
-  items: readonly T[],
-  write: (to: BinaryWriter, item: T) => void,
-): void {
-  writer.uint(items.length)
-  for (const item of items) write(writer, item)
-}
-
-function readList<T>(reader: BinaryReader, read: (from: BinaryReader) => T): T[] {
-  return Array.from({ length: reader.count() }, () => read(reader))
 }

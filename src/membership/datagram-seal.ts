@@ -1,4 +1,5 @@
-import { createCipheriv, createDecipheriv, createHash, hkdfSync } from 'node:crypto'
+import { createCipheriv, createHash, hkdfSync } from 'node:crypto'
+import { NodeAesGcm } from '../base/aes-gcm.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { secretBytesMin, secretsIn } from '../contracts/secret-text.ts'
 import type { Random } from '../contracts/world.ts'
@@ -114,16 +115,7 @@ export class SealedDatagrams implements DatagramSeal {
 
 function decrypt(packet: Uint8Array, key: Uint8Array): Uint8Array | undefined {
   const head = packet.subarray(0, headBytes)
-  const end = packet.byteLength - tagBytes
-  const decipher = createDecipheriv('aes-256-gcm', key, nonceOf(head), { authTagLength: tagBytes })
-  decipher.setAAD(head)
-  decipher.setAuthTag(packet.subarray(end))
-  try {
-    return Buffer.concat([decipher.update(packet.subarray(headBytes, end)), decipher.final()])
-  } catch {
-    // Not sealed with this key, or changed on its way.
-    return undefined
-  }
+  return new NodeAesGcm().open(key, nonceOf(head), packet.subarray(headBytes), head)
 }
 
 /** Twelve bytes: the number, behind zeros. */

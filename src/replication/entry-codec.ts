@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts'
+import { asBuffer } from '../base/bytes.ts'
 import { AlthingError } from '../contracts/errors.ts'
 import type { Entry, EntryKind } from '../protocols/raft/types.ts'
 
@@ -61,11 +62,6 @@ export function readUint53(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4)
   if (high > highMax) throw malformed('a number is over 2^53-1')
   return high * twoTo32 + source.readUInt32LE(offset)
-}
-
-/** The same memory, with the methods of `Buffer`. */
-export function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 function malformed(reason: string): AlthingError {

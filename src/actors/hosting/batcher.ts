@@ -1,8 +1,8 @@
 import { detached } from '../../base/async-context.ts'
-import { Batcher } from '../../base/batcher.ts'
+import { Batcher as SharedBatcher } from '../../base/batcher.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 
-export interface LingeringBatcherOptions<Item> {
+export interface BatcherOptions<Item> {
   readonly world: Pick<World, 'clock' | 'timers'>
   /** With so many items a batch starts at once, beside those under way. */
   readonly fullCount: number
@@ -26,17 +26,17 @@ const restMs = 200
  *
  * Callers that each wait for their last answer look like load, but lingering only slows them down. They show by arriving early in each linger.
  */
-export class LingeringBatcher<Item> {
-  readonly #options: LingeringBatcherOptions<Item>
-  readonly #items: Batcher<Item>
+export class Batcher<Item> {
+  readonly #options: BatcherOptions<Item>
+  readonly #items: SharedBatcher<Item>
   #linger: Timer | undefined
   #addedMs = 0
   #misses = 0
   #restUntilMs = 0
 
-  constructor(options: LingeringBatcherOptions<Item>) {
+  constructor(options: BatcherOptions<Item>) {
     this.#options = options
-    this.#items = new Batcher({
+    this.#items = new SharedBatcher({
       lanes: laneCount,
       countMax: (items) => options.fit(items),
       // A batch serves many calls, and belongs to none.

@@ -6,7 +6,7 @@ import { insist } from '../../coordination/insist.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import { inTraceOf } from './batch-trace.ts'
-import { LingeringBatcher } from './batcher.ts'
+import { Batcher } from './batcher.ts'
 import type { Cell } from './cell.ts'
 
 export interface LoaderOptions {
@@ -20,14 +20,14 @@ export interface LoaderOptions {
 export class Loader {
   readonly #parts: ActorParts
   readonly #options: LoaderOptions
-  readonly #batcher: LingeringBatcher<Cell>
+  readonly #batcher: Batcher<Cell>
 
   constructor(parts: ActorParts, options: LoaderOptions) {
     this.#parts = parts
     this.#options = options
     const { txnOperationsMax } = limitsOf(parts.store.capabilities)
     const fullCount = Math.max(1, Math.floor(txnOperationsMax / Math.max(1, parts.kind.parts.size)))
-    this.#batcher = new LingeringBatcher({
+    this.#batcher = new Batcher({
       world: parts.world,
       fullCount,
       lingerMs: options.lingerMs,

@@ -1,4 +1,5 @@
 import type { ByteString } from '../../base/bytes.ts'
+import { firstWhere } from '../../base/first-where.ts'
 import type { Logger } from '../../contracts/world.ts'
 import type { RangeState } from '../range-follower.ts'
 import type { ServiceInstance } from './discovery-types.ts'
@@ -58,12 +59,5 @@ export class InstanceList {
 
 /** Where the id is, or would be. */
 function placeOf(instances: readonly ServiceInstance[], id: string): number {
-  let low = 0
-  let high = instances.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((instances[middle] as ServiceInstance).id < id) low = middle + 1
-    else high = middle
-  }
-  return low
+  return firstWhere(instances.length, (at) => (instances[at] as ServiceInstance).id >= id)
 }

@@ -6,9 +6,9 @@
  * The checksum counts in a file only. It begins with a seed for the frame's place there, so a whole frame that a disk has written to the wrong place fails it.
  */
 import { crc32 } from 'node:zlib'
+import { asBuffer } from '../../base/bytes.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { BatchPlace } from '../../models/log/batch.ts'
-import { asBuffer } from '../../replication/entry-codec.ts'
 
 export interface Frame extends BatchPlace {
   /** The offset after it. Compaction does not change it. */

@@ -4,9 +4,9 @@
  *     frames   index: offset, time and position of a frame every 16 KiB (8 each)   trailer: end, time, bytes of frames (8 each), two checksums (4 each)
  */
 import { crc32 } from 'node:zlib'
+import { asBuffer } from '../../base/bytes.ts'
 import { firstWhere } from '../../base/first-where.ts'
 import type { DiskFile } from '../../contracts/world.ts'
-import { asBuffer } from '../../replication/entry-codec.ts'
 import { corruptFile } from '../../replication/wal/failure-latch.ts'
 import { announcedBytes, checkedHead, type Frame, frameAt, frameBytes, isIntact } from './frame.ts'
 

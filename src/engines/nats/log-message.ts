@@ -1,4 +1,11 @@
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import {
+  BinaryReader,
+  BinaryWriter,
+  readList,
+  readNumbers,
+  writeList,
+  writeNumbers,
+} from '../../contracts/binary.ts'
 import type { LeaseId } from '../../contracts/store.ts'
 import { refusal } from '../../contracts/errors.ts'
 
@@ -45,8 +52,7 @@ export function encodeMessage({ writer, number, items }: WriterMessage): Uint8Ar
   output.byte(format)
   output.raw(Buffer.from(writer, 'hex'))
   output.uint(number)
-  output.uint(items.length)
-  for (const item of items) writeItem(output, item)
+  writeList(output, items, writeItem)
   return output.finish()
 }
 
@@ -63,9 +69,7 @@ export function decodeMessage(data: Uint8Array): WriterMessage | undefined {
   let writer = ''
   for (let i = 0; i < writerBytes; i++) writer += input.byte().toString(16).padStart(2, '0')
   const number = input.uint()
-  const count = input.count()
-  const items: LogItem[] = []
-  for (let i = 0; i < count; i++) items.push(readItem(input))
+  const items = readList(input, readItem)
   input.end()
   return { writer, number, items }
 }
@@ -87,10 +91,10 @@ function writeItem(output: BinaryWriter, item: LogItem): void {
     case 'command':
       return output.bytes(item.data)
     case 'renew':
-      return writeLeases(output, item.leases)
+      return writeNumbers(output, item.leases)
     case 'expire':
       output.uint(item.through)
-      return writeLeases(output, item.leases)
+      return writeNumbers(output, item.leases)
     case 'tick':
       return
     case 'snapshotTaken':
@@ -105,9 +109,9 @@ function readItem(input: BinaryReader): LogItem {
     case 'command':
       return { kind, data: input.bytes() }
     case 'renew':
-      return { kind, leases: readLeases(input) }
+      return { kind, leases: readNumbers(input) }
     case 'expire':
-      return { kind, through: input.uint(), leases: readLeases(input) }
+      return { kind, through: input.uint(), leases: readNumbers(input) }
     case 'tick':
       return { kind }
     case 'snapshotTaken':
@@ -115,16 +119,4 @@ function readItem(input: BinaryReader): LogItem {
     default:
       throw input.corrupt(`has an unknown kind of item ${number}`)
   }
-}
-
-function writeLeases(output: BinaryWriter, leases: readonly LeaseId[]): void {
-  output.uint(leases.length)
-  for (const lease of leases) output.uint(lease)
-}
-
-function readLeases(input: BinaryReader): LeaseId[] {
-  const count = input.count()
-  const leases: LeaseId[] = []
-  for (let i = 0; i < count; i++) leases.push(input.uint())
-  return leases
 }

@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import { type BinaryReader, type BinaryWriter, readFlag } from '../../contracts/binary.ts'
 import { errorCodes, type ErrorJson } from '../../contracts/errors.ts'
 import type { KeyValue, OperationReply, TxnReply } from '../../contracts/store.ts'
 import { commandForms, readFields, typesByCode, writeFields } from './command-forms.ts'
@@ -64,7 +64,7 @@ function writeTxnReply(writer: BinaryWriter, reply: TxnReply): void {
 function readTxnReply(reader: BinaryReader): TxnReply {
   return {
     revision: reader.uint(),
-    succeeded: readBoolean(reader),
+    succeeded: readFlag(reader),
     replies: readList(reader, 1, () => readOperationReply(reader)),
   }
 }
@@ -95,7 +95,7 @@ function readOperationReply(reader: BinaryReader): OperationReply {
   switch (kind) {
     case operationReplies.range: {
       const count = reader.uint()
-      const more = readBoolean(reader)
+      const more = readFlag(reader)
       return { op: 'range', kvs: readKeyValues(reader), count, more }
     }
     case operationReplies.put:
@@ -125,12 +125,6 @@ function readList<T>(reader: BinaryReader, bytesEach: number, read: () => T): T[
   const list: T[] = []
   for (let i = 0; i < count; i++) list.push(read())
   return list
-}
-
-function readBoolean(reader: BinaryReader): boolean {
-  const value = reader.byte()
-  if (value > 1) throw reader.corrupt(`has ${value} where a boolean stands`)
-  return value === 1
 }
 
 function readError(reader: BinaryReader): ErrorJson {

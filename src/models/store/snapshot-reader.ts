@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { runToEnd } from '../../base/run-to-end.ts'
 import { BTree } from '../../base/btree.ts'
-import type { ByteString } from '../../base/bytes.ts'
+import { asBuffer, type ByteString } from '../../base/bytes.ts'
 import { BinaryReader } from '../../contracts/binary.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { KeyValue, LeaseId, WatchEvent } from '../../contracts/store.ts'
@@ -86,10 +86,6 @@ function recordEnd(bytes: Buffer, at: number): number {
   const length = bytes.readUInt32LE(at)
   if (length > recordBytesMax) throw corrupt(`has a record of ${length} bytes`)
   return at + lengthBytes + length
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 interface Header {

@@ -1,17 +1,15 @@
 import { BTree } from '../../base/btree.ts'
 import type { ByteString } from '../../base/bytes.ts'
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import { BinaryReader, BinaryWriter, readList, writeList } from '../../contracts/binary.ts'
 import { type Causes, mergedCauses } from './causes.ts'
 import { bytesOf, type Entry, type Item, mergeEntries, newest } from './entry.ts'
 import {
   readCauses,
   readItem,
-  readList,
   readStamps,
   readView,
   writeCauses,
   writeItem,
-  writeList,
   writeStamps,
   writeView,
 } from './entry-codec.ts'

@@ -1,44 +1,19 @@
 /** The parts that messages, journal and snapshots share. Readers throw `corrupt`. */
-import type { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import {
+  type BinaryReader,
+  type BinaryWriter,
+  readFlag,
+  readList,
+  readNumbers,
+  writeFlag,
+  writeList,
+  writeNumbers,
+} from '../../contracts/binary.ts'
 import { hasSeen } from '../clocks/dotted-versions.ts'
 import type { Causes } from './causes.ts'
 import type { Entry, Item, Version } from './entry.ts'
 import type { Stamps } from './stamps.ts'
 import type { View } from './view.ts'
-
-export function writeList<T>(
-  writer: BinaryWriter,
-  list: readonly T[],
-  write: (writer: BinaryWriter, each: T) => void,
-): void {
-  writer.uint(list.length)
-  for (const each of list) write(writer, each)
-}
-
-export function readList<T>(reader: BinaryReader, read: (reader: BinaryReader) => T): T[] {
-  const list: T[] = []
-  for (let left = reader.count(); left > 0; left--) list.push(read(reader))
-  return list
-}
-
-function writeNumbers(writer: BinaryWriter, numbers: readonly number[]): void {
-  writer.uint(numbers.length)
-  for (const each of numbers) writer.uint(each)
-}
-
-function readNumbers(reader: BinaryReader): number[] {
-  return readList(reader, () => reader.uint())
-}
-
-export function writeFlag(writer: BinaryWriter, flag: boolean): void {
-  writer.byte(flag ? 1 : 0)
-}
-
-export function readFlag(reader: BinaryReader): boolean {
-  const flag = reader.byte()
-  if (flag > 1) throw reader.corrupt('has a flag that is neither 0 nor 1')
-  return flag === 1
-}
 
 export function writeStamps(writer: BinaryWriter, stamps: Stamps): void {
   writer.uint(stamps.size)

@@ -1,17 +1,20 @@
 import type { ByteString } from '../../base/bytes.ts'
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import {
+  BinaryReader,
+  BinaryWriter,
+  readFlag,
+  readList,
+  writeFlag,
+  writeList,
+} from '../../contracts/binary.ts'
 import type { Item } from './entry.ts'
 import {
   readCauses,
-  readFlag,
   readItem,
-  readList,
   readStamps,
   readView,
   writeCauses,
-  writeFlag,
   writeItem,
-  writeList,
   writeStamps,
   writeView,
 } from './entry-codec.ts'

@@ -1,7 +1,7 @@
+import { asBuffer } from '../../base/bytes.ts'
 import { AlthingError } from '../../contracts/errors.ts'
 import type { DiskFile } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
-import { asBuffer } from '../entry-codec.ts'
 import { corruptFile } from '../wal/failure-latch.ts'
 import {
   type Block,

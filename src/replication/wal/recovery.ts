@@ -1,7 +1,7 @@
+import { asBuffer } from '../../base/bytes.ts'
 import { refusal } from '../../contracts/errors.ts'
 import type { Disk, DiskFile, Logger } from '../../contracts/world.ts'
 import type { SnapshotMeta } from '../../protocols/raft/types.ts'
-import { asBuffer } from '../entry-codec.ts'
 import { replaceFile } from '../../contracts/replace-file.ts'
 import { corruptFile, inFile } from './failure-latch.ts'
 import type { StorageIdentity } from './identity.ts'

@@ -1,6 +1,13 @@
 /** What a client asks of a convergent shard, and its answer, as bytes. Decoders throw `corrupt`. */
 import type { ByteString } from '../../../base/bytes.ts'
-import { BinaryReader, BinaryWriter } from '../../../contracts/binary.ts'
+import {
+  BinaryReader,
+  BinaryWriter,
+  readFlag,
+  readList,
+  writeFlag,
+  writeList,
+} from '../../../contracts/binary.ts'
 import { invalidArgument } from '../../../contracts/errors.ts'
 import type { ShardSettings } from '../../../contracts/shards.ts'
 import type { Operation, ReplicaOptions } from '../../../contracts/store.ts'
@@ -10,12 +17,8 @@ import { type Causes, causesMax, writersMax } from '../../../protocols/convergen
 import type { WriteId } from '../../../protocols/convergent/entry.ts'
 import {
   readCauses,
-  readFlag,
-  readList,
   readStamps,
   writeCauses,
-  writeFlag,
-  writeList,
   writeStamps,
 } from '../../../protocols/convergent/entry-codec.ts'
 import type { Stamps } from '../../../protocols/convergent/stamps.ts'

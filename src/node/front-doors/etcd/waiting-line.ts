@@ -2,6 +2,7 @@ import { type ByteString, prefixRange } from '../../../base/bytes.ts'
 import { refusal } from '../../../contracts/errors.ts'
 import type { Compare, KeyValue, LeaseId, Store, Watch } from '../../../contracts/store.ts'
 import { abortedError } from '../../../contracts/waiting.ts'
+import { readWholeRange } from '../../../coordination/range-pages.ts'
 
 /** A key in a line. */
 export interface Place {
@@ -80,15 +81,7 @@ export class WaitingLine {
   /** The whole line at one revision. */
   async read({ keysOnly, signal }: { keysOnly: boolean; signal?: AbortSignal }): Promise<LineView> {
     const range = { ...prefixRange(this.prefix), keysOnly }
-    const first = await this.#store.range(range, { signal })
-    const { revision } = first
-    let { kvs, more } = first
-    while (more) {
-      const next = await this.#store.range({ ...range, key: `${kvs.at(-1)?.key}\0`, revision }, { signal })
-      kvs = kvs.concat(next.kvs)
-      more = next.more
-    }
-    return { revision, kvs }
+    return await readWholeRange(this.#store, range, { signal })
   }
 
   /** The first of the line now, and again whenever it is another or has a new value. Silent while the line is empty. */

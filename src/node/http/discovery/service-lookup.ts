@@ -52,10 +52,24 @@ export async function lookUp(
       if (!isCutOff || signal?.aborted === true) throw error
     }
   }
-  const { revision, kvs } = await readWholeRange({ range: (page) => http.node.rangeHere(page) }, range)
+  const { revision, kvs } = await readHere(http, range)
   const isCutOff = consistency === 'linearizable'
   const { stale, ageMs } = http.services?.freshness ?? { stale: isCutOff, ageMs: 0 }
   return { ...decoded(kvs), revision, stale: stale || isCutOff, ageMs }
+}
+
+async function readHere(
+  http: Pick<HttpContext, 'node'>,
+  range: { readonly key: string; readonly end: string },
+): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
+  const kvs: KeyValue[] = []
+  for (let key = range.key; ; ) {
+    const reply = await http.node.rangeHere({ ...range, key })
+    kvs.push(...reply.kvs)
+    const last = reply.kvs.at(-1)
+    if (!reply.more || last === undefined) return { revision: reply.revision, kvs }
+    key = `${last.key}\u0000`
+  }
 }
 
 function decoded(kvs: readonly KeyValue[]): { readonly instances: readonly ServiceInstance[] } {
