@@ -1,5 +1,6 @@
 import { invalidArgument } from '../contracts/errors.ts'
-import { keySegment, wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
+import { keySegment } from '../coordination/names.ts'
 import type { JobOptions } from '../messaging/queues/job-options.ts'
 import { lacking, refuseUnknown } from './lacking.ts'
 

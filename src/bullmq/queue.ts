@@ -1,5 +1,6 @@
 import { withDefaults } from '../base/with-defaults.ts'
 import { invalidArgument } from '../contracts/errors.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import { keySegment } from '../coordination/names.ts'
 import type { Any } from './any.ts'
 import { Job, type JobProgress } from './job.ts'
@@ -103,7 +104,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     asc = false,
   ): Promise<Job<DataType, ResultType, NameType>[]> {
     const { finder } = await this.data()
-    if (!Number.isInteger(start) || start < 0) throw invalidArgument('start', start, 'a whole number from 0')
+    wholeNumber('start', start, 0, Infinity)
     if (!Number.isInteger(end) || end < -1) throw invalidArgument('end', end, 'a whole number from 0, or -1')
     const found: StoredJob[] = []
     for (const state of statesOf(types)) found.push(...(await finder.list(state, start, end, asc)))

@@ -1,7 +1,7 @@
 import { keyText } from '../base/key-text.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { wholeNumber } from '../coordination/names.ts'
 import { textHash } from '../base/text-hash.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 
 export interface BloomFilterOptions {
   /** How many different keys are expected. With more, `mayHave` is wrong more often. 1..100,000,000. */

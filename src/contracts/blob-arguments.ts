@@ -10,7 +10,7 @@ import {
   type PartName,
 } from './blobs.ts'
 import { type AlthingError, invalidArgument, refusal } from './errors.ts'
-import { checkWhole } from './log-arguments.ts'
+import { wholeNumber } from './whole-number.ts'
 
 /** The checks that all engines of `Blobs` make alike. Each throws `invalid-argument` or `too-large`. */
 export function checkBlobKey(key: unknown, field = 'key', mayBeEmpty = false): string {
@@ -73,7 +73,7 @@ export function assertConditions(
 
 export function checkFence(fence: BlobFence): void {
   checkBlobKey(fence?.name, 'fence.name')
-  checkWhole('fence.token', fence.token, 1)
+  wholeNumber('fence.token', fence.token, 1)
 }
 
 /** The bytes of a blob of `size` that a `get` asks for: `start <= end <= size`. Without `size` it only checks. */
@@ -81,8 +81,8 @@ export function spanOf(
   { offset = 0, length }: GetBlobOptions,
   size = 0,
 ): { readonly start: number; readonly end: number } {
-  checkWhole('offset', offset, 0)
-  if (length !== undefined) checkWhole('length', length, 0)
+  wholeNumber('offset', offset, 0)
+  if (length !== undefined) wholeNumber('length', length, 0)
   return { start: Math.min(offset, size), end: Math.min(size, offset + (length ?? size)) }
 }
 
@@ -91,7 +91,7 @@ export function checkListing(
   options: ListBlobsOptions,
 ): Required<Pick<ListBlobsOptions, 'prefix' | 'delimiter' | 'after' | 'limit'>> {
   const { prefix = '', delimiter = '', after = '', limit = blobLimits.listedMax } = options
-  checkWhole('limit', limit, 1, blobLimits.listedMax)
+  wholeNumber('limit', limit, 1, blobLimits.listedMax)
   return {
     prefix: checkBlobKey(prefix, 'prefix', true),
     delimiter: checkBlobKey(delimiter, 'delimiter', true),
@@ -101,7 +101,7 @@ export function checkListing(
 }
 
 export function checkPartNumber(number: number, field = 'number'): void {
-  checkWhole(field, number, 1, blobLimits.partsMax)
+  wholeNumber(field, number, 1, blobLimits.partsMax)
 }
 
 export function checkPartNames(parts: readonly PartName[]): void {

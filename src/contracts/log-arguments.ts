@@ -11,6 +11,7 @@ import {
   type TopicSettings,
   type TransactionMarker,
 } from './log.ts'
+import { wholeNumber } from './whole-number.ts'
 
 const topicName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$/
 const producerCharsMax = 200
@@ -28,9 +29,9 @@ export function checkTopicName(name: unknown): string {
 export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities): TopicSettings {
   const { name, partitions, retentionMs, retentionBytes, compact = false } = topic
   checkTopicName(name)
-  checkWhole('partitions', partitions, 1, logLimits.partitionsMax)
-  if (retentionMs !== undefined) checkWhole('retentionMs', retentionMs, 1)
-  if (retentionBytes !== undefined) checkWhole('retentionBytes', retentionBytes, 1)
+  wholeNumber('partitions', partitions, 1, logLimits.partitionsMax)
+  if (retentionMs !== undefined) wholeNumber('retentionMs', retentionMs, 1)
+  if (retentionBytes !== undefined) wholeNumber('retentionBytes', retentionBytes, 1)
   if (typeof compact !== 'boolean') throw invalidArgument('compact', compact, 'true or false')
   if (compact && !capabilities.compaction) throw lacking('compact topics by key')
   if (retentionBytes !== undefined && !capabilities.retentionBySize) throw lacking('limit topics by size')
@@ -45,7 +46,7 @@ export function checkTopic(topic: TopicSettings, capabilities: LogCapabilities):
 
 export function checkPartition({ topic, partition }: Partition): void {
   checkTopicName(topic)
-  checkWhole('partition', partition, 0)
+  wholeNumber('partition', partition, 0)
 }
 
 export function checkAppend(request: AppendRequest, capabilities: LogCapabilities): void {
@@ -56,35 +57,29 @@ export function checkAppend(request: AppendRequest, capabilities: LogCapabilitie
   if (producer !== undefined) checkStamp(producer)
   if (transaction !== undefined) {
     if (capabilities.transactions !== 'markers') throw lacking('end transactions with markers')
-    checkWhole('transaction', transaction, 1)
+    wholeNumber('transaction', transaction, 1)
     if (producer === undefined) throw invalidArgument('producer', producer, 'given in a transaction')
     if (acks !== 'quorum') throw invalidArgument('acks', acks, "'quorum' in a transaction")
   }
   if (original === undefined) return
   if (!capabilities.restoresOffsets) throw lacking('restore records at their former offsets')
-  checkWhole('original.offset', original.offset, 0, 2 ** 52)
-  checkWhole('original.timeMs', original.timeMs, 0)
+  wholeNumber('original.offset', original.offset, 0, 2 ** 52)
+  wholeNumber('original.timeMs', original.timeMs, 0)
 }
 
 /** Returns the request with its defaults. */
 export function checkRead(request: ReadRequest): Required<ReadRequest> {
   const { offset, bytesMax = logLimits.readBytesDefault, waitMs = 0 } = request
-  checkWhole('offset', offset, 0)
-  checkWhole('bytesMax', bytesMax, 1, logLimits.readBytesMax)
-  checkWhole('waitMs', waitMs, 0, 2 ** 30)
+  wholeNumber('offset', offset, 0)
+  wholeNumber('bytesMax', bytesMax, 1, logLimits.readBytesMax)
+  wholeNumber('waitMs', waitMs, 0, 2 ** 30)
   return { offset, bytesMax, waitMs }
 }
 
 export function checkMarker({ producer, transaction, outcome }: TransactionMarker): void {
   checkProducer('producer', producer)
-  checkWhole('transaction', transaction, 1)
+  wholeNumber('transaction', transaction, 1)
   checkOneOf('outcome', outcome, ['commit', 'abort'])
-}
-
-export function checkWhole(field: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): number {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return value
-  const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`
-  throw invalidArgument(field, value, `a whole number from ${min}${upTo}`)
 }
 
 /** What a record counts towards {@link logLimits.batchBytesMax}. */
@@ -125,8 +120,8 @@ function checkRecord(record: NewRecord): void {
 
 export function checkStamp({ id, epoch, sequence }: ProducerStamp): void {
   checkProducer('producer.id', id)
-  checkWhole('producer.epoch', epoch, 0)
-  checkWhole('producer.sequence', sequence, 0)
+  wholeNumber('producer.epoch', epoch, 0)
+  wholeNumber('producer.sequence', sequence, 0)
 }
 
 function checkProducer(field: string, id: string): void {
@@ -142,3 +137,5 @@ export function checkOneOf(field: string, value: string, allowed: readonly strin
 function lacking(what: string): Error {
   return refusal('missing-guarantee', `this engine cannot ${what}`)
 }
+
+export { wholeNumber as checkWhole }

@@ -34,11 +34,6 @@ export function leaseTtlMs(field: string, ttl: Duration): number {
   return Math.round(ttlMs)
 }
 
-export function wholeNumber(field: string, value: number, min: number, max: number): number {
-  if (Number.isInteger(value) && value >= min && value <= max) return value
-  throw invalidArgument(field, value, `a whole number from ${min} to ${max}`)
-}
-
 /** Text that goes into an entry for people to read. */
 export function shortText(field: string, text: string | undefined, charsMax: number): string | undefined {
   if (text === undefined) return undefined
@@ -63,3 +58,5 @@ export function checkedName(field: string, name: string): string {
     keySegment(field, name)
   return name
 }
+
+export { wholeNumber } from '../contracts/whole-number.ts'

@@ -1,7 +1,7 @@
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import type { World } from '../contracts/world.ts'
-import { wholeNumber } from '../coordination/names.ts'
 import { currentScope } from '../resilience/call-scope.ts'
 import { limitsInHeaders } from '../resilience/scope-headers.ts'
 import { type RequestStep, tooLate, type Visit, type WebReply } from './visit.ts'

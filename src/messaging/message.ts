@@ -4,7 +4,8 @@ import { invalidArgument } from '../contracts/errors.ts'
 import { formatTraceparent } from '../contracts/trace-context.ts'
 import { currentTrace } from '../contracts/tracing.ts'
 import { valueJson } from '../contracts/values.ts'
-import { shortText, wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
+import { shortText } from '../coordination/names.ts'
 import { currentScope } from '../resilience/call-scope.ts'
 
 /** Whatever else its sender says of a message, by name: kept as it is. */

@@ -1,7 +1,7 @@
 import { assertKnownOptions } from '../contracts/known-options.ts'
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
-import { wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import { AdaptiveLimit, type ConcurrencyLimit } from './adaptive-limit.ts'
 
 /** How many calls may be under way at the same time. */

@@ -4,7 +4,7 @@ import type { Duration } from '../base/duration.ts'
 import { withDefaults } from '../base/with-defaults.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import { RollingCounts } from './rolling-counts.ts'
 
 /** When calls to a failing dependency stop, and when they are tried again. */

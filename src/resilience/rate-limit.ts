@@ -3,7 +3,7 @@ import type { Duration } from '../base/duration.ts'
 import { TokenBucket } from '../base/token-bucket.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import { RollingCounts } from './rolling-counts.ts'
 
 /** How many calls may be made in a length of time. */

@@ -5,7 +5,7 @@ import { withDefaults } from '../base/with-defaults.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { retryAfterMsOf } from '../contracts/retry-after.ts'
-import { wholeNumber } from '../coordination/names.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import { RetryBudget } from './retry-budget.ts'
 
 /** How often and when a failed call is made again. */

@@ -1,5 +1,6 @@
 import { invalidArgument } from '../contracts/errors.ts'
 import { type PartitionPolicy, partitionPolicies } from '../contracts/shards.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 
 export interface QuorumChoice {
   /** Copies that a call goes to. */
@@ -28,9 +29,9 @@ const copiesMax = 9
 
 /** Says what a read may return with this choice, and which failures reads and writes survive. Throws `invalid-argument`. */
 export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoice): QuorumExplanation {
-  checkCopies('n', n, copiesMax)
-  checkCopies('r', r, n)
-  checkCopies('w', w, n)
+  wholeNumber('n', n, 1, copiesMax)
+  wholeNumber('r', r, 1, n)
+  wholeNumber('w', w, 1, n)
   if (!partitionPolicies.includes(onPartition))
     throw invalidArgument('onPartition', onPartition, `one of ${partitionPolicies.join(', ')}`)
   const isSloppy = onPartition === 'continue'
@@ -59,9 +60,4 @@ export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoi
 function survive(copies: number): string {
   if (copies === 0) return 'stop when a copy is down'
   return `go on with ${copies} ${copies === 1 ? 'copy' : 'copies'} down`
-}
-
-function checkCopies(field: string, copies: number, max: number): void {
-  if (!Number.isInteger(copies) || copies < 1 || copies > max)
-    throw invalidArgument(field, copies, `a whole number from 1 to ${max}`)
 }

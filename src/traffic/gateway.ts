@@ -11,8 +11,8 @@ import type {
   ServerTls,
 } from '../contracts/http.ts'
 import type { Store } from '../contracts/store.ts'
+import { wholeNumber } from '../contracts/whole-number.ts'
 import type { World } from '../contracts/world.ts'
-import { wholeNumber } from '../coordination/names.ts'
 import type { ServiceDirectory } from '../coordination/discovery/discovery-types.ts'
 import { registryName } from '../coordination/discovery/instance-entry.ts'
 import { createKeyHash } from '../protocols/ring/key-hash.ts'

@@ -1,8 +1,9 @@
 import { prefixRange } from '../../base/bytes.ts'
 import { AlthingError, refusal } from '../../contracts/errors.ts'
 import type { ReadOptions, Store } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
-import { randomId, shortText, wholeNumber } from '../names.ts'
+import { randomId, shortText } from '../names.ts'
 import { readWholeRange } from '../range-pages.ts'
 import { timesOfDefinition } from './cron-definition.ts'
 import {

@@ -2,7 +2,7 @@ import { durationArgument } from '../../contracts/duration-argument.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { httpUrlArgument, parseHostPort } from '../../contracts/address.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { ActiveCheck, CheckSchedule, CheckSpec, CheckTiming, HealthCheck } from './check-types.ts'
 
 export const checkDefaults: CheckTiming = {

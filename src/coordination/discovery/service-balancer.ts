@@ -1,4 +1,5 @@
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import { HashRing, hashRingDefaults } from '../../protocols/ring/hash-ring.ts'
 import type { KeyHash } from '../../protocols/ring/key-hash.ts'
@@ -258,7 +259,6 @@ export function assertBalancerOptions(options: BalancerOptions): void {
   }
   if (!(loadFactor > 1)) throw invalidArgument('loadFactor', loadFactor, 'a number greater than 1')
   for (const field of ['picksPerInstanceMax', 'failuresMax'] as const) {
-    const value = options[field] ?? 1
-    if (!Number.isInteger(value) || value < 1) throw invalidArgument(field, value, 'a whole number from 1 on')
+    wholeNumber(field, options[field] ?? 1, 1, Infinity)
   }
 }

@@ -1,5 +1,5 @@
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
-import { wholeNumber } from '../names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { FenceStamp } from '../fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
 import { checkResource, checkStamp, isToken, liveMax, refusedStamp } from './stamp-check.ts'

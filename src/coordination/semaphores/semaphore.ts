@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { ExclusiveHold } from '../exclusive-hold.ts'
 import type { Requirements } from '../guarantees.ts'
 import type { ForceReleaseOptions } from '../locks/forced-release.ts'
@@ -13,7 +14,6 @@ import {
   waitOf,
   type WithArguments,
 } from '../locks/turn-taker.ts'
-import { wholeNumber } from '../names.ts'
 import { PermitHandle } from './permit-handle.ts'
 import type { PermitEntry } from './semaphore-entry.ts'
 import { semaphoreLine, stateOf } from './semaphore-line.ts'

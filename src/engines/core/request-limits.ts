@@ -1,6 +1,7 @@
 import { withDefaults } from '../../base/with-defaults.ts'
-import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { AlthingError, refusal } from '../../contracts/errors.ts'
 import { type Compare, type Operation, storeLimits } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { StoreCommand } from '../../models/store/types.ts'
 
 /** The sizes of a request that an operator may set tighter than `storeLimits` has them. */
@@ -18,8 +19,7 @@ export function requestLimits(given: Partial<RequestLimits>): RequestLimits | un
   let isTighter = false
   for (const name of Object.keys(limits) as (keyof RequestLimits)[]) {
     const max = storeLimits[name]
-    if (!(Number.isSafeInteger(limits[name]) && limits[name] >= 1 && limits[name] <= max))
-      throw invalidArgument(name, limits[name], `an integer from 1 to ${max}`)
+    wholeNumber(name, limits[name], 1, max)
     isTighter ||= limits[name] < max
   }
   return isTighter ? limits : undefined

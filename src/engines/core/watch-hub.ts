@@ -1,5 +1,6 @@
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { AlthingError } from '../../contracts/errors.ts'
 import type { KeyRange, KeyValue, WatchBatch, WatchRequest } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { Timer, World } from '../../contracts/world.ts'
 import type { StoreChange, StoreReader } from '../../models/store/types.ts'
 import { readHistory, SharedEvents, WatchGroup, type WatcherState, type WatchSink } from './watch-group.ts'
@@ -21,8 +22,7 @@ export interface WatchHubBounds {
 
 /** Throws `invalid-argument`. */
 export function checkWatchersMax({ watchersMax = 100_000 }: Partial<WatchHubBounds>): number {
-  if (Number.isSafeInteger(watchersMax) && watchersMax >= 1) return watchersMax
-  throw invalidArgument('watchersMax', watchersMax, 'a whole number >= 1')
+  return wholeNumber('watchersMax', watchersMax, 1)
 }
 
 export interface WatchStats {

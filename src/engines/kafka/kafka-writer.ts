@@ -1,7 +1,8 @@
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../contracts/errors.ts'
 import type { LogCapabilities, NativeWriter, NewRecord, Partition } from '../../contracts/log.ts'
-import { checkAppend, checkPartition, checkWhole } from '../../contracts/log-arguments.ts'
+import { checkAppend, checkPartition } from '../../contracts/log-arguments.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { LogCall, LogCalls } from '../server-log/log-calls.ts'
 import { keyOf } from '../server-log/log-server.ts'
 import type { KafkaCluster } from './kafka-cluster.ts'
@@ -60,7 +61,7 @@ export class KafkaWriter implements NativeWriter {
 
   async commit(appends: Appends, next: number, options: CallOptions = {}): Promise<void> {
     const { calls, capabilities } = this.#parts
-    checkWhole('next', next, 0)
+    wholeNumber('next', next, 0)
     for (const each of appends) {
       checkPartition(each)
       checkAppend({ records: each.records }, capabilities)

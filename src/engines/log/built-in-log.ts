@@ -18,9 +18,9 @@ import {
   checkRead,
   checkTopic,
   checkTopicName,
-  checkWhole,
 } from '../../contracts/log-arguments.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import { encodeAppend, encodeMarker, encodeTrim } from '../../models/log/commands.ts'
 import { readWaitMsMax } from './partition-readers.ts'
@@ -104,12 +104,12 @@ export class BuiltInLog implements Log {
   }
 
   async offsetAt(of: Partition, timeMs: number, options: CallOptions = {}): Promise<number> {
-    checkWhole('timeMs', timeMs, 0)
+    wholeNumber('timeMs', timeMs, 0)
     return decodeOffset(await this.#query(of, { type: 'offsetAt', timeMs }, options)) as number
   }
 
   async trim(of: Partition, offset: number, options: CallOptions = {}): Promise<void> {
-    checkWhole('offset', offset, 0)
+    wholeNumber('offset', offset, 0)
     await this.#ask(of, encodeTrim(offset), { ...options, kind: 'change' })
   }
 

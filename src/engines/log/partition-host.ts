@@ -1,7 +1,8 @@
 import { assert } from '../../base/assert.ts'
 import { type AlthingError, asAlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
 import { logLimits, type TopicSettings } from '../../contracts/log.ts'
-import { checkMarker, checkRead, checkStamp, checkWhole } from '../../contracts/log-arguments.ts'
+import { checkMarker, checkRead, checkStamp } from '../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import { surveyBatch } from '../../models/log/batch.ts'
 import {
@@ -192,7 +193,7 @@ export class PartitionHost implements GroupCopy {
   #checkAppend({ batch, count, producer, originalOffset }: AppendCommand): void {
     if (this.#noRoom !== undefined) throw refusal('no-space', this.#noRoom)
     if (producer !== undefined) checkStamp(producer)
-    checkWhole('original.offset', originalOffset ?? 0, 0, 2 ** 52)
+    wholeNumber('original.offset', originalOffset ?? 0, 0, 2 ** 52)
     const found = surveyBatch(batch)
     if (count === 0 || count !== found.count)
       throw invalidArgument('count', count, 'the number of records, 1 or more')

@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../base/url-text.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } from '../polling/options.ts'
 import type { PostgresConfig, PostgresPool } from './library.ts'
 import type { PostgresSource } from './open-pool.ts'
@@ -62,8 +63,7 @@ function sourceOf(
       throw invalidArgument('pool', `a pool of ${max}`, `one of at least ${connectionsMin} connections`)
     return { pool }
   }
-  if (!(Number.isSafeInteger(connectionsMax) && connectionsMax >= connectionsMin && connectionsMax <= 100))
-    throw invalidArgument('connectionsMax', connectionsMax, `a whole number from ${connectionsMin} to 100`)
+  wholeNumber('connectionsMax', connectionsMax, connectionsMin, 100)
   const settings = {
     // A statement that nobody waits for any more ends in the server too.
     statement_timeout: Math.round(timeoutMs * 2),

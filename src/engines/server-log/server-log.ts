@@ -17,9 +17,9 @@ import {
   checkRead,
   checkTopic,
   checkTopicName,
-  checkWhole,
 } from '../../contracts/log-arguments.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { LogCalls } from './log-calls.ts'
 import type { LogServer } from './log-server.ts'
 import { RetentionUpkeep } from './retention-upkeep.ts'
@@ -99,13 +99,13 @@ export class ServerLog implements Log {
 
   async offsetAt(of: Partition, timeMs: number, options: CallOptions = {}): Promise<number> {
     checkPartition(of)
-    checkWhole('timeMs', timeMs, 0)
+    wholeNumber('timeMs', timeMs, 0)
     return await this.#calls.run('read', options, () => this.#server.offsetAt(of, timeMs))
   }
 
   async trim(of: Partition, offset: number, options: CallOptions = {}): Promise<void> {
     checkPartition(of)
-    checkWhole('offset', offset, 0)
+    wholeNumber('offset', offset, 0)
     await this.#calls.run('change', options, (call) => this.#server.trim(of, offset, call))
   }
 

@@ -4,7 +4,7 @@ import { withDefaults } from '../../base/with-defaults.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { limitsOf } from '../../contracts/store.ts'
-import { wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { Althing } from '../../node/althing.ts'
 import { type SessionData, SessionRecords } from './session-records.ts'
 

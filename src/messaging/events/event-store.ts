@@ -3,9 +3,9 @@ import type { ByteString } from '../../base/bytes.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Log } from '../../contracts/log.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
 import type { CallOptions, WriteOptions } from '../../contracts/store.ts'
 import { retry } from '../../contracts/waiting.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { checkedName, randomId } from '../../coordination/names.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { topicPrefix } from '../topics/topic-keys.ts'
@@ -91,7 +91,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   async append(stream: string, events: readonly NewEvent<Types>[], options: AppendOptions): Promise<number> {
     assertKnownOptions(options, ['expectedVersion', 'id', 'fence', ...callOptionNames])
     const { expectedVersion, id, fence, ...call } = options
-    checkWhole('expectedVersion', expectedVersion, 0)
+    wholeNumber('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
     const change = { stream: checkedName('stream', stream), id: this.#idOf(id), expectedVersion }
     return await this.#whileOpen(call, (open) => this.#append(change, events, { ...open, fence }))
@@ -102,7 +102,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     assertKnownOptions(options, ['after', ...callOptionNames])
     const { after = 0, ...call } = options
     checkedName('stream', stream)
-    checkWhole('after', after, 0)
+    wholeNumber('after', after, 0)
     return eachWithAnySignal([call.signal], (signal) => this.#read(stream, after, { ...call, signal }))
   }
 

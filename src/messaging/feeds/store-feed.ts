@@ -3,7 +3,7 @@ import { byteStringFromText, prefixRange } from '../../base/bytes.ts'
 import type { Duration } from '../../base/duration.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { keySegment, leaseTtlMs } from '../../coordination/names.ts'
 import { holdRole } from '../../coordination/role.ts'
 import { bytesCodec } from '../../store/codecs.ts'
@@ -44,7 +44,7 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
   const { prefix, fromRevision, ttl = '10s', linger = 0, signal, ...wanted } = options
   checkUserPrefix(prefix)
   checkTopicOptions(wanted)
-  if (fromRevision !== undefined) checkWhole('fromRevision', fromRevision, 1)
+  if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
   const { store, world, catalog } = access
   // This handle never makes the topic. It is compacted only so that it takes messages without data.
   const topic = access.topic<Uint8Array | undefined>(name, {

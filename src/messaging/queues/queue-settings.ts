@@ -3,7 +3,7 @@ import { warnOfUnknownOptions } from '../../contracts/known-options.ts'
 import type { BackoffRange } from '../../base/backoff.ts'
 import type { Duration } from '../../base/duration.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
-import { wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { Limits } from './dispatch-plan.ts'
 import type { Rate } from './rate-window.ts'
 

@@ -5,9 +5,9 @@ import { sharedAbortController } from '../../base/shared-abort.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import type { Log, TopicSettings } from '../../contracts/log.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
 import type { CallOptions, Store } from '../../contracts/store.ts'
 import { keepingAlive, pause, untilAborted, WaitLimit } from '../../contracts/waiting.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
 import { Feed } from './feed.ts'
@@ -250,6 +250,6 @@ function checkSeekTarget(to: SeekTarget): void {
     throw invalidArgument('to', to, '{ partition, offset } or { time }')
   assertKnownOptions(to, 'time' in to ? ['time'] : ['partition', 'offset'])
   if ('time' in to) return void timeMsOf('time', to)
-  checkWhole('partition', to.partition, 0)
-  checkWhole('offset', to.offset, 0)
+  wholeNumber('partition', to.partition, 0)
+  wholeNumber('offset', to.offset, 0)
 }

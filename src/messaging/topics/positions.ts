@@ -1,7 +1,7 @@
 import { invalidArgument } from '../../contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../contracts/log.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
 import type { CallOptions } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { TimePosition, TopicPosition } from './topic-types.ts'
 
 /** Throws `invalid-argument`. */
@@ -19,7 +19,7 @@ export function checkPosition(field: string, position: TopicPosition): void {
   for (const [partition, offset] of Object.entries(position.offsets)) {
     if (!/^(0|[1-9]\d*)$/.test(partition))
       throw invalidArgument(`${field}.offsets`, position.offsets, 'offsets by partition, such as { 0: 17 }')
-    checkWhole(`${field}.offsets.${partition}`, offset, 0)
+    wholeNumber(`${field}.offsets.${partition}`, offset, 0)
   }
 }
 

@@ -5,9 +5,10 @@ import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { logLimits, type TopicSettings } from '../../contracts/log.ts'
-import { checkOneOf, checkWhole } from '../../contracts/log-arguments.ts'
+import { checkOneOf } from '../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { isStandardSchema } from '../../coordination/config/standard-schema.ts'
-import { checkedName, leaseTtlMs, wholeNumber } from '../../coordination/names.ts'
+import { checkedName, leaseTtlMs } from '../../coordination/names.ts'
 import { assignments } from './assignment.ts'
 import { checkPosition } from './positions.ts'
 import type { ConsumeOptions, TopicConfiguration, TopicOptions, TopicReadOptions } from './topic-types.ts'
@@ -65,7 +66,7 @@ export function checkReadOptions(options: TopicReadOptions): void {
   if (partitions === undefined) return
   if (!Array.isArray(partitions) || partitions.length === 0)
     throw invalidArgument('partitions', partitions, 'a list of one or more partitions')
-  for (const partition of partitions as readonly number[]) checkWhole('partitions', partition, 0)
+  for (const partition of partitions as readonly number[]) wholeNumber('partitions', partition, 0)
 }
 
 const consumeDefaults: Required<Omit<ConsumeOptions, 'signal'>> = {

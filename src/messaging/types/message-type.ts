@@ -1,7 +1,8 @@
 import { parseExactJson } from '../../base/exact-json.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { StandardSchema } from '../../coordination/config/standard-schema.ts'
-import { keySegment, wholeNumber } from '../../coordination/names.ts'
+import { keySegment } from '../../coordination/names.ts'
 import { dataText } from '../message.ts'
 import { checkedData } from './checked-data.ts'
 

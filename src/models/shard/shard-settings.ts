@@ -1,7 +1,6 @@
 import { byteStringFromText } from '../../base/bytes.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { checkRegion, writersRegion } from '../../contracts/location.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
 import {
   conflictPolicies,
   divisions,
@@ -17,6 +16,7 @@ import {
   type ShardTuning,
 } from '../../contracts/shards.ts'
 import { storeLimits } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { positionOf } from './division.ts'
 import type { Position } from './spans.ts'
 
@@ -39,7 +39,7 @@ export function checkNewShards(given: NewShards): {
   onlyFields(given, ['name', ...newShardsFields])
   const by = oneOf('by', given.by ?? 'hash', divisions)
   const replication = oneOf('replication', given.replication ?? 'raft', replications)
-  const replicas = checkWhole('replicas', given.replicas ?? 3, 1, 9)
+  const replicas = wholeNumber('replicas', given.replicas ?? 3, 1, 9)
   const isFixed = isConvergent(replication)
   const defaults: ShardSettings = {
     name: checkShardsName(given.name),
@@ -53,7 +53,7 @@ export function checkNewShards(given: NewShards): {
   }
   const settings = tuned(defaults, Object.fromEntries(tunableSettings.map((name) => [name, given[name]])))
   const boundaries = boundariesOf(given)
-  const count = checkWhole(
+  const count = wholeNumber(
     'count',
     given.count ?? (by === 'range' ? boundaries.length + 1 : 4),
     1,
@@ -71,7 +71,7 @@ export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettin
   const isFixed = isConvergent(settings.replication)
   const policies = partitionPolicies.filter((policy) => isFixed || policy !== 'continue')
   const bound = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
-    const value = checkWhole(name, tuning[name] ?? before[name], 0)
+    const value = wholeNumber(name, tuning[name] ?? before[name], 0)
     if (isFixed && value > 0)
       throw invalidArgument(name, value, `0: ${before.replication} shards are not split`)
     return value
@@ -110,7 +110,7 @@ export function oneOf<Value extends string>(field: string, value: unknown, allow
 function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {
   const majority = Math.floor(replicas / 2) + 1
   const copies = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
-    checkWhole(name, given[name] ?? otherwise, 1, replicas)
+    wholeNumber(name, given[name] ?? otherwise, 1, replicas)
   const settings = {
     ...(isConvergent(replication) && {
       conflicts: oneOf('conflicts', given.conflicts ?? 'last-writer-wins', conflictPolicies),

@@ -1,6 +1,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { type ChordHash, chordIdEnd } from './identifiers.ts'
 import { ItemKeeper } from './item-keeper.ts'
 import { Messenger } from './messenger.ts'
@@ -173,15 +174,10 @@ export class ChordNode {
 
 function checkOptions(options: ChordOptions): void {
   const { self, successorsMax, copies, tries } = options
-  const isId = Number.isSafeInteger(self.id) && self.id >= 0 && self.id < chordIdEnd
-  if (!isId) throw invalidArgument('self.id', self.id, 'a whole number from 0 to 2^52 - 1')
-  const isWhole = (value: number, max: number): boolean =>
-    Number.isInteger(value) && value >= 1 && value <= max
-  if (!isWhole(successorsMax, 256))
-    throw invalidArgument('successorsMax', successorsMax, 'a whole number from 1 to 256')
-  if (!isWhole(copies, successorsMax + 1))
-    throw invalidArgument('copies', copies, 'a whole number from 1 to successorsMax + 1')
-  if (!isWhole(tries, 100)) throw invalidArgument('tries', tries, 'a whole number from 1 to 100')
+  wholeNumber('self.id', self.id, 0, chordIdEnd - 1)
+  wholeNumber('successorsMax', successorsMax, 1, 256)
+  wholeNumber('copies', copies, 1, successorsMax + 1)
+  wholeNumber('tries', tries, 1, 100)
   for (const name of ['stabiliseMs', 'fixFingersMs', 'timeoutMs', 'refreshMs', 'itemsMax'] as const)
     if (!(options[name] > 0)) throw invalidArgument(name, options[name], 'a number > 0')
 }

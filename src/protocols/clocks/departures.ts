@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
 /** A node that is gone for good, and how many events it had. */
@@ -32,8 +33,7 @@ export class Departures {
     checkNodeName('departure.node', node)
     if (this.#finalCounts.has(node))
       throw invalidArgument('departure.node', node, 'a node that has not departed yet')
-    if (!Number.isSafeInteger(finalCount) || finalCount < 0)
-      throw invalidArgument('departure.finalCount', finalCount, 'a whole number of 0 or more')
+    wholeNumber('departure.finalCount', finalCount, 0)
     this.#list.push({ node, finalCount })
     this.#finalCounts.set(node, finalCount)
   }

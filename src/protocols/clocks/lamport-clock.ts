@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
 /** When something happened, by the clock of {@link LamportTimestamp.node}. Plain data: fit for a message. */
@@ -24,7 +24,7 @@ export class LamportClock {
   /** `time`: the last time used by this node, if it has a past (default 0). Throws `invalid-argument`. */
   constructor(node: string, time = 0) {
     this.node = checkNodeName('node', node)
-    this.#time = checkTime('time', time, 0)
+    this.#time = wholeNumber('time', time, 0, lamportTimeMax)
   }
 
   /** The time of the last event; 0 before the first. */
@@ -49,7 +49,7 @@ export class LamportClock {
    */
   receive(remote: LamportTimestamp): LamportTimestamp {
     checkNodeName('remote.node', remote.node)
-    this.#time = Math.max(this.#time, checkTime('remote.time', remote.time, 0))
+    this.#time = Math.max(this.#time, wholeNumber('remote.time', remote.time, 0, lamportTimeMax))
     return this.tick()
   }
 }
@@ -59,9 +59,4 @@ export function compareLamport(a: LamportTimestamp, b: LamportTimestamp): -1 | 0
   if (a.time !== b.time) return a.time < b.time ? -1 : 1
   if (a.node !== b.node) return a.node < b.node ? -1 : 1
   return 0
-}
-
-function checkTime(field: string, time: number, min: number): number {
-  if (Number.isSafeInteger(time) && time >= min && time <= lamportTimeMax) return time
-  throw invalidArgument(field, time, `a whole number from ${min} to ${lamportTimeMax}`)
 }

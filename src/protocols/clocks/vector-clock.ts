@@ -1,6 +1,7 @@
 import { errorText } from '../../base/error-text.ts'
 import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { Departures } from './departures.ts'
 import { checkNodeName } from './node-name.ts'
 
@@ -37,8 +38,7 @@ export class VectorClock {
     const kept = new Map<string, number>()
     for (const [node, count] of Object.entries(counts)) {
       checkNodeName('node', node)
-      if (!Number.isSafeInteger(count) || count < 0)
-        throw invalidArgument(`counts.${node}`, count, 'a whole number of 0 or more')
+      wholeNumber(`counts.${node}`, count, 0)
       if (count > 0) kept.set(node, count)
     }
     return new VectorClock(kept, none, 0)

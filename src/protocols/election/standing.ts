@@ -1,5 +1,6 @@
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { ElectionEffect, ElectionOptions, ElectionRole, ElectionState, NodeId } from './types.ts'
 
 /** Role, term and leader of one machine, and the effects of the step under way. */
@@ -81,8 +82,7 @@ export function checkElectionOptions(options: ElectionOptions): void {
   if (!areNumbers || new Set(members).size !== members.length || members.length > membersMax)
     throw invalidArgument('members', members, `up to ${membersMax} different whole numbers > 0`)
   if (!members.includes(id)) throw invalidArgument('id', id, 'one of the members')
-  if (!Number.isSafeInteger(term) || term < 0)
-    throw invalidArgument('term', term, 'a whole number of 0 or more')
+  wholeNumber('term', term, 0)
   for (const [name, value] of Object.entries({ delayMsMax, heartbeatMs }))
     if (!(value > 0 && value <= 3_600_000))
       throw invalidArgument(name, value, 'milliseconds > 0, up to an hour')

@@ -6,7 +6,7 @@
 //
 // The code fills in pieces that are known to be missing. It does not notice a damaged piece: check checksums first.
 import { invalidArgument } from '../../contracts/errors.ts'
-import { checkWhole } from '../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { inTermsOf, reciprocal } from './field.ts'
 import { multiply } from './kernel.ts'
 
@@ -20,8 +20,8 @@ export class ReedSolomon {
 
   /** At least one piece of each kind, and at most 256 together. */
   constructor(data: number, parity: number) {
-    checkWhole('data', data, 1, placesMax - 1)
-    checkWhole('parity', parity, 1, placesMax - data)
+    wholeNumber('data', data, 1, placesMax - 1)
+    wholeNumber('parity', parity, 1, placesMax - data)
     this.#data = data
     this.#parity = parity
   }
@@ -44,7 +44,7 @@ export class ReedSolomon {
       throw invalidArgument('the number of pieces present', present.length, `at least ${this.#data}`)
     }
     if (!Array.isArray(wanted)) throw invalidArgument('wanted', wanted, 'an array of places')
-    for (const [i, place] of wanted.entries()) checkWhole(`wanted[${i}]`, place, 0, places - 1)
+    for (const [i, place] of wanted.entries()) wholeNumber(`wanted[${i}]`, place, 0, places - 1)
 
     const sources = present.slice(0, this.#data)
     const rows = inTermsOf(

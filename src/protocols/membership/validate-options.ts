@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { tagBytes, utf8Bytes } from './claim.ts'
 import { membershipLimits, type SwimOptions } from './types.ts'
 
@@ -15,19 +16,19 @@ export function validateSwimOptions(options: SwimOptions): SwimOptions {
   checkTags(options.tags)
   within('probeIntervalMs', options.probeIntervalMs, 10, 600_000)
   within('probeTimeoutMs', options.probeTimeoutMs, 1, options.probeIntervalMs - 1)
-  whole('indirectProbes', options.indirectProbes, 0, 16)
+  wholeNumber('indirectProbes', options.indirectProbes, 0, 16)
   within('lambda', options.lambda, 0.5, 100)
   within('suspicionAlpha', options.suspicionAlpha, 1, 100)
   within('suspicionBeta', options.suspicionBeta, 1, 100)
-  whole('suspicionConfirmations', options.suspicionConfirmations, 0, 16)
-  whole('scoreMax', options.scoreMax, 0, 64)
+  wholeNumber('suspicionConfirmations', options.suspicionConfirmations, 0, 16)
+  wholeNumber('scoreMax', options.scoreMax, 0, 64)
   for (const name of ['slowMs', 'stallMs', 'syncIntervalMs', 'reconnectIntervalMs', 'forgetMs'] as const)
     within(name, options[name], 1, 2 ** 40)
   within('recoveredMs', options.recoveredMs, 0, 2 ** 40)
   within('degradedHoldMs', options.degradedHoldMs, 0, 2 ** 40)
-  whole('membersMax', options.membersMax, 2, 100_000)
-  whole('messageBytesMax', options.messageBytesMax, messageBytesMin, 65_000)
-  whole('incarnation', options.incarnation, 0, incarnationMax - 1)
+  wholeNumber('membersMax', options.membersMax, 2, 100_000)
+  wholeNumber('messageBytesMax', options.messageBytesMax, messageBytesMin, 65_000)
+  wholeNumber('incarnation', options.incarnation, 0, incarnationMax - 1)
   return options
 }
 
@@ -64,9 +65,4 @@ function text(field: string, value: string, min: number, max: number): void {
 
 function within(field: string, value: number, min: number, max: number): void {
   if (!(value >= min && value <= max)) throw invalidArgument(field, value, `${min} to ${max}`)
-}
-
-function whole(field: string, value: number, min: number, max: number): void {
-  if (!Number.isSafeInteger(value)) throw invalidArgument(field, value, `a whole number of ${min} to ${max}`)
-  within(field, value, min, max)
 }

@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { KeyHash } from './key-hash.ts'
 
 export interface HashRingOptions {
@@ -50,8 +51,7 @@ export class HashRing {
 
   constructor(hash: KeyHash, options: HashRingOptions = {}) {
     const virtualNodes = options.virtualNodes ?? hashRingDefaults.virtualNodes
-    if (!Number.isInteger(virtualNodes) || virtualNodes < 1 || virtualNodes > 10_000)
-      throw invalidArgument('virtualNodes', virtualNodes, 'an integer in 1..10000')
+    wholeNumber('virtualNodes', virtualNodes, 1, 10_000)
     this.#hash = hash
     this.#virtualNodes = virtualNodes
   }

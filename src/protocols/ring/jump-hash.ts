@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 
 export const jumpBucketsMax = 2 ** 31 - 1
 
@@ -13,8 +14,7 @@ const multiplierLow = 0x87b0b0fd
  * `key`: a hash. A number is a whole one of 0..2^53-1; of a bigint the lowest 64 bits count.
  */
 export function jumpHash(key: number | bigint, buckets: number): number {
-  if (!Number.isInteger(buckets) || buckets < 1 || buckets > jumpBucketsMax)
-    throw invalidArgument('buckets', buckets, `a whole number from 1 to ${jumpBucketsMax}`)
+  wholeNumber('buckets', buckets, 1, jumpBucketsMax)
   if (typeof key === 'number' && !(Number.isSafeInteger(key) && key >= 0))
     throw invalidArgument('key', key, 'a bigint, or a whole number from 0 to 2^53 - 1')
   let high = typeof key === 'bigint' ? Number((key >> 32n) & 0xffffffffn) : Math.floor(key / 2 ** 32)

@@ -1,4 +1,5 @@
 import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 
 /**
  * How the 63 bits of an id are used, from the highest: milliseconds since `epochMs`, datacentre, worker, sequence within the
@@ -40,20 +41,15 @@ const textChars = 19
 export function layoutOf(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
   const given = Object.entries(layout).filter(([, value]) => value !== undefined)
   const full = { ...defaultLayout, ...(Object.fromEntries(given) as Partial<SnowflakeLayout>) }
-  checkWidth('timeBits', full.timeBits, 30, 48)
-  checkWidth('datacentreBits', full.datacentreBits, 0, 12)
-  checkWidth('workerBits', full.workerBits, 0, 14)
-  checkWidth('sequenceBits', full.sequenceBits, 0, 22)
+  wholeNumber('timeBits', full.timeBits, 30, 48)
+  wholeNumber('datacentreBits', full.datacentreBits, 0, 12)
+  wholeNumber('workerBits', full.workerBits, 0, 14)
+  wholeNumber('sequenceBits', full.sequenceBits, 0, 22)
   if (!Number.isSafeInteger(full.epochMs) || full.epochMs < 0)
     throw invalidArgument('epochMs', full.epochMs, 'whole milliseconds since 1970')
   const total = layoutBits(full)
   if (total > 63) throw invalidArgument('layout', total, 'at most 63 bits together')
   return full
-}
-
-function checkWidth(field: string, bits: number, min: number, max: number): void {
-  if (!Number.isInteger(bits) || bits < min || bits > max)
-    throw invalidArgument(field, bits, `a whole number of bits from ${min} to ${max}`)
 }
 
 export function layoutBits({ timeBits, datacentreBits, workerBits, sequenceBits }: SnowflakeLayout): number {

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { isWholeNumber } from '../../contracts/whole-number.ts'
 import {
   configurationProblem,
   decodeConfiguration,
@@ -90,7 +91,7 @@ export function decodeSnapshotHeader(bytes: Buffer): SnapshotLayout | string {
 function decodeMeta(bytes: Uint8Array): SnapshotMeta | string {
   try {
     const { index, term, configuration } = JSON.parse(textFromBytes(bytes)) as Record<string, unknown>
-    if (!isWhole(index) || !isWhole(term)) return 'the meta has no index or term'
+    if (!isWholeNumber(index) || !isWholeNumber(term)) return 'the meta has no index or term'
     const problem = configurationProblem(configuration)
     if (problem !== undefined) return `the meta has a configuration that is not one: ${problem}`
     const trimmed = decodeConfiguration(bytesFromText(JSON.stringify(configuration)))
@@ -98,10 +99,6 @@ function decodeMeta(bytes: Uint8Array): SnapshotMeta | string {
   } catch {
     return 'the meta is not JSON'
   }
-}
-
-function isWhole(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
 }
 
 function versionFor({ outgoingVoters = [], learners = [] }: Configuration): number {

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import type { LogPosition } from '../../protocols/raft/types.ts'
 import { type DiskNodeOptions, openDiskNode } from './disk-node-storage.ts'
@@ -102,14 +102,9 @@ function checkOptions(options: DiskStorageOptions): DiskNodeOptions {
   const { segmentBytes = walDefaults.segmentBytes, groupBytesMax = walDefaults.groupBytesMax } = options
   const { snapshotBlockBytes = 1 } = options
   const spaceLowBytes = spaceLowBytesOf(options)
-  checkInteger('segmentBytes', segmentBytes, 4096, 2 ** 30)
-  checkInteger('groupBytesMax', groupBytesMax, 1, 2 ** 28)
-  checkInteger('snapshotBlockBytes', snapshotBlockBytes, 1, 2 ** 24)
-  checkInteger('spaceLowBytes', spaceLowBytes, 0, Number.MAX_SAFE_INTEGER)
+  wholeNumber('segmentBytes', segmentBytes, 4096, 2 ** 30)
+  wholeNumber('groupBytesMax', groupBytesMax, 1, 2 ** 28)
+  wholeNumber('snapshotBlockBytes', snapshotBlockBytes, 1, 2 ** 24)
+  wholeNumber('spaceLowBytes', spaceLowBytes, 0, Number.MAX_SAFE_INTEGER)
   return { ...options, segmentBytes, groupBytesMax, spaceLowBytes }
-}
-
-function checkInteger(name: string, value: number, min: number, max: number): void {
-  if (!Number.isSafeInteger(value) || value < min || value > max)
-    throw invalidArgument(name, value, `an integer of ${min} to ${max}`)
 }

@@ -1,5 +1,6 @@
 import { Packr } from 'msgpackr'
 import { AlthingError } from '../../contracts/errors.ts'
+import { isWholeNumber } from '../../contracts/whole-number.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 
 /**
@@ -35,8 +36,8 @@ export function decodeGossipFrame(bytes: Uint8Array): GossipFrame {
     const [version, from, to, message]: unknown[] = packr.unpack(bytes)
     if (
       version !== gossipFrameVersion ||
-      !isNodeId(from) ||
-      !isNodeId(to) ||
+      !isWholeNumber(from) ||
+      !isWholeNumber(to) ||
       !(message instanceof Uint8Array)
     )
       throw new Error('not of the form stated')
@@ -44,8 +45,4 @@ export function decodeGossipFrame(bytes: Uint8Array): GossipFrame {
   } catch (cause) {
     throw new AlthingError('corrupt', 'malformed frame of gossip', { cause })
   }
-}
-
-function isNodeId(value: unknown): value is NodeId {
-  return Number.isSafeInteger(value) && (value as number) >= 0
 }

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { errorText } from '../../base/error-text.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { Disk } from '../../contracts/world.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
@@ -26,9 +27,7 @@ export function checkIdentity(identity: StorageIdentity): void {
   if (bytes < 1 || bytes > clusterIdBytesMax) {
     throw invalidArgument('clusterId', identity.clusterId, `a text of 1 to ${clusterIdBytesMax} bytes`)
   }
-  if (!Number.isSafeInteger(identity.nodeId) || identity.nodeId < 1) {
-    throw invalidArgument('nodeId', identity.nodeId, 'an integer > 0')
-  }
+  wholeNumber('nodeId', identity.nodeId, 1)
 }
 
 /** `undefined` when the folder has none. Throws `corrupt`. */

@@ -1,7 +1,8 @@
 import { assertKnownOptions } from '../../contracts/known-options.ts'
 import { withDefaults } from '../../base/with-defaults.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
-import { leaseTtlMs, wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
+import { leaseTtlMs } from '../../coordination/names.ts'
 import type { SessionsOptions } from './session-types.ts'
 
 const sessionDefaults = {

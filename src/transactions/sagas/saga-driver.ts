@@ -7,7 +7,8 @@
 // The queue gives out one job of a saga at a time, and gives it out again if its process dies.
 import { errorText } from '../../base/error-text.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import { keySegment, wholeNumber } from '../../coordination/names.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
+import { keySegment } from '../../coordination/names.ts'
 import { SharedReads } from '../../coordination/shared-reads.ts'
 import { retryAfter } from '../../messaging/queues/job-errors.ts'
 import type { Queue } from '../../messaging/queues/queue.ts'

@@ -1,5 +1,6 @@
 import type { BlockSettings } from '../../../contracts/block-admin.ts'
 import { invalidArgument } from '../../../contracts/errors.ts'
+import { wholeNumber } from '../../../contracts/whole-number.ts'
 import { chunkBytes } from '../../blobs/checked-chunks.ts'
 
 const mebibyte = 1024 * 1024
@@ -37,8 +38,7 @@ export function checkBlockSettings(given: unknown): Partial<BlockSettings> {
   for (const [name, value] of entries) {
     if (!names.includes(name)) throw invalidArgument('setting', name, `one of ${names.join(', ')}`)
     const [min, max] = bounds[name as keyof BlockSettings]
-    if (!Number.isSafeInteger(value) || value < min || value > max)
-      throw invalidArgument(name, value, `a whole number from ${min} ${max === anyMax ? 'on' : `to ${max}`}`)
+    wholeNumber(name, value, min, max)
     if (name === 'blockBytes' && value % chunkBytes !== 0)
       throw invalidArgument(name, value, `a multiple of ${chunkBytes}`)
   }

@@ -1,5 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { AlthingError } from '../../../contracts/errors.ts'
+import { isWholeNumber } from '../../../contracts/whole-number.ts'
 import type { Random } from '../../../contracts/world.ts'
 import { type ConsensusProtocol, isConsensusProtocol } from '../../../protocols/consensus.ts'
 import type { NodeId } from '../../../protocols/raft/types.ts'
@@ -37,7 +38,10 @@ export function decodeJoinToken(token: string): JoinToken {
   }
   const [clusterId, id, secret, places, protocol] = Array.isArray(parts) ? (parts as unknown[]) : []
   const isWhole =
-    typeof clusterId === 'string' && isId(id) && typeof secret === 'string' && Array.isArray(places)
+    typeof clusterId === 'string' &&
+    isWholeNumber(id, 1) &&
+    typeof secret === 'string' &&
+    Array.isArray(places)
   if (!isWhole || !places.every(isPlace)) throw invalidToken('is cut off or altered')
   if (protocol !== undefined && !isConsensusProtocol(protocol))
     throw invalidToken('names a protocol that this release cannot run')
@@ -59,12 +63,8 @@ export function isSecret(secret: string, secretHash: string): boolean {
   return timingSafeEqual(Buffer.from(hashOfSecret(secret)), Buffer.from(secretHash.padEnd(64).slice(0, 64)))
 }
 
-function isId(value: unknown): value is NodeId {
-  return Number.isSafeInteger(value) && (value as number) > 0
-}
-
 function isPlace(value: unknown): value is [NodeId, string] {
-  return Array.isArray(value) && isId(value[0]) && typeof value[1] === 'string'
+  return Array.isArray(value) && isWholeNumber(value[0], 1) && typeof value[1] === 'string'
 }
 
 function invalidToken(problem: string, cause?: unknown): AlthingError {

@@ -1,5 +1,6 @@
 import { hostPortForm, parseHostPort } from '../../../contracts/address.ts'
 import { AlthingError, invalidArgument, refusal } from '../../../contracts/errors.ts'
+import { wholeNumber } from '../../../contracts/whole-number.ts'
 import type { Plain } from './operator-calls.ts'
 
 /** The argument of an operator call, by name. */
@@ -24,9 +25,7 @@ export function requiredWhole(fields: Fields, name: string): number {
 export function optionalWhole(fields: Fields, name: string): number | undefined {
   const value = fields[name]
   if (value === undefined || value === null) return undefined
-  if (!Number.isSafeInteger(value) || (value as number) <= 0)
-    throw invalidArgument(name, value, 'a whole number > 0')
-  return value as number
+  return wholeNumber(name, value, 1)
 }
 
 export function optionalFlag(fields: Fields, name: string): boolean | undefined {

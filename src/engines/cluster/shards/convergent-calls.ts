@@ -11,6 +11,7 @@ import {
 import { invalidArgument } from '../../../contracts/errors.ts'
 import type { ShardSettings } from '../../../contracts/shards.ts'
 import type { Operation, ReplicaOptions } from '../../../contracts/store.ts'
+import { wholeNumber } from '../../../contracts/whole-number.ts'
 import { decodeCommand, encodeMutation } from '../../../models/store/codec.ts'
 import type { TxnMutation } from '../../../models/store/txn.ts'
 import { type Causes, causesMax, writersMax } from '../../../protocols/convergent/causes.ts'
@@ -74,9 +75,7 @@ export function quorumOf(settings: ShardSettings, given: ReplicaOptions['quorum'
   const unknown = Object.keys(given).find((name) => !['n', 'r', 'w'].includes(name))
   if (unknown !== undefined) throw invalidArgument(`quorum.${unknown}`, unknown, 'n, r or w')
   const copies = (name: keyof Quorum, otherwise: number, max: number): number => {
-    const value = given[name] ?? Math.min(otherwise, max)
-    if (Number.isInteger(value) && value >= 1 && value <= max) return value
-    throw invalidArgument(`quorum.${name}`, value, `a whole number from 1 to ${max}`)
+    return wholeNumber(`quorum.${name}`, given[name] ?? Math.min(otherwise, max), 1, max)
   }
   const n = copies('n', settings.replicas, settings.replicas)
   const max = settings.replication === 'quorum' ? n : 1
