@@ -4,8 +4,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'lamport-receipt-not-after-its-sending',
     file: 'protocols/clocks/lamport-clock.ts',
-    find: "this.#time = Math.max(this.#time, checkTime('remote.time', remote.time, 0))",
-    replace: "checkTime('remote.time', remote.time, 0)",
+    find: "this.#time = Math.max(this.#time, wholeNumber('remote.time', remote.time, 0, lamportTimeMax))",
+    replace: "wholeNumber('remote.time', remote.time, 0, lamportTimeMax)",
     source: 'Lamport 1978, rule IR2',
     test: 'protocols/clocks/lamport-clock.test.ts',
   },
