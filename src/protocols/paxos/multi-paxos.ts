@@ -5,6 +5,7 @@ import type { GroupMachine, MachineEvent, MachineOptions, Standing } from '../ma
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads } from '../raft/read-index.ts'
 import type {
+  Entry,
   Message,
   NodeId,
   ProgressStatus,
@@ -83,6 +84,10 @@ export class MultiPaxos extends LeaderMachine implements GroupMachine {
 
   term(index: number): number | undefined {
     return this.core.slots.term(index)
+  }
+
+  entriesAfter(index: number): readonly Entry[] {
+    return this.core.slots.entriesAfter(index)
   }
 
   protected get reader(): Leader | undefined {

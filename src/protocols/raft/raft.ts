@@ -100,6 +100,10 @@ export class Raft extends LeaderMachine implements GroupMachine {
     return this.core.log.term(index)
   }
 
+  entriesAfter(index: number): readonly Entry[] {
+    return this.core.log.entriesAfter(index)
+  }
+
   /** Entries `from..through`, both included and held, as many as fit into `bytesMax` but at least one. The array is never changed. */
   entries(from: number, through: number, bytesMax: number): readonly Entry[] {
     return this.core.log.entries(from, through, bytesMax)

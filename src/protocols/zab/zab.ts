@@ -5,7 +5,15 @@ import type { GroupMachine, MachineEvent, MachineOptions, MakeMachine, Standing 
 import { completeOptions } from '../raft/options.ts'
 import { ForwardedReads } from '../raft/read-index.ts'
 import { acceptChunk, completeInstall } from '../raft/snapshot.ts'
-import type { Message, NodeId, RaftEffect, RaftStatus, RestoredState, SnapshotMeta } from '../raft/types.ts'
+import type {
+  Entry,
+  Message,
+  NodeId,
+  RaftEffect,
+  RaftStatus,
+  RestoredState,
+  SnapshotMeta,
+} from '../raft/types.ts'
 import { Member } from './member.ts'
 import type { Pings } from './pings.ts'
 import { ZabCore } from './zab-core.ts'
@@ -68,6 +76,10 @@ export class Zab extends LeaderMachine implements GroupMachine {
 
   term(index: number): number | undefined {
     return this.core.log.term(index)
+  }
+
+  entriesAfter(index: number): readonly Entry[] {
+    return this.core.log.entriesAfter(index)
   }
 
   protected get reader(): Pings | undefined {
