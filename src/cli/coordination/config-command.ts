@@ -161,7 +161,7 @@ function registerRollbackAndSchema(config: Command): void {
     },
     run: async ({ scope, schema: given, ...options }) => {
       const schema = given === 'none' ? undefined : await readJsonInput('schema', given, schemaBytesMax)
-      if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema, or none')
+      if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema of an object')
       const input = { scope, schema: schema as never, ...writeOf(options) }
       await runOperation(operations.schema, input, deskOf(options))
     },
