@@ -95,9 +95,7 @@ describe('the doctor', () => {
       'event loop of node 2: delay p99 2 ms, longest 800 ms',
       'disk of node 3: a durable write takes p99 250 ms',
     ])
-    expect(messages(members, 'warning')).toEqual([])
-    const apart = members.map((member) => ({ ...member, address: `10.0.0.${member.id}:7400` }))
-    expect(messages(apart, 'warning')).toEqual(['disk of node 2: a durable write takes p99 30 ms'])
+    expect(messages(members, 'warning')).toEqual(['disk of node 2: a durable write takes p99 30 ms'])
   })
 
   test('blames neither a disk nor a clock for a busy processor', () => {

@@ -1,6 +1,6 @@
 import { formatDurationMs } from '../../base/duration.ts'
 import type { NodeStatus } from '../../engines/cluster/node-status.ts'
-import { type Examination, type Finding, isLocal, ok, problem, shownMs, warning } from './finding.ts'
+import { type Examination, type Finding, ok, problem, shownMs, warning } from './finding.ts'
 import type { MemberAnswer } from './member-answer.ts'
 
 /** Clocks further apart than this make the times in locks, logs and traces misleading. No decision of Althing rests on them. */
@@ -28,15 +28,7 @@ export function machineFindings({ members, disk }: Examination): Finding[] {
           ...leadershipFinding(status),
         ],
   )
-  const findings = [...clockFindings(members), ...own, ...each]
-  return isLocal(members) ? findings.map(forDevelopment) : findings
-}
-
-/** Warnings about speed advise dedicated hardware. A cluster on one machine shares it by design, so only problems count there. */
-function forDevelopment(finding: Finding): Finding {
-  const { check, severity, message, node, subject } = finding
-  if (severity !== 'warning' || (check !== 'disk' && check !== 'event-loop')) return finding
-  return ok(check, `${message}: good for development, but slow for production`, { node, subject })
+  return [...clockFindings(members), ...own, ...each]
 }
 
 function clockFindings(members: readonly MemberAnswer[]): Finding[] {
