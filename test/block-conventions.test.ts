@@ -4,6 +4,7 @@ import { type Althing, isAlthingError, open } from 'althing'
 import type { Flow } from 'althing/streams'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { BlockName } from '../src/blocks.ts'
+import { auditWrites } from '../src/inventory/declared-writes.test-support.ts'
 
 type Call = { readonly signal?: AbortSignal }
 
@@ -156,6 +157,15 @@ describe.each(Object.keys(rows) as BlockName[])('%s', (block) => {
     expect(names).toContainEqual(expect.stringContaining(`althing.${block}.`))
     const { kvs } = await althing.raw.range({ key: '\0', end: null })
     expect(kvs.filter(({ key }) => !key.startsWith('/althing/'))).toEqual([])
+  })
+
+  test('writes only what the inventory declares', async () => {
+    const { owners, problems } = auditWrites()
+    const althing = await opened()
+    await use(althing)
+    await Promise.all(row.handles?.(althing) ?? [])
+    expect([...problems]).toEqual([])
+    expect(owners).not.toContain('user')
   })
 
   test('fails with `closed` after it was closed', async () => {

@@ -118,6 +118,15 @@ test('a lease that ends during the cut-over does not stop it', () =>
     expect(await get(store, 'long')).toBeDefined()
   }))
 
+test('a write after the last comparison is not lost', () =>
+  moving(async (old, { store }, move) => {
+    vi.spyOn(store, 'compact').mockImplementationOnce(() =>
+      put(old.store, 'late', 1).then(() => ({ compactRevision: 0 })),
+    )
+    await cutOver(move)
+    expect(await get(store, 'late')).toBeDefined()
+  }))
+
 test('a saga goes on writing under its lock', () =>
   moving(async (old, next, move) => {
     const define = (service: TransactionService) =>

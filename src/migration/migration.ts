@@ -6,6 +6,7 @@ import type { KeyRange, Operation, Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { keysIn } from '../coordination/range-pages.ts'
+import { familyOf } from '../inventory/owners.ts'
 import { BlobMover } from './blob-mover.ts'
 import { CarryOver } from './carry-over.ts'
 import { foldEvents } from './fold-events.ts'
@@ -22,7 +23,7 @@ import {
   type TargetMarker,
 } from './marker.ts'
 import { patiently } from './patiently.ts'
-import { reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
+import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
 import { TargetWriter } from './target-writer.ts'
 import { TopicMover, type TopicsPass } from './topic-mover.ts'
@@ -248,6 +249,7 @@ export class Migration {
       assertWhole(topics)
       await this.#topics?.lowerOffsets(topics?.topics ?? [])
       const { expiring, left } = await this.#carryOver(revision, survey)
+      if (await this.#wasWrittenSince(revision, tally.keys)) continue
       const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
       const stayed = [...left, ...(await leftBehind(from, taken))]
       await this.#blobs?.finish()
@@ -293,6 +295,21 @@ export class Migration {
         if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'compacted')) throw error
       })
     return { expiring, left: carry.left }
+  }
+
+  /** Leases that have ended do not count. */
+  async #wasWrittenSince(revision: number, durableKeys: number): Promise<boolean> {
+    if ((await this.#newestRevision()) === revision) return false
+    let found = 0
+    for await (const { key, lease, modRevision } of keysIn(this.#options.from, {
+      ...this.#range,
+      keysOnly: true,
+    })) {
+      if (isOwn(key)) continue
+      if (modRevision > revision && (lease === 0 || familyOf(key).lifetime !== 'process')) return true
+      if (lease === 0) found++
+    }
+    return found !== durableKeys
   }
 
   async #copy(signal: AbortSignal): Promise<void> {

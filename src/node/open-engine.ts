@@ -213,7 +213,7 @@ export function quietWorld(
   return createNodeWorld({ ...options, dataFolder, logger: new NodeLogger('warn') })
 }
 
-function folderOf(url: string): string {
+export function folderOf(url: string): string {
   if (url.startsWith('file://')) {
     try {
       return fileURLToPath(url)

@@ -4,6 +4,8 @@ import { bytesFromText } from '../../src/base/bytes.ts'
 import type { Store } from '../../src/contracts/store.ts'
 import type { World } from '../../src/contracts/world.ts'
 import { Migration, type MigrationOptions } from '../../src/migration/migration.ts'
+import { writeDerivedData } from '../../src/migration/same-meaning.test-support.ts'
+import { createNodeWorld } from '../../src/world/index.ts'
 import { etcdUnavailable } from '../engines/servers/etcd-servers.ts'
 import { natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
@@ -54,7 +56,9 @@ function writing(store: Store): { stop(): Promise<void> } {
 
 async function content(store: Store): Promise<Readonly<Record<string, string>>> {
   const { kvs } = await store.range({ key: '\u0002', end: null })
-  return Object.fromEntries(kvs.map(({ key, value }) => [key, Buffer.from(value).toString('utf8')]))
+  // The tree's notes are rewritten: its stats are compared instead.
+  const plain = kvs.filter(({ key }) => !key.startsWith('/althing/tree/children/'))
+  return Object.fromEntries(plain.map(({ key, value }) => [key, Buffer.from(value).toString('utf8')]))
 }
 
 /** The whole way of the guide: copy and follow while programs write, stop them, hand over. */
@@ -71,7 +75,8 @@ async function move(from: Store, to: Store, world: MigrationWorld): Promise<void
   const report = await (await Migration.begin({ from, to, world })).cutOver()
   const moved = await content(to)
   expect(moved).toEqual(await content(from))
-  expect(report).toMatchObject({ keys: Object.keys(moved).length, leased: 0 })
+  const { count } = await from.range({ key: '\u0002', end: null, countOnly: true })
+  expect(report).toMatchObject({ keys: count - 1, expiring: 1, leased: 0 })
   expect(report.newRevision).toBeGreaterThan(revision)
 }
 
@@ -86,6 +91,11 @@ test('a cluster moves to each engine outside and comes home, while programs writ
     for (let n = 0; n < 500; n++) {
       await first.txn({ then: [{ op: 'put', key: `before${n}`, value: bytesFromText('x'.repeat(n)) }] })
     }
+    const expectSame = await writeDerivedData({
+      store: first,
+      world: createNodeWorld({ dataFolder: '.' }),
+      accept: ['durable'],
+    })
     let now = first
     for (const [, , open] of stops.filter(([, unavailable]) => unavailable === undefined)) {
       const bed = await open()
@@ -93,9 +103,11 @@ test('a cluster moves to each engine outside and comes home, while programs writ
       const next = await bed.open()
       stores.push(next)
       await move(now, next, home.world)
+      await expectSame(next)
       now = next
     }
     await move(now, first, home.world)
+    await expectSame(first)
     expect(Object.keys(await content(first)).length).toBeGreaterThan(500)
   } finally {
     await Promise.all(stores.map((store) => store.close()))

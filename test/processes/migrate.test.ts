@@ -1,10 +1,12 @@
 // Moving house: a store that is written to all the time, to another cluster, by a command that is killed again and again.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Child, command, killAllChildren } from './support/child.ts'
 import { pause } from './support/eventually.ts'
 import { clusterName, NodeCluster, timeout, world } from './support/node-cluster.ts'
-import { removeScratchFolders } from './support/scratch-folder.ts'
+import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
 let old: NodeCluster
 let fresh: NodeCluster
@@ -64,4 +66,20 @@ test('nothing is lost and nothing comes back, wherever the command was killed', 
   expect(report.newRevision).toBeGreaterThan(report.revision)
   await from.close()
   await to.close()
+})
+
+test('a dry run creates nothing, and it and the cut-over name the stores that stay', async () => {
+  const run = async (...args: string[]): Promise<string> => {
+    const child = Child.script(command, args)
+    expect((await child.ending()).code, child.errors).toBe(0)
+    return child.lines.join('\n')
+  }
+  await run('group', 'create', 'orders', '--replicas', '1', '--url', fresh.url)
+  await (await open(`${fresh.url}?shards=accounts&count=1`, { world, timeout })).close()
+  const folder = join(scratchFolder('migrate'), 'next')
+  for (const flag of ['--dry-run', '--cut-over']) {
+    expect(existsSync(folder)).toBe(false)
+    const text = await run('migrate', `${fresh.url}/orders`, `file:${folder}`, flag)
+    expect(text).toMatch(/behind:\n {2}group default: .*\n {2}sharded store accounts: /)
+  }
 })

@@ -1,10 +1,12 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Command } from 'commander'
 import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
 import type { World } from '../../contracts/world.ts'
 import { Migration, type MigrationProgress } from '../../migration/migration.ts'
 import type { Althing } from '../../node/althing.ts'
 import { prefixKeyRange } from '../../node/http/store/key-range.ts'
-import { isZooKeeperUrl } from '../../node/open-engine.ts'
+import { folderOf, isZooKeeperUrl } from '../../node/open-engine.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { countingProgress } from '../progress.ts'
@@ -52,6 +54,8 @@ async function migrate(options: MigrateOptions): Promise<void> {
 
 /** A dry run creates no store: an empty one stands in. */
 function openTarget({ to, dryRun }: MigrateOptions, world: World): Promise<Althing> {
+  if (dryRun === true && to.startsWith('file:') && !existsSync(join(folderOf(to), 'store')))
+    return openStore('memory:', world)
   return openStore(to, world, { mustExist: dryRun }).catch((error: unknown) => {
     if (dryRun !== true || !isAlthingError(error, 'not-found')) throw error
     return openStore('memory:', world)
