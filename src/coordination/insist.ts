@@ -1,8 +1,14 @@
 import { isAlthingError } from '../contracts/errors.ts'
+import { isStoreFull } from '../contracts/store-reserve.ts'
 import { retry } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 
 const backoff = { minMs: 50, maxMs: 1_000 }
+
+/** Repeats a write while the store is full, until the signal fires. The work that it records is done, and must not run again. */
+export function untilRoom<T>(world: World, signal: AbortSignal, write: () => Promise<T>): Promise<T> {
+  return retry(world, write, { timeoutMs: Infinity, backoff, mayRepeat: isStoreFull, signal })
+}
 
 /** Repeats a call to the store while the store is away or full, until the signal fires. The call must be safe to apply twice. */
 export function insist<T>(world: World, signal: AbortSignal, call: () => Promise<T>): Promise<T> {

@@ -2,6 +2,7 @@ import { detached } from '../base/async-context.ts'
 import { backoffMs } from '../base/backoff.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { AlthingError, asAlthingError, refusal, withOutcome } from '../contracts/errors.ts'
+import { isStoreFull } from '../contracts/store-reserve.ts'
 import { limitsOf, type Operation, type Store, type TxnReply } from '../contracts/store.ts'
 import { pause, untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -160,7 +161,12 @@ export class Committer {
       const told = this.#parts.closing.aborted
         ? this.#ended({ isTaken })
         : withOutcome(error, isTaken ? 'unknown' : 'none')
-      for (const each of flight.waiting) each.done.reject(told)
+      // A full store still takes the removals among them.
+      const isSplit = !isTaken && isStoreFull(error) && flight.waiting.length > 1
+      for (const each of flight.waiting) {
+        if (isSplit && each.bytes === undefined) await this.#fly([each])
+        else each.done.reject(told)
+      }
     }
     this.#flights--
     this.#schedule()

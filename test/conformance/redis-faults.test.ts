@@ -1,5 +1,7 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { untilRoom } from '../../src/coordination/insist.ts'
 import { openRedisStore } from '../../src/engines/redis/open-redis-store.ts'
+import { QueueService } from '../../src/messaging/queues/queue-service.ts'
 import { concurrentRun } from '../../src/testing/conformance/concurrent-run.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -73,10 +75,6 @@ describe.skipIf(redisUnavailable() !== undefined)('a real Redis that syncs every
     try {
       const put = store.txn({ then: [{ op: 'put', key, value: new Uint8Array(10) }] })
       await expect(put).rejects.toMatchObject({ code: 'no-space', outcome: 'none' })
-      await expect(store.grantLease({ ttlMs: 1_000 })).rejects.toMatchObject({
-        code: 'no-space',
-        outcome: 'none',
-      })
       expect(await store.keepLeaseAlive(lease)).toEqual({ lease, ttlMs })
       expect((await store.range({ key })).count).toBe(1)
       const deleted = await store.txn({ then: [{ op: 'delete', key }] })
@@ -94,4 +92,22 @@ describe.skipIf(redisUnavailable() !== undefined)('a real Redis that syncs every
     scene.writer = new Writer(store, `${prefix}after/`)
     await scene.writer.progress(5)
   })
+})
+
+test.skipIf(redisUnavailable() !== undefined)('a worker empties a queue that has filled Redis, and the room is usable again', async () => {
+  const server = await RedisServer.start()
+  onTestFinished(() => server.close())
+  await using store = await openRedisStore(world, { url: server.url })
+  await using queues = new QueueService({ store, world })
+  const queue = queues.open<string>('mails')
+  const add = () => queue.add('x'.repeat(100_000))
+  for (let i = 0; i < 50; i++) await add()
+  const used = Number(/used_memory:(\d+)/.exec(String(await server.command('info', 'memory')))?.[1])
+  await server.command('config', 'set', 'maxmemory', String(used - 1_000_000))
+  await expect(add()).rejects.toMatchObject({ code: 'no-space' })
+  let runs = 0
+  queue.process(() => void runs++)
+  await queue.drained()
+  expect(runs).toBe(50)
+  await untilRoom(world, new AbortController().signal, add)
 })

@@ -143,7 +143,7 @@ export class Writer {
     if (this.#options.signal.aborted) return
     if (end === 'stored') for (const write of writes) this.#onStored(write)
     else if (typeof end === 'string') this.#options.lost(end)
-    else if (writes.length === 1 || end.code === 'no-space')
+    else if (writes.length === 1 || (end.code === 'no-space' && !writes.some(deletes)))
       for (const write of writes) this.#onRefused(write, end)
     else {
       // Halving finds the writes that the store objects to, and lets the others through.
@@ -186,4 +186,9 @@ export class Writer {
     cell.lastWrite = undefined
     cell.partition.unstoredCount--
   }
+}
+
+/** A full store may take such a write alone. */
+function deletes({ values }: Write): boolean {
+  return [...values.values()].includes(undefined)
 }

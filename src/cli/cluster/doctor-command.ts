@@ -1,12 +1,14 @@
 import type { Command } from 'commander'
-import { type AcceptedWeakness, acceptedWeaknesses } from '../../coordination/accepted-weaknesses.ts'
+import { acceptedWeaknesses } from '../../coordination/accepted-weaknesses.ts'
 import { open } from '../../node/althing.ts'
 import { bySeverity, diagnose } from '../../node/diagnosis/diagnose.ts'
 import { examineStore } from '../../node/diagnosis/examine-store.ts'
+import type { Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { withKnownAges } from '../../node/diagnosis/finding-ages.ts'
 import type { Finding, Severity } from '../../node/diagnosis/finding.ts'
-import type { MemberAnswer } from '../../node/diagnosis/member-answer.ts'
+import { leaderAmong, type MemberAnswer } from '../../node/diagnosis/member-answer.ts'
+import { shardFindings, withContents } from '../../node/diagnosis/space-findings.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
@@ -62,18 +64,36 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   const examination = await withSlowProgress(world.timers, 'Examining', isShown, async () => {
     const members = await askMembers(world, url)
     const disk = await measureDiskSync(options.data)
-    const accepted = await acceptedOn(url, world)
+    const accepted = await readStore(url, world, acceptedWeaknesses)
     return { members, nowMs: world.clock.wallMs(), disk, accepted }
   })
-  return withKnownAges(diagnose(examination), await knownFindings(world, examination.members))
+  const { members } = examination
+  const findings = withKnownAges(diagnose(examination), await knownFindings(world, members))
+  const quotaBytes = leaderAmong(members)?.operations?.store.quotaBytes
+  if (quotaBytes === undefined) return findings
+  return await withSlowProgress(world.timers, 'Counting keys', isShown, async () => {
+    const shards = await readStore(url, world, (store) => shardFindings(store, quotaBytes))
+    const explained = await Promise.all(findings.map((finding) => explainQuota(url, world, finding)))
+    return bySeverity([...explained, ...(shards ?? [])])
+  })
+}
+
+async function explainQuota(url: string, world: World, finding: Finding): Promise<Finding> {
+  if (finding.check !== 'quota' || finding.severity === 'ok') return finding
+  const [nodes, query] = url.split('?')
+  const parameters = new URLSearchParams(query)
+  for (const name of ['group', 'shards']) parameters.delete(name)
+  if (finding.subject !== undefined) parameters.set('group', finding.subject)
+  const count = (store: Store) => withContents(finding, store, { timeoutMs: 30_000 })
+  return (await readStore(`${nodes}?${parameters.toString()}`, world, count)) ?? finding
 }
 
 /** `undefined` where the store cannot be read: the examination says why. */
-async function acceptedOn(url: string, world: World): Promise<readonly AcceptedWeakness[] | undefined> {
+async function readStore<T>(url: string, world: World, read: (store: Store) => Promise<T>): Promise<T | undefined> {
   try {
     const althing = await open(url, { world, timeout: '2s' })
     try {
-      return await acceptedWeaknesses(althing.raw)
+      return await read(althing.raw)
     } finally {
       await althing.close()
     }

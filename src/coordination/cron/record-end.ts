@@ -33,7 +33,7 @@ export async function recordEnd(options: RecordEndOptions): Promise<void> {
       // The last try may have come through after all.
       if (isAlthingError(error, 'stale-token')) return
       const isOver = world.clock.monotonicMs() + retryMs > hold.validUntilMs()
-      if (isOver || !isAlthingError(error) || !error.retryable) throw error
+      if (isOver || !isAlthingError(error) || !(error.retryable || error.code === 'no-space')) throw error
       await pause(world, retryMs)
     }
   }

@@ -35,14 +35,14 @@ describe('history policy', () => {
     expect(policy.due(state(9, 8), 1_900)).toBe(9)
   })
 
-  test('by size: a store that is nearly full gives up half of a large history, a full one all of it', () => {
+  test('by size: a store that is nearly full gives up half of a large history, and keeps a small one', () => {
     const policy = new HistoryPolicy({ keepRevisions: 1_000_000, keepMs: 0 })
     const nearlyFull = { bytes: 0.81 * gibibyte, historyBytes: 0.2 * gibibyte }
     expect(policy.due(state(5_000, 4_000, nearlyFull), 0)).toBe(3_000)
     expect(
       policy.due(state(5_000, 4_000, { ...nearlyFull, historyBytes: 0.05 * gibibyte }), 0),
     ).toBeUndefined()
-    expect(policy.due(state(5_000, 4_000, { bytes: gibibyte, historyBytes: 1 }), 0)).toBe(5_000)
+    expect(policy.due(state(5_000, 4_000, { bytes: gibibyte, historyBytes: 1 }), 0)).toBeUndefined()
   })
 
   test('keeps everything where both bounds are 0', () => {

@@ -39,7 +39,7 @@ const historyShareWhenNearlyFull = 0.1
  * When the leader compacts, and to which revision. Pure: it is told the monotonic time and the state.
  *
  * By number: when half as many more have gathered than are to be kept. By age: the revision noted that long ago. By size: a store that is nearly full gives up
- * the older half of its history, again and again, and a full one all of it, before it refuses to grow.
+ * the older half of its history, again and again. Even a full one keeps a little: the workers that empty it read at a revision.
  */
 export class HistoryPolicy {
   readonly #bounds: HistoryBounds
@@ -92,7 +92,6 @@ export class HistoryPolicy {
   }
 
   #bySize({ revision, revisionsKept, bytes, historyBytes, quotaBytes }: HistoryState): number {
-    if (bytes >= quotaBytes) return revision
     const isTooMuch =
       bytes >= softShare * quotaBytes && historyBytes > historyShareWhenNearlyFull * quotaBytes
     return isTooMuch ? revision - (revisionsKept >> 1) : 0

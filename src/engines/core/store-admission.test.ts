@@ -37,13 +37,14 @@ function codes(admission: StoreAdmission, commands: readonly StoreCommand[]): un
 describe('store admission', () => {
   test('past the quota what grows is refused, outcome none, and what makes room is let in', () => {
     const admission = new StoreAdmission(fullModel(), { quotaBytes: quotaBytesMin })
-    const refused = [txn([put('a')]), txn([], [put('a')]), txn([remove, put('b')]), grant]
-    expect(codes(admission, refused)).toEqual(Array(4).fill('no-space'))
-    expect(admission.refusal(grant, 100)).toMatchObject({
+    const refused = [txn([put('a')]), txn([], [put('a')]), txn([remove, put('b')])]
+    expect(codes(admission, refused)).toEqual(Array(3).fill('no-space'))
+    expect(admission.refusal(txn([put('a')]), 100)).toMatchObject({
       outcome: 'none',
       details: { quotaBytes: quotaBytesMin },
     })
     const letIn: StoreCommand[] = [
+      grant,
       txn([remove]),
       txn([{ op: 'range', key: 'a' }], [remove]),
       { ...noSession, type: 'revokeLease', lease: 1 },
@@ -101,13 +102,13 @@ describe('store admission', () => {
     const admission = new StoreAdmission(new StoreModel())
     admission.refuseGrowth('the disk is all but full')
     expect(codes(admission, [txn([put('a')]), grant, txn([put('\u0000settings/x')]), txn([remove])])).toEqual(
-      ['no-space', 'no-space', 'no-space', undefined],
+      ['no-space', undefined, 'no-space', undefined],
     )
     const user = put('\u0000access/users/ann')
     expect(codes(admission, [txn([user]), txn([user, put('a')])])).toEqual([undefined, 'no-space'])
     expect(admission.space).toMatchObject({ state: 'full', reason: 'the disk is all but full' })
     admission.refuseGrowth(undefined)
-    expect(admission.refusal(grant, 100)).toBeUndefined()
+    expect(admission.refusal(txn([put('a')]), 100)).toBeUndefined()
   })
 
   test('the number of leases, and of keys on one, is bounded', () => {

@@ -2,9 +2,12 @@ import { withDefaults } from '../../base/with-defaults.ts'
 import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
 import type { Operation } from '../../contracts/store.ts'
 import type { StoreModel } from '../../models/store/store-model.ts'
+import { leaseBytes } from '../../models/store/store-size.ts'
 import { accessPrefix, systemPrefix } from '../../models/store/system-keys.ts'
+import type { TxnMutation } from '../../models/store/txn.ts'
 import type { StoreCommand } from '../../models/store/types.ts'
 import { checkRequest, type RequestLimits, requestLimits } from './request-limits.ts'
+import { Reserve } from './reserve.ts'
 
 /** Bounds that the leader keeps by refusing commands before they enter the log. They decide no reply of the model, so nodes may differ in them for a while. */
 export interface StoreBounds {
@@ -32,6 +35,9 @@ const quotaBytesMax = 2 ** 50
 /** Share of the quota from which on the store is called nearly full. */
 export const softShare = 0.8
 
+/** History up to this share of the quota refuses no write. `HistoryPolicy` keeps it smaller, so a deletion frees its room at once. */
+const freeHistoryShare = 1 / 8
+
 export interface StoreSpace {
   readonly bytes: number
   readonly quotaBytes: number
@@ -41,21 +47,29 @@ export interface StoreSpace {
   readonly reason?: string
 }
 
+export function spaceOf(bytes: number, quotaBytes: number, reason: string | undefined, usedBytes = bytes): StoreSpace {
+  const isFull = usedBytes >= quotaBytes || reason !== undefined
+  const state = isFull ? 'full' : bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok'
+  return { bytes, quotaBytes, state, reason }
+}
+
 /**
- * Decides on the leader, before a command enters the log, whether the store may grow by it. Refused are puts and new leases; what frees
- * room is always let in: deletes, ends of leases, compaction, transactions without a put. So are the puts of system keys, with which the cluster governs itself.
+ * Decides on the leader, before a command enters the log, whether the store may grow by it. A full store refuses puts, except those that its {@link Reserve} takes.
+ * Leases have only their own bound: workers and clean-up need them. The puts of system keys, with which the cluster governs itself, are always let in.
  * On a disk that is almost full, only those of access control are: taking access away must stay possible, and may need a new token first.
  */
 export class StoreAdmission {
   readonly #model: StoreModel
   readonly #bounds: StoreBounds
   readonly #limits: RequestLimits | undefined
+  readonly #reserve: Reserve
   /** Of commands that are on their way through the log: what they add does not show in the model yet. */
   #bytesUnderWay = 0
   #refusedFor: string | undefined
 
   constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}) {
     this.#model = model
+    this.#reserve = new Reserve((key) => model.get(key))
     this.#bounds = checkStoreBounds(bounds)
     this.#limits = requestLimits(this.#bounds.request)
   }
@@ -65,20 +79,13 @@ export class StoreAdmission {
   }
 
   get space(): StoreSpace {
-    const { bytes } = this.#model
-    const { quotaBytes } = this
-    const isFull = bytes >= quotaBytes || this.#refusedFor !== undefined
-    return {
-      bytes,
-      quotaBytes,
-      state: isFull ? 'full' : bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok',
-      reason: this.#refusedFor,
-    }
+    return spaceOf(this.#model.bytes, this.quotaBytes, this.#refusedFor, this.#usedBytes())
   }
 
   /** Refuses growth for another reason than the quota (the disk is all but full), or, with `undefined`, no longer. */
   refuseGrowth(reason: string | undefined): void {
     this.#refusedFor = reason
+    if (reason === undefined) this.#reserve.diskRecovered()
   }
 
   /** What the command is to be refused with; its outcome is none of this copy. */
@@ -101,16 +108,25 @@ export class StoreAdmission {
     this.#bytesUnderWay -= dataBytes
   }
 
+  #usedBytes(): number {
+    const { bytes, historyBytes } = this.#model.stats
+    return bytes - Math.min(historyBytes, freeHistoryShare * this.quotaBytes)
+  }
+
   #spaceProblem(command: GrowingCommand, dataBytes: number): AlthingError | undefined {
-    const { bytes } = this.#model
+    if (command.type === 'grantLease') return undefined
+    const { bytes, leaseCount } = this.#model
     const { quotaBytes } = this
-    if (this.#refusedFor !== undefined) {
-      return grows(command, accessPrefix) ? noSpace(this.#refusedFor, { bytes, quotaBytes }) : undefined
-    }
-    if (bytes + this.#bytesUnderWay + dataBytes <= quotaBytes || !grows(command, systemPrefix))
-      return undefined
+    if (this.#refusedFor !== undefined && grows(command, accessPrefix) && !this.#reserve.admitsOnLowDisk(command, dataBytes))
+      return noSpace(this.#refusedFor, { bytes, quotaBytes })
+    const addedBytes = this.#bytesUnderWay + dataBytes
+    if (bytes + addedBytes <= quotaBytes || !grows(command, systemPrefix)) return undefined
+    const usedBytes = this.#usedBytes()
+    if (usedBytes + addedBytes <= quotaBytes) return undefined
+    // Anybody gets a lease, so leases must not use the reserve up.
+    if (this.#reserve.admits(command, usedBytes - leaseCount * leaseBytes, addedBytes, quotaBytes)) return undefined
     return noSpace(
-      `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete keys, compact, or raise the quota`,
+      `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete data or raise the quota. 'althing doctor' shows what fills it`,
       { bytes, quotaBytes },
     )
   }
@@ -137,8 +153,7 @@ export class StoreAdmission {
 
 type GrowingCommand = Extract<StoreCommand, { type: 'txn' | 'grantLease' }>
 
-function grows(command: GrowingCommand, exemptPrefix: string): boolean {
-  if (command.type === 'grantLease') return true
+function grows(command: TxnMutation, exemptPrefix: string): boolean {
   const isGrowth = (operation: Operation): boolean =>
     operation.op === 'put' && !operation.key.startsWith(exemptPrefix)
   return command.then.some(isGrowth) || command.else.some(isGrowth)

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/bytes.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../contracts/errors.ts'
+import { isStoreFull } from '../../contracts/store-reserve.ts'
 import type { Log } from '../../contracts/log.ts'
 import {
   type CallOptions,
@@ -45,6 +46,8 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly openLog?: () => Promise<Log>
 }
 
+const dropHistoryEveryMs = 2_000
+
 /** What a user sees of the store. */
 export type RenewingStore = Store & Required<Pick<Store, 'keepLeasesAlive'>>
 
@@ -63,6 +66,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly #leases: LeaseCalls
   readonly #feed: WatchFeed
   readonly #upkeep: Upkeep
+  #dropHistoryAtMs: number
   #closing: Promise<void> | undefined
 
   constructor(options: PollingStoreOptions<Call, Answer, Command, Reply>) {
@@ -82,6 +86,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#feed = new WatchFeed({ calls, connection, commands, line: this.#line })
     const { broadcasts } = commands
     this.broadcast = new ServerBroadcast({ calls, connection, broadcasts, capabilities })
+    this.#dropHistoryAtMs = history.keepRevisions === 0 && history.keepMs === 0 ? Infinity : -Infinity
     this.#upkeep = new Upkeep(calls, commands, history)
     this.#upkeep.start()
   }
@@ -162,8 +167,22 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     return reply
   }
 
-  #write(mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>, options: CallOptions) {
-    return this.#writes.submit(this.#commands.commandOf(mutation), options)
+  async #write(mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>, options: CallOptions) {
+    try {
+      return await this.#writes.submit(this.#commands.commandOf(mutation), options)
+    } catch (error) {
+      // The next refusal tries again.
+      if (isStoreFull(error)) this.#dropHistory().catch(() => {})
+      throw error
+    }
+  }
+
+  /** Deleted values fill the server for as long as the history has them. */
+  async #dropHistory(): Promise<void> {
+    const nowMs = this.#calls.world.clock.monotonicMs()
+    if (nowMs < this.#dropHistoryAtMs) return
+    this.#dropHistoryAtMs = nowMs + dropHistoryEveryMs
+    await this.#compact((await this.range({ key: '/', countOnly: true })).revision, {})
   }
 
   /** May be repeated: it says from which revision on the history is needed. */

@@ -1,5 +1,6 @@
 import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
 import { refusal } from '../../contracts/errors.ts'
+import { reserveShare, reserveShares } from '../../contracts/store-reserve.ts'
 import {
   type LeaseId,
   type LeaseStatus,
@@ -80,7 +81,8 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
       mutation.type === 'txn'
         ? [...mutation.then, ...mutation.else].some(({ op }) => op === 'put')
         : mutation.type === 'grantLease'
-    return { args: commandArgs(mutation), grows }
+    const share = mutation.type === 'txn' ? reserveShare(mutation) : reserveShares.upkeep
+    return { args: [String(share), ...commandArgs(mutation)], grows }
   }
 
   txnReplyOf(reply: unknown, txn: TxnMutation): TxnReply {

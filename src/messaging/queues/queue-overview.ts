@@ -16,6 +16,7 @@ import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../coordination/names.ts'
 import { dataText } from '../message.ts'
 import { storedNames } from '../stored-names.ts'
+import { trimCancelled } from './cancelled-jobs.ts'
 import { completionOfCancel } from './job-end.ts'
 import {
   type JobDetails,
@@ -158,7 +159,12 @@ export class QueueOverview {
     checkOneOf('state', state, jobStates)
     const remove: Change =
       state === 'dead' ? ({ key }) => [{ op: 'delete', key }] : this.#cancelling(new QueueKeys(queue))
-    return await this.#changeAll(queue, state, remove, options)
+    const purged = await this.#changeAll(queue, state, remove, options)
+    if (state !== 'dead' && options.id === undefined && options.dryRun !== true) {
+      const { signal, fence } = options
+      await trimCancelled(this.#store, new QueueKeys(queue), this.#world.clock.wallMs(), { signal, fence })
+    }
+    return purged
   }
 
   /** A queue is there once it has a job, a worker or a setting. Rejects with `not-found`. */

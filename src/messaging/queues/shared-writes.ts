@@ -2,6 +2,7 @@ import { detached } from '../../base/async-context.ts'
 import { flattened } from '../../base/flattened.ts'
 import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
+import { addsWork } from '../../contracts/store-reserve.ts'
 import type { Compare, Operation, Store } from '../../contracts/store.ts'
 import { limitsOf } from '../../contracts/store.ts'
 
@@ -87,7 +88,7 @@ export class SharedWrites {
     try {
       const { succeeded, revision } = await this.#store.txn({
         compare: flattened(group, ({ compare }) => compare),
-        then: flattened(group, ({ then }) => then),
+        then: flattened(newWorkFirst(group), ({ then }) => then),
       })
       const writtenAt = succeeded ? revision : undefined
       if (succeeded || group.length === 1) for (const { isWritten } of group) isWritten.resolve(writtenAt)
@@ -101,4 +102,10 @@ export class SharedWrites {
     this.#inFlight -= 1
     this.#flush()
   }
+}
+
+/** Otherwise a new job would enter the reserve of a full store together with the end of another. */
+function newWorkFirst(group: readonly DueWrite[]): readonly DueWrite[] {
+  const at = group.findIndex(({ then }) => addsWork(then))
+  return at <= 0 ? group : [...group.slice(at), ...group.slice(0, at)]
 }

@@ -12,9 +12,11 @@ import {
   type Store,
   type WatchEvent,
 } from '../../contracts/store.ts'
+import { isStoreFull } from '../../contracts/store-reserve.ts'
 import { keepingAlive, pause, retry, settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import { resultJson } from '../../contracts/values.ts'
 import type { World } from '../../contracts/world.ts'
+import { untilRoom } from '../../coordination/insist.ts'
 import { deleteKey, isPresent } from '../../coordination/key-operations.ts'
 import type { KeptLease } from '../../coordination/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../coordination/leases/lease-keeper.ts'
@@ -73,6 +75,8 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   readonly #closing = new AbortController()
   readonly #deliveries = new Map<string, ActiveDelivery<Payload>>()
   readonly #atWork = new Set<Promise<void>>()
+  /** Ends of jobs that a full store has refused. No handler starts until they are stored. */
+  readonly #unstored = new Set<Promise<unknown>>()
   readonly #running: Promise<void>
   #concurrency: number
   #name = ''
@@ -304,6 +308,12 @@ export class JobWorker<Payload = unknown> implements NearWorker {
 
   async #work(id: string, delivery: ActiveDelivery<Payload>): Promise<void> {
     const { store, keys, settings, nowMs } = this.#parts
+    while (this.#unstored.size > 0) {
+      await untilAborted(Promise.allSettled(this.#unstored), delivery.signal).catch(() => {})
+      if (!delivery.signal.aborted) continue
+      this.#deliveries.delete(id)
+      return
+    }
     let operations: readonly Operation[]
     try {
       const text = resultText(await this.#handled(delivery), store)
@@ -406,7 +416,7 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     }
   }
 
-  /** The revision; `undefined` when a comparison did not hold. Tries again through an outage. */
+  /** The revision; `undefined` when a comparison did not hold. Tries again through an outage, and while the store is full. */
   async #write(
     delivery: ActiveDelivery<Payload>,
     compare: readonly Compare[],
@@ -414,12 +424,23 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   ): Promise<number | undefined> {
     const then: readonly Operation[] = [{ op: 'delete', key: delivery.fence.key }, ...operations]
     const isAlone = delivery.compare.length > 1
-    return await retry(this.#parts.world, () => this.#parts.writes.write({ compare, then, isAlone }), {
+    const write = () => retry(this.#parts.world, () => this.#parts.writes.write({ compare, then, isAlone }), {
       timeoutMs: settleTimeoutMs,
       backoff: { minMs: 50, maxMs: 2_000 },
       mayRepeat: (error) => isAlthingError(error) && error.retryable && !delivery.signal.aborted,
       signal: this.#closing.signal,
     })
+    try {
+      return await write()
+    } catch (error) {
+      if (!isStoreFull(error)) throw error
+    }
+    const { world, keys } = this.#parts
+    const fields = { queue: keys.name, job: delivery.id }
+    world.logger.log('warn', 'the store is full: the worker waits until it can store the end of a job', fields)
+    const stored = untilRoom(world, this.#closing.signal, write)
+    this.#unstored.add(stored)
+    return await stored.finally(() => this.#unstored.delete(stored))
   }
 
   #announcement(lease: number | 'keep'): Operation {
@@ -439,6 +460,7 @@ async function refusalOf(
     if ((await write) !== undefined) return undefined
   } catch (error) {
     if (isAlthingError(error) && mistakes.has(error.code)) return error
+    if (isAlthingError(error, 'no-space') && !isStoreFull(error)) return error
     throw error
   }
   if (delivery.compare.length === 1) throw staleToken(delivery.fence)

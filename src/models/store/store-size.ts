@@ -14,8 +14,13 @@ const versionOverheadBytes = 320
 const eventOverheadBytes = 160
 export const leaseBytes = 200
 
-export function versionBytes(kv: KeyValue): number {
+export function versionBytes(kv: Pick<KeyValue, 'key' | 'value'>): number {
   return kv.key.length + kv.value.byteLength + versionOverheadBytes
+}
+
+/** Of many keys, given the `bytes` of their keys and values. */
+export function countedBytes({ keys, bytes }: { readonly keys: number; readonly bytes: number }): number {
+  return bytes + keys * versionOverheadBytes
 }
 
 /** What an event holds on to beyond the current versions: its own place, and the version that it replaced. */

@@ -1,6 +1,6 @@
 import type { NodeStatus } from '../../engines/cluster/node-status.ts'
 import type { CrowdedStore } from '../../engines/cluster/operating/operations-status.ts'
-import { storeBounds } from '../../engines/core/store-admission.ts'
+import { spaceOf, storeBounds } from '../../engines/core/store-admission.ts'
 import { type Finding, ok, problem, warning } from './finding.ts'
 import { shownBytes } from './machine-findings.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
@@ -18,9 +18,12 @@ function quotaFinding({ operations }: NodeStatus): Finding[] {
   if (operations === undefined) return []
   const { historyBytes, ...store } = operations.store
   const freed = `; compaction frees up to ${shownBytes(historyBytes)}`
+  // On a full disk every store calls itself full. That has a finding of its own, and no quota cures it.
+  const byQuota = ({ bytes, quotaBytes }: typeof store) =>
+    operations.disk.isLow ? { state: spaceOf(bytes, quotaBytes, undefined).state } : {}
   return [
-    roomFinding({ name: undefined, ...store }, freed),
-    ...operations.crowded.map((each) => roomFinding(each, '')),
+    roomFinding({ name: undefined, ...store, ...byQuota(store) }, freed),
+    ...operations.crowded.map((each) => roomFinding({ ...each, ...byQuota(each) }, '')),
   ]
 }
 

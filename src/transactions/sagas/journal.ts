@@ -1,6 +1,7 @@
 import type { KeyValue, Operation, Store } from '../../contracts/store.ts'
 import type { World } from '../../contracts/world.ts'
 import { type Fence, fenceCompare, fencedTxn, staleToken } from '../../coordination/fencing.ts'
+import { untilRoom } from '../../coordination/insist.ts'
 import {
   deleteKey,
   isAbsent,
@@ -126,7 +127,7 @@ export class Journal {
   }
 
   async #write(then: readonly Operation[]): Promise<void> {
-    const { store, writes } = this.#parts
+    const { store, world, writes } = this.#parts
     const [key, cancelKey] = [keys.open + this.#path, keys.cancels + this.#path]
     const staysOpen = mayBeCancelled(this.record)
     const compare = [
@@ -134,7 +135,7 @@ export class Journal {
       writtenAt(key, this.#revision),
       ...(this.#mayBeCancelled ? [isAbsent(cancelKey)] : []),
     ]
-    const revision = await writes.write({ compare, then })
+    const revision = await untilRoom(world, this.job.signal, () => writes.write({ compare, then }))
     if (revision !== undefined) {
       this.#revision = revision
       this.#mayBeCancelled = staysOpen

@@ -75,7 +75,8 @@ export class SagaHandle<Input = unknown, Result = unknown> {
       state: 'running',
       steps: [],
     }
-    const then = [putJson(keys.open + path, record), ...(await wake(queue, path)).then]
+    // The job comes first: that keeps a new saga out of the store's reserve.
+    const then = [...(await wake(queue, path)).then, putJson(keys.open + path, record)]
     const compare = [isAbsent(keys.open + path), isAbsent(keys.ended + path)]
     return { id, isNew: (await writes.write({ compare, then })) !== undefined }
   }

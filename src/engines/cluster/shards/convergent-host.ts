@@ -25,6 +25,7 @@ import {
   txnOf,
 } from './convergent-calls.ts'
 import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
+import { ShardQuota } from './shard-quota.ts'
 
 const noBytes = new Uint8Array(0)
 
@@ -35,7 +36,12 @@ export class ConvergentHost implements ShardCopy {
   readonly #state: CopyState
   readonly #machine: ConvergentMachine
   readonly #meter: CallMeter
-  #noSpace: string | undefined
+  readonly #quota = new ShardQuota({
+    quotaBytes: () => this.#options.home().space.quotaBytes,
+    size: () => this.#state,
+    // A call has one operation, so none both puts and deletes.
+    get: () => undefined,
+  })
 
   static async open(start: CopyStart, options: ShardCopyOptions): Promise<ConvergentHost> {
     const state = new CopyState()
@@ -71,10 +77,11 @@ export class ConvergentHost implements ShardCopy {
     caller.authorize(txn)
     const settings = this.#options.settings()
     if (settings === undefined) throw refusal('unavailable', 'the shard has not begun to serve yet')
-    if (call.operation.op === 'put' && this.#noSpace !== undefined) throw refusal('no-space', this.#noSpace)
     const asked = requestOf(call, settings, this.#options.world.clock.wallMs())
+    const admitted = this.#quota.admit(txn)
     this.#meter.count()
     this.group.ask(asked, (error, given) => {
+      this.#quota.release(admitted)
       const answer = given as Answer
       if (error !== undefined) done(error, undefined)
       else if ('error' in answer) done(answer.error, undefined)
@@ -119,7 +126,7 @@ export class ConvergentHost implements ShardCopy {
   }
 
   refuseGrowth(reason: string | undefined): void {
-    this.#noSpace = reason
+    this.#quota.refuseGrowth(reason)
   }
 
   close(): void {

@@ -16,18 +16,16 @@ import type { TxnMutation } from '../../../models/store/txn.ts'
 import { runInSlices } from '../../../replication/in-slices.ts'
 import type { CopyStart, ReplicatedGroup } from '../../../replication/replicated-group.ts'
 import type { Callback } from '../../core/group-copy.ts'
-import type { StoreHost } from '../../core/store-host.ts'
 import { LeaseReaper } from './lease-reaper.ts'
 import { LockLine } from './lock-line.ts'
 import { allKeys, changesAfter, scanPage } from './shard-changes.ts'
 import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
+import { ShardQuota } from './shard-quota.ts'
 import { guarded, ShardReads } from './shard-reads.ts'
 import { middleOfKeys, ShardSurvey } from './shard-survey.ts'
 import { WaitingCalls } from './waiting-calls.ts'
 
 export interface OrderedHostOptions extends ShardCopyOptions {
-  /** This node's copy of group 1, where the leases live. */
-  home(): StoreHost
   /** What the map gives this shard. */
   spans(): Spans | undefined
 }
@@ -52,7 +50,11 @@ export class OrderedHost implements ShardCopy {
   readonly #survey: ShardSurvey
   readonly #reaper: LeaseReaper
   #model: ShardModel
-  #noSpace: string | undefined
+  readonly #quota = new ShardQuota({
+    quotaBytes: () => this.#options.home().space.quotaBytes,
+    size: () => ({ keys: this.#model.keys.tree.size, bytes: this.#model.keys.bytes }),
+    get: (key) => this.#model.keys.get(key),
+  })
   #advancing: { readonly revision: number; readonly done: Callback<unknown>[] } | undefined
 
   static async open(start: CopyStart, options: OrderedHostOptions): Promise<OrderedHost> {
@@ -147,7 +149,7 @@ export class OrderedHost implements ShardCopy {
   }
 
   refuseGrowth(reason: string | undefined): void {
-    this.#noSpace = reason
+    this.#quota.refuseGrowth(reason)
   }
 
   close(): void {
@@ -181,12 +183,17 @@ export class OrderedHost implements ShardCopy {
       throw invalidArgument('revision', greatest, 'one that the store has given out')
   }
 
-  #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, done: Callback<unknown>): void {
+  #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, answered: Callback<unknown>): void {
     const { txn } = request
     const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
     // It is answered as before, and may hold the very lock that is in its way.
-    if (this.#model.sessions.hasReply(txn)) return this.#propose(request, done, wire)
-    if (this.#noSpace !== undefined && puts.length > 0) throw refusal('no-space', this.#noSpace)
+    if (this.#model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
+    // A replica that does not lead may be behind. It sends the client on.
+    const admitted = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
+    const done: Callback<unknown> = (error, reply) => {
+      this.#quota.release(admitted)
+      answered(error, reply)
+    }
     const propose = (ended: readonly LeaseId[]): void =>
       this.#line.enter(request, (left) => {
         const answer: Callback<unknown> = (error, reply) => {
@@ -197,7 +204,7 @@ export class OrderedHost implements ShardCopy {
         else this.#propose({ ...request, ended }, answer)
       })
     const leases = puts.flatMap(({ lease }) => (typeof lease === 'number' && lease > 0 ? [lease] : []))
-    if (leases.length === 0) propose([])
+    if (leases.length === 0) guarded(done, () => propose([]))(undefined)
     else this.#findEnded(leases, done, propose)
   }
 

@@ -3,6 +3,7 @@ import type { KeyValue } from '../../../contracts/store.ts'
 import type { World } from '../../../contracts/world.ts'
 import type { TxnMutation } from '../../../models/store/txn.ts'
 import type { Callback, GroupCopy } from '../../core/group-copy.ts'
+import type { StoreHost } from '../../core/store-host.ts'
 
 /** The name of what the group of an ordered shard holds. */
 export const shardModel = 'shard'
@@ -23,6 +24,8 @@ export interface ShardCaller {
 
 export interface ShardCopyOptions {
   readonly world: World
+  /** This node's copy of group 1, where the leases and the quota live. */
+  home(): StoreHost
   /** As this node's copy of group 1 says; `undefined` while that is behind. */
   settings(): ShardSettings | undefined
 }

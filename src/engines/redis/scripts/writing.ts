@@ -1,3 +1,5 @@
+import { reserveSize } from '../../../contracts/store-reserve.ts'
+
 /**
  * What changes keys. Nothing is changed before all that can be refused has been looked at: a script is not undone.
  */
@@ -141,9 +143,9 @@ end
  *
  * - They carry the number of their batch, which grows. A repeat of the last batch is answered from the session and changes nothing; one that comes after a later one (a copy that hung in the network) is refused.
  * - A script keeps the whole server waiting. So after a good piece of work it stops, and answers fewer commands than it was given: the rest was not looked at.
- * - Where the memory is full, what would make the store grow is refused; deletions and ends of leases are let in.
+ * - Where the memory is full, what would make the store grow is refused, unless it fits into its share of the reserve. Deletions and ends of leases are let in.
  *
- * KEYS[11]: the session. ARGV: store, channel, batch, whether it was sent before, whether a command may make the store grow, bytes of a reply, number of commands, commands:
+ * KEYS[11]: the session. ARGV: store, channel, batch, whether it was sent before, whether a command may make the store grow, bytes of a reply, number of commands, commands, each after its share of the reserve:
  * 'T' transaction | 'G' ttl | 'R' lease. -> for each command { revision, succeeded, replies } | { lease } | { revision } | a refusal
  */
 export const applyMain = String.raw`
@@ -164,8 +166,22 @@ local function lookForRoom()
   hasWritten = not isFull
 end
 
-local function grant(ttl)
-  if isFull then return { 'no-space' } end
+-- The reserve lies above maxmemory. A user who may not call INFO has none.
+local function hasRoom(share)
+  if not isFull then return true end
+  if share == 0 then return false end
+  local info = redis.pcall('INFO', 'memory')
+  if type(info) ~= 'string' then return false end
+  local function figure(name) return tonumber(string.match(info, '\n' .. name .. ':(%d+)')) or 0 end
+  local used, max = figure('used_memory') - figure('mem_not_counted_for_evict'), figure('maxmemory')
+  if max == 0 or used > max + share * math.max(${reserveSize.bytesMin}, max * ${reserveSize.share}) then return false end
+  -- A deletion is let in, and counts as the first write.
+  call('HDEL', SESSION, 'touched')
+  return true
+end
+
+local function grant(ttl, share)
+  if not hasRoom(share) then return { 'no-space' } end
   if call('HLEN', LEASES) >= leasesMax then return { 'too-many-leases', leasesMax } end
   local lease = nextLease
   nextLease = nextLease + 1
@@ -191,11 +207,11 @@ local function growsBy(operations)
 end
 
 local function applyNext()
-  local kind = take()
-  if kind == 'G' then return grant(takeNumber()) end
+  local share, kind = takeNumber(), take()
+  if kind == 'G' then return grant(takeNumber(), share) end
   if kind == 'R' then return revoke(takeNumber()) end
   local txn = takeTxn()
-  if isFull and (growsBy(txn.held) or growsBy(txn.other)) then return { 'no-space' } end
+  if isFull and (growsBy(txn.held) or growsBy(txn.other)) and not hasRoom(share) then return { 'no-space' } end
   local before = revision
   local reply, size = applyTxn(txn, budget)
   bytes = bytes + size
