@@ -31,7 +31,7 @@ export type DataOwner = BlockName | 'gateway' | 'system' | 'user'
 
 /** A block without an entry does not compile. The list is apart from `blocks.ts`, so that applications do not load it. */
 export const declaredData: Readonly<Record<DataOwner, BlockData>> = {
-  user: { keys: [{ prefix: '', lifetime: 'expiring' }], blobs: '' },
+  user: { keys: [{ prefix: '', lifetime: 'expiring' }], blobs: '', toFree: 'althing del PREFIX --prefix' },
   locks: lockInventory,
   elections: electionInventory,
   discovery: discoveryInventory,

@@ -60,6 +60,8 @@ export interface BlockData {
   readonly blobs?: ByteString
   /** As {@link KeyFamily.rewrite}, for records that span several keys. */
   readonly rewrites?: (move: Move) => AsyncIterable<Rewrite>
+  /** How an operator frees its room in a full store. `doctor` prints it. */
+  readonly toFree?: string
   /** Checks what single keys cannot show, and resolves with the problems. Changes nothing. */
   check?(parts: { readonly store: Store; readonly world: World }): Promise<readonly string[]>
 }

@@ -94,20 +94,24 @@ describe.skipIf(redisUnavailable() !== undefined)('a real Redis that syncs every
   })
 })
 
-test.skipIf(redisUnavailable() !== undefined)('a worker empties a queue that has filled Redis, and the room is usable again', async () => {
-  const server = await RedisServer.start()
-  onTestFinished(() => server.close())
-  await using store = await openRedisStore(world, { url: server.url })
-  await using queues = new QueueService({ store, world })
-  const queue = queues.open<string>('mails')
-  const add = () => queue.add('x'.repeat(100_000))
-  for (let i = 0; i < 50; i++) await add()
-  const used = Number(/used_memory:(\d+)/.exec(String(await server.command('info', 'memory')))?.[1])
-  await server.command('config', 'set', 'maxmemory', String(used - 1_000_000))
-  await expect(add()).rejects.toMatchObject({ code: 'no-space' })
-  let runs = 0
-  queue.process(() => void runs++)
-  await queue.drained()
-  expect(runs).toBe(50)
-  await untilRoom(world, new AbortController().signal, add)
-})
+test.skipIf(redisUnavailable() !== undefined)(
+  'a worker empties a queue that has filled Redis, and the room is usable again',
+  async () => {
+    const server = await RedisServer.start()
+    onTestFinished(() => server.stop())
+    const store = await openRedisStore(world, { url: server.url })
+  onTestFinished(() => store.close())
+    await using queues = new QueueService({ store, world })
+    const queue = queues.open<string>('mails')
+    const add = () => queue.add('x'.repeat(100_000))
+    for (let i = 0; i < 50; i++) await add()
+    const used = Number(/used_memory:(\d+)/.exec(String(await server.command('info', 'memory')))?.[1])
+    await server.command('config', 'set', 'maxmemory', String(used - 1_000_000))
+    await expect(add()).rejects.toMatchObject({ code: 'no-space' })
+    let runs = 0
+    queue.process(() => void runs++)
+    await queue.drained()
+    expect(runs).toBe(50)
+    await untilRoom(world, new AbortController().signal, add)
+  },
+)

@@ -89,7 +89,11 @@ async function explainQuota(url: string, world: World, finding: Finding): Promis
 }
 
 /** `undefined` where the store cannot be read: the examination says why. */
-async function readStore<T>(url: string, world: World, read: (store: Store) => Promise<T>): Promise<T | undefined> {
+async function readStore<T>(
+  url: string,
+  world: World,
+  read: (store: Store) => Promise<T>,
+): Promise<T | undefined> {
   try {
     const althing = await open(url, { world, timeout: '2s' })
     try {

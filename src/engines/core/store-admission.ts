@@ -47,7 +47,12 @@ export interface StoreSpace {
   readonly reason?: string
 }
 
-export function spaceOf(bytes: number, quotaBytes: number, reason: string | undefined, usedBytes = bytes): StoreSpace {
+export function spaceOf(
+  bytes: number,
+  quotaBytes: number,
+  reason: string | undefined,
+  usedBytes = bytes,
+): StoreSpace {
   const isFull = usedBytes >= quotaBytes || reason !== undefined
   const state = isFull ? 'full' : bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok'
   return { bytes, quotaBytes, state, reason }
@@ -117,14 +122,19 @@ export class StoreAdmission {
     if (command.type === 'grantLease') return undefined
     const { bytes, leaseCount } = this.#model
     const { quotaBytes } = this
-    if (this.#refusedFor !== undefined && grows(command, accessPrefix) && !this.#reserve.admitsOnLowDisk(command, dataBytes))
+    if (
+      this.#refusedFor !== undefined &&
+      grows(command, accessPrefix) &&
+      !this.#reserve.admitsOnLowDisk(command, dataBytes)
+    )
       return noSpace(this.#refusedFor, { bytes, quotaBytes })
     const addedBytes = this.#bytesUnderWay + dataBytes
     if (bytes + addedBytes <= quotaBytes || !grows(command, systemPrefix)) return undefined
     const usedBytes = this.#usedBytes()
     if (usedBytes + addedBytes <= quotaBytes) return undefined
     // Anybody gets a lease, so leases must not use the reserve up.
-    if (this.#reserve.admits(command, usedBytes - leaseCount * leaseBytes, addedBytes, quotaBytes)) return undefined
+    if (this.#reserve.admits(command, usedBytes - leaseCount * leaseBytes, addedBytes, quotaBytes))
+      return undefined
     return noSpace(
       `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete data or raise the quota. 'althing doctor' shows what fills it`,
       { bytes, quotaBytes },

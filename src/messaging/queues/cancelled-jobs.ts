@@ -10,7 +10,12 @@ import { queueSettings } from './queue-settings.ts'
  * A cancelled job leaves a record as large as a small job. The dispatcher keeps only the newest records.
  * This does the same for a queue without workers, so that a purge frees room.
  */
-export async function trimCancelled(store: Store, keys: QueueKeys, nowMs: number, options: WriteOptions): Promise<void> {
+export async function trimCancelled(
+  store: Store,
+  keys: QueueKeys,
+  nowMs: number,
+  options: WriteOptions,
+): Promise<void> {
   const call = { signal: options.signal }
   if ((await store.range({ key: keys.dispatcher }, call)).count > 0) return
   const cancelled: { readonly key: string; readonly modRevision: number }[] = []

@@ -424,12 +424,13 @@ export class JobWorker<Payload = unknown> implements NearWorker {
   ): Promise<number | undefined> {
     const then: readonly Operation[] = [{ op: 'delete', key: delivery.fence.key }, ...operations]
     const isAlone = delivery.compare.length > 1
-    const write = () => retry(this.#parts.world, () => this.#parts.writes.write({ compare, then, isAlone }), {
-      timeoutMs: settleTimeoutMs,
-      backoff: { minMs: 50, maxMs: 2_000 },
-      mayRepeat: (error) => isAlthingError(error) && error.retryable && !delivery.signal.aborted,
-      signal: this.#closing.signal,
-    })
+    const write = () =>
+      retry(this.#parts.world, () => this.#parts.writes.write({ compare, then, isAlone }), {
+        timeoutMs: settleTimeoutMs,
+        backoff: { minMs: 50, maxMs: 2_000 },
+        mayRepeat: (error) => isAlthingError(error) && error.retryable && !delivery.signal.aborted,
+        signal: this.#closing.signal,
+      })
     try {
       return await write()
     } catch (error) {
@@ -437,7 +438,11 @@ export class JobWorker<Payload = unknown> implements NearWorker {
     }
     const { world, keys } = this.#parts
     const fields = { queue: keys.name, job: delivery.id }
-    world.logger.log('warn', 'the store is full: the worker waits until it can store the end of a job', fields)
+    world.logger.log(
+      'warn',
+      'the store is full: the worker waits until it can store the end of a job',
+      fields,
+    )
     const stored = untilRoom(world, this.#closing.signal, write)
     this.#unstored.add(stored)
     return await stored.finally(() => this.#unstored.delete(stored))

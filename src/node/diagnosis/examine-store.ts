@@ -6,6 +6,7 @@ import { randomId } from '../../coordination/names.ts'
 import { type Finding, ok, problem, shownMs, warning } from './finding.ts'
 import { guaranteeFindings } from './guarantee-findings.ts'
 import { shownBytes } from './machine-findings.ts'
+import { withContents } from './space-findings.ts'
 
 const rounds = 9
 /** Half of what a lock with the shortest usual time to live has for a renewal. */
@@ -31,6 +32,14 @@ export async function examineStore(store: Store, world: World): Promise<Finding[
     findings.push(...guaranteeFindings(capabilities, await acceptedWeaknesses(store), world.clock.wallMs()))
   } catch (error) {
     const { code, message } = asAlthingError(error)
+    if (code === 'no-space') {
+      const full = problem(
+        'quota',
+        `the store is full: ${message}`,
+        'delete data, or give the engine more room',
+      )
+      return [...findings, await withContents(full, store).catch(() => full)]
+    }
     findings.push(
       problem(
         'store',

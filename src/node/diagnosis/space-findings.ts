@@ -38,7 +38,9 @@ export async function shardFindings(store: Store, quotaBytes: number): Promise<F
         const message = `${subject} has ${shownBytes(bytes)} of its quota of ${shownBytes(quotaBytes)}: ${state.replace('-', ' ')}`
         const command = `althing quota ${shownBytes(2 * quotaBytes).replace(' ', '')}`
         const found = state === 'full' ? problem : warning
-        findings.push(found('quota', message, 'delete keys, split the shard, or raise the quota', { subject, command }))
+        findings.push(
+          found('quota', message, 'delete keys, split the shard, or raise the quota', { subject, command }),
+        )
       }
     return findings
   } finally {
