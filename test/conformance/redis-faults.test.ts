@@ -108,10 +108,11 @@ test.skipIf(redisUnavailable() !== undefined)(
     const used = Number(/used_memory:(\d+)/.exec(String(await server.command('info', 'memory')))?.[1])
     await server.command('config', 'set', 'maxmemory', String(used - 1_000_000))
     await expect(add()).rejects.toMatchObject({ code: 'no-space' })
+    const signal = AbortSignal.timeout(30_000)
     let runs = 0
     queue.process(() => void runs++)
-    await queue.drained()
+    await queue.drained({ signal })
     expect(runs).toBe(50)
-    await untilRoom(world, new AbortController().signal, add)
+    await untilRoom(world, signal, add)
   },
 )
