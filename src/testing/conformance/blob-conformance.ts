@@ -7,13 +7,12 @@ import { keyCases, listCases } from './blob-cases/lists.ts'
 import { uploadCases } from './blob-cases/uploads.ts'
 import {
   type BlobAbility,
-  type BlobCaseDefinition,
   type BlobCases,
   type BlobClaim,
   type BlobConformanceOptions,
   BlobScene,
 } from './blob-scene.ts'
-import { type CaseOf, lacking } from './conformance-case.ts'
+import { type CaseOf, lacking, toCases } from './conformance-case.ts'
 import { refusedChange } from './refusals.ts'
 
 const declarations: BlobCases = {
@@ -68,21 +67,5 @@ const without: Readonly<Record<BlobAbility, string>> = {
 
 /** The conformance suite of the blobs contract, to be run as that of the store. The bed's `open` gives a client of its own at each call. */
 export function blobConformance(options: BlobConformanceOptions): readonly CaseOf<Blobs, BlobClaim>[] {
-  return Object.entries(areas).flatMap(([area, cases]) =>
-    Object.entries(cases).map(([name, each]): CaseOf<Blobs, BlobClaim> => {
-      const definition = typeof each === 'function' ? { play: each } : each
-      const { proves, play }: BlobCaseDefinition = definition
-      const absence = absenceOf(definition, options)
-      return { name, area, proves, absence, run: (bed) => BlobScene.play(bed, options, play) }
-    }),
-  )
-}
-
-function absenceOf(
-  { proves, needs }: BlobCaseDefinition,
-  { capabilities, abilities = [] }: BlobConformanceOptions,
-): string | undefined {
-  if (proves !== undefined && !holds[proves](capabilities)) return `the engine does not claim '${proves}'`
-  if (needs === undefined || abilities.includes(needs)) return undefined
-  return `the engine, as it is set up here, ${without[needs]}`
+  return toCases({ areas, holds, without }, options, (bed, play) => new BlobScene(bed, options).play(play))
 }

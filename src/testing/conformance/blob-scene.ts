@@ -7,7 +7,8 @@ import type {
   ListBlobsOptions,
   PutBlobOptions,
 } from '../../contracts/blobs.ts'
-import { type BedOf, lacksAbility } from './bed.ts'
+import type { BedOf } from './bed.ts'
+import type { CasesOf } from './conformance-case.ts'
 import { Stage } from './stage.ts'
 
 /** What a bed of blobs, or its engine, has beyond what every one must. Each allows several clients at a time. */
@@ -30,61 +31,23 @@ export interface BlobConformanceOptions {
   readonly abilities?: readonly BlobAbility[]
 }
 
-type Play = (scene: BlobScene) => Promise<void>
-
-export interface BlobCaseDefinition {
-  readonly proves?: BlobClaim
-  readonly needs?: BlobAbility
-  readonly play: Play
-}
-
-/** Cases by their names. */
-export type BlobCases = Readonly<Record<string, Play | BlobCaseDefinition>>
+export type BlobCases = CasesOf<BlobScene, BlobClaim, BlobAbility>
 
 /** One case on a bed: a client, keys of its own, and an end that leaves no blob and no upload behind. */
 export class BlobScene extends Stage<Blobs> {
   readonly options: BlobConformanceOptions
   /** All keys of the case begin with it. */
   readonly prefix: string
-  readonly #clients: Blobs[] = []
 
-  private constructor(bed: BedOf<Blobs>, options: BlobConformanceOptions) {
+  constructor(bed: BedOf<Blobs>, options: BlobConformanceOptions) {
     super(bed)
     this.options = options
-    this.prefix = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}/`
-  }
-
-  static async play(bed: BedOf<Blobs>, options: BlobConformanceOptions, body: Play): Promise<void> {
-    const scene = new BlobScene(bed, options)
-    try {
-      await scene.inTime(async () => {
-        await scene.open()
-        await body(scene)
-        await scene.#tidy()
-      })
-    } finally {
-      await scene.#closeAll()
-    }
+    this.prefix = `${this.name}/`
   }
 
   /** The client opened first. */
   get blobs(): Blobs {
-    const [blobs] = this.#clients
-    check.ok(blobs !== undefined, 'a client is open')
-    return blobs
-  }
-
-  async open(): Promise<Blobs> {
-    const blobs = await this.bed.open()
-    this.#clients.push(blobs)
-    return blobs
-  }
-
-  async restart(): Promise<void> {
-    if (this.bed.restart === undefined) throw lacksAbility('restart')
-    await this.#closeAll()
-    await this.bed.restart()
-    await this.open()
+    return this.clientAt(0)
   }
 
   key(name = 'a'): string {
@@ -126,13 +89,7 @@ export class BlobScene extends Stage<Blobs> {
     return (await this.pages(options)).flat()
   }
 
-  async #closeAll(): Promise<void> {
-    for (const blobs of this.#clients.splice(0).reverse()) await blobs.close()
-  }
-
-  async #tidy(): Promise<void> {
-    await this.#closeAll()
-    const blobs = await this.open()
+  protected async tidy(blobs: Blobs): Promise<void> {
     for (const upload of await blobs.listUploads(this.prefix)) await blobs.abortUpload(upload)
     for (const name of await this.names()) await blobs.delete(this.key(name))
   }

@@ -1,7 +1,7 @@
 import type { Store, StoreCapabilities } from '../../contracts/store.ts'
 import type { Guarantee } from '../../coordination/guarantees.ts'
-import type { BedOf, ConformanceAbility, ConformanceOptions } from './bed.ts'
-import { Scene } from './scene.ts'
+import type { BedOf, ConformanceAbility } from './bed.ts'
+import type { Scene } from './scene.ts'
 
 /** A claim of the engine's capabilities that a case proves. */
 export type ConformanceClaim = Guarantee | 'exactly-once' | 'watch-progress'
@@ -22,17 +22,21 @@ export interface CaseOf<Client, Claim> {
   run(bed: BedOf<Client>): Promise<void>
 }
 
-type Play = (scene: Scene) => Promise<void>
+type Play<On> = (scene: On) => Promise<void>
 
 /** A case that not every engine or bed can show. */
-export interface CaseDefinition {
-  readonly proves?: ConformanceClaim
-  readonly needs?: readonly ConformanceAbility[]
-  readonly play: Play
+export interface CaseDefinition<On = Scene, Claim = ConformanceClaim, Ability = ConformanceAbility> {
+  readonly proves?: Claim
+  readonly needs?: Ability | readonly Ability[]
+  readonly play: Play<On>
 }
 
 /** Cases by their names. */
-export type Cases = Readonly<Record<string, Play | CaseDefinition>>
+export type CasesOf<On, Claim, Ability> = Readonly<
+  Record<string, Play<On> | CaseDefinition<On, Claim, Ability>>
+>
+
+export type Cases = CasesOf<Scene, ConformanceClaim, ConformanceAbility>
 
 /** Cases that all prove the same claim. */
 export function proving(claim: ConformanceClaim, cases: Cases): Cases {
@@ -40,14 +44,16 @@ export function proving(claim: ConformanceClaim, cases: Cases): Cases {
   return Object.fromEntries(proofs) as Cases
 }
 
-function definitionOf(each: Play | CaseDefinition): CaseDefinition {
+function definitionOf<On, Claim, Ability>(
+  each: CasesOf<On, Claim, Ability>[string],
+): CaseDefinition<On, Claim, Ability> {
   return typeof each === 'function' ? { play: each } : each
 }
 
 /** A rarer report of progress is none, for a case that is not to last. */
 const progressMsMax = 5_000
 
-const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabilities) => boolean>> = {
+export const holds: Readonly<Record<ConformanceClaim, (capabilities: StoreCapabilities) => boolean>> = {
   linearizable: (capabilities) => capabilities.linearizable,
   durable: (capabilities) => capabilities.durability !== 'memory',
   'lease-survives-failover': (capabilities) => capabilities.leaseSurvivesFailover,
@@ -68,22 +74,27 @@ export const lacking: Readonly<Record<ConformanceAbility, string>> = {
   broadcast: 'has no broadcast',
 }
 
-/** The cases of one area, for one engine. */
-export function toCases(area: string, cases: Cases, options: ConformanceOptions): ConformanceCase[] {
-  return Object.entries(cases).map(([name, each]) => {
-    const definition = definitionOf(each)
-    const { proves, play } = definition
-    const absence = absenceOf(definition, options)
-    const isOfLeases = `${area} ${name}`.includes('lease')
-    return { name, area, proves, absence, run: (bed) => Scene.play(bed, options, play, isOfLeases) }
-  })
-}
-
-function absenceOf(
-  { proves, needs = [] }: CaseDefinition,
-  { capabilities, abilities = [] }: ConformanceOptions,
-): string | undefined {
-  if (proves !== undefined && !holds[proves](capabilities)) return `the engine does not claim '${proves}'`
-  const missing = needs.find((need) => !abilities.includes(need))
-  return missing === undefined ? undefined : `the engine, as it is set up here, ${lacking[missing]}`
+/** The cases of a contract, for one engine. */
+export function toCases<Client, On, Capabilities, Claim extends string, Ability extends string>(
+  suite: {
+    readonly areas: Readonly<Record<string, CasesOf<On, Claim, Ability>>>
+    readonly holds: Readonly<Record<Claim, (capabilities: Capabilities) => boolean>>
+    readonly without: Readonly<Record<Ability, string>>
+  },
+  engine: { readonly capabilities: Capabilities; readonly abilities?: readonly Ability[] },
+  run: (bed: BedOf<Client>, play: Play<On>, title: string) => Promise<void>,
+): CaseOf<Client, Claim>[] {
+  const absenceOf = (proves: Claim | undefined, needs: readonly Ability[]): string | undefined => {
+    if (proves !== undefined && !suite.holds[proves](engine.capabilities))
+      return `the engine does not claim '${proves}'`
+    const missing = needs.find((need) => engine.abilities?.includes(need) !== true)
+    return missing === undefined ? undefined : `the engine, as it is set up here, ${suite.without[missing]}`
+  }
+  return Object.entries(suite.areas).flatMap(([area, cases]) =>
+    Object.entries(cases).map(([name, each]): CaseOf<Client, Claim> => {
+      const { proves, needs = [], play } = definitionOf(each)
+      const absence = absenceOf(proves, typeof needs === 'string' ? [needs] : needs)
+      return { name, area, proves, absence, run: (bed) => run(bed, play, `${area} ${name}`) }
+    }),
+  )
 }

@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { Log, LogCapabilities } from '../../contracts/log.ts'
-import { type CaseOf, lacking } from './conformance-case.ts'
+import { type CaseOf, lacking, toCases } from './conformance-case.ts'
 import { argumentCases, callCases } from './log-cases/calls.ts'
 import { faultCases } from './log-cases/faults.ts'
 import { offsetCases, retentionCases } from './log-cases/offsets.ts'
@@ -8,13 +8,7 @@ import { readCases, recordCases } from './log-cases/records.ts'
 import { stampCases } from './log-cases/stamps.ts'
 import { topicCases } from './log-cases/topics.ts'
 import { markerCases, nativeCases } from './log-cases/transactions.ts'
-import {
-  type LogCaseDefinition,
-  type LogCases,
-  type LogClaim,
-  type LogConformanceOptions,
-  LogScene,
-} from './log-scene.ts'
+import { type LogCases, type LogClaim, type LogConformanceOptions, LogScene } from './log-scene.ts'
 import { refusedChange } from './refusals.ts'
 
 const declarations: LogCases = {
@@ -67,22 +61,8 @@ const holds: Readonly<Record<LogClaim, (capabilities: LogCapabilities) => boolea
 
 /** The conformance suite of the log contract, to be run as that of the store. The bed's `open` gives a log of its own at each call. */
 export function logConformance(options: LogConformanceOptions): readonly CaseOf<Log, LogClaim>[] {
-  return Object.entries(areas).flatMap(([area, cases]) =>
-    Object.entries(cases).map(([name, each]): CaseOf<Log, LogClaim> => {
-      const definition = typeof each === 'function' ? { play: each } : each
-      const { proves, play }: LogCaseDefinition = definition
-      const absence = absenceOf(definition, options)
-      return { name, area, proves, absence, run: (bed) => LogScene.play(bed, options.capabilities, play) }
-    }),
+  const without = { ...lacking, 'prompt-upkeep': 'takes too long to delete old records' }
+  return toCases({ areas, holds, without }, options, (bed, play) =>
+    new LogScene(bed, options.capabilities).play(play),
   )
-}
-
-function absenceOf(
-  { proves, needs }: LogCaseDefinition,
-  { capabilities, abilities = [] }: LogConformanceOptions,
-): string | undefined {
-  if (proves !== undefined && !holds[proves](capabilities)) return `the engine does not claim '${proves}'`
-  if (needs === undefined || abilities.includes(needs)) return undefined
-  const why = needs === 'prompt-upkeep' ? 'takes too long to delete old records' : lacking[needs]
-  return `the engine, as it is set up here, ${why}`
 }

@@ -10,7 +10,8 @@ import type {
   Partition,
   TopicSettings,
 } from '../../contracts/log.ts'
-import { type BedOf, lacksAbility } from './bed.ts'
+import type { BedOf } from './bed.ts'
+import type { CasesOf } from './conformance-case.ts'
 import { bytesOf } from './plain.ts'
 import { Stage } from './stage.ts'
 
@@ -40,62 +41,24 @@ export interface LogConformanceOptions {
   readonly abilities?: readonly LogAbility[]
 }
 
-type Play = (scene: LogScene) => Promise<void>
-
-export interface LogCaseDefinition {
-  readonly proves?: LogClaim
-  readonly needs?: LogAbility
-  readonly play: Play
-}
-
-/** Cases by their names. */
-export type LogCases = Readonly<Record<string, Play | LogCaseDefinition>>
+export type LogCases = CasesOf<LogScene, LogClaim, LogAbility>
 
 /** One case on a bed: a log, topics of its own, and an end that leaves nothing behind. */
 export class LogScene extends Stage<Log> {
   readonly capabilities: LogCapabilities
   /** The names of all topics of the case begin with it. */
   readonly prefix: string
-  readonly #logs: Log[] = []
   readonly #topics = new Set<string>()
 
-  private constructor(bed: BedOf<Log>, capabilities: LogCapabilities) {
+  constructor(bed: BedOf<Log>, capabilities: LogCapabilities) {
     super(bed)
     this.capabilities = capabilities
-    this.prefix = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}-`
-  }
-
-  static async play(bed: BedOf<Log>, capabilities: LogCapabilities, body: Play): Promise<void> {
-    const scene = new LogScene(bed, capabilities)
-    try {
-      await scene.inTime(async () => {
-        await scene.open()
-        await body(scene)
-        await scene.#tidy()
-      })
-    } finally {
-      await scene.#closeAll()
-    }
+    this.prefix = `${this.name}-`
   }
 
   /** The one opened first. */
   get log(): Log {
-    const [log] = this.#logs
-    check.ok(log !== undefined, 'a log is open')
-    return log
-  }
-
-  async open(): Promise<Log> {
-    const log = await this.bed.open()
-    this.#logs.push(log)
-    return log
-  }
-
-  async restart(): Promise<void> {
-    if (this.bed.restart === undefined) throw lacksAbility('restart')
-    await this.#closeAll()
-    await this.bed.restart()
-    await this.open()
+    return this.clientAt(0)
   }
 
   /** Makes a topic, and resolves with its first partition. `name` comes after the prefix. */
@@ -150,13 +113,7 @@ export class LogScene extends Stage<Log> {
     return [start, highWatermark]
   }
 
-  async #closeAll(): Promise<void> {
-    for (const log of this.#logs.splice(0).reverse()) await log.close()
-  }
-
-  async #tidy(): Promise<void> {
-    await this.#closeAll()
-    const log = await this.open()
+  protected async tidy(log: Log): Promise<void> {
     for (const topic of this.#topics) {
       await log.remove(topic).catch((error: unknown) => {
         if (!isAlthingError(error, 'not-found')) throw error

@@ -1,4 +1,3 @@
-import { strict as check } from 'node:assert'
 import { type ByteString, prefixEnd } from '../../base/bytes.ts'
 import { isAlthingError } from '../../contracts/errors.ts'
 import {
@@ -14,7 +13,7 @@ import {
   type TxnReply,
   type WatchRequest,
 } from '../../contracts/store.ts'
-import { type ConformanceAbility, type ConformanceBed, type ConformanceOptions, lacksAbility } from './bed.ts'
+import type { ConformanceAbility, ConformanceBed, ConformanceOptions } from './bed.ts'
 import { bytesOf, type PlainKeyValue, plainKeyValue } from './plain.ts'
 import { Stage } from './stage.ts'
 import { WatchedBatches } from './watched-batches.ts'
@@ -29,11 +28,9 @@ export class Scene extends Stage<Store> {
   /** All keys of the case begin with it. */
   readonly prefix: ByteString
   readonly #abilities: readonly ConformanceAbility[]
-  readonly #stores: Store[] = []
   readonly #leases: number[] = []
-  readonly #watches: WatchedBatches[] = []
 
-  private constructor(
+  constructor(
     bed: ConformanceBed,
     { capabilities, abilities = [] }: ConformanceOptions,
     isOfLeases: boolean,
@@ -42,59 +39,29 @@ export class Scene extends Stage<Store> {
     this.capabilities = capabilities
     this.limits = limitsOf(capabilities)
     this.#abilities = abilities
-    const name = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}`
     // The keys of a lease end shard by shard. With a tag they lie on one, and end at one revision.
-    this.prefix = isOfLeases && capabilities.sharded === true ? `{${name}}/` : `${name}/`
+    this.prefix = isOfLeases && capabilities.sharded === true ? `{${this.name}}/` : `${this.name}/`
   }
 
-  static async play(
-    bed: ConformanceBed,
-    options: ConformanceOptions,
-    body: (scene: Scene) => Promise<void>,
-    isOfLeases = false,
-  ): Promise<void> {
-    const scene = new Scene(bed, options, isOfLeases)
-    try {
-      await scene.inTime(async () => {
-        await scene.open()
-        // Earlier cases leave shards at different revisions. An empty transaction sees them all, so each change gets the next.
-        if (options.capabilities.sharded === true) await scene.store.txn({})
-        await body(scene)
-        await scene.#tidy()
-      })
-    } finally {
-      for (const watch of scene.#watches) watch.close()
-      await scene.closeAll()
-    }
+  override play(body: (scene: this) => Promise<void>): Promise<void> {
+    return super.play(async () => {
+      // Earlier cases leave shards at different revisions. An empty transaction sees them all, so each change gets the next.
+      if (this.capabilities.sharded === true) await this.store.txn({})
+      await body(this)
+    })
   }
 
   /** The client opened last. */
   get store(): Store {
-    const store = this.#stores.at(-1)
-    check.ok(store !== undefined, 'a client is open')
-    return store
-  }
-
-  async open(): Promise<Store> {
-    const store = await this.bed.open()
-    this.#stores.push(store)
-    return store
-  }
-
-  async closeAll(): Promise<void> {
-    for (const store of this.#stores.splice(0).reverse()) await store.close()
+    return this.clientAt(-1)
   }
 
   has(ability: ConformanceAbility): boolean {
     return this.#abilities.includes(ability)
   }
 
-  /** Ends the server and starts it again. Where there is one client at a time, it is closed before, and another opened. */
-  async restart(): Promise<void> {
-    if (this.bed.restart === undefined) throw lacksAbility('restart')
-    if (!this.has('clients')) await this.closeAll()
-    await this.bed.restart()
-    if (!this.has('clients')) await this.open()
+  override restart(): Promise<void> {
+    return super.restart(this.has('clients'))
   }
 
   key(name: string): ByteString {
@@ -168,7 +135,7 @@ export class Scene extends Stage<Store> {
   /** A watch of the case's keys whose batches are gathered from now on. */
   watch(request: Partial<WatchRequest> = {}, store = this.store): WatchedBatches {
     const watch = new WatchedBatches(this.world, store.watch({ ...this.range, ...request }), this.prefix)
-    this.#watches.push(watch)
+    this.atEnd(() => watch.close())
     return watch
   }
 
@@ -180,9 +147,7 @@ export class Scene extends Stage<Store> {
   }
 
   /** Leases and keys of the case go, so that none ends in the middle of another case. */
-  async #tidy(): Promise<void> {
-    await this.closeAll()
-    const store = await this.open()
+  protected async tidy(store: Store): Promise<void> {
     for (const lease of this.#leases) {
       try {
         await store.revokeLease(lease)

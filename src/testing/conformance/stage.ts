@@ -6,15 +6,50 @@ import { patienceMs } from './watched-batches.ts'
 /** A case that takes longer has failed: what it waits for does not come. */
 const caseMsMax = 55_000
 
-/** What a case of any contract has of its bed: time, waits and faults. */
-export class Stage<Client> {
+/** What a case of any contract has of its bed: clients, time, waits and faults. */
+export abstract class Stage<Client extends { close(): Promise<void> }> {
   readonly bed: BedOf<Client>
   readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  /** Unique to this run of the case. */
+  protected readonly name: string
+  readonly #clients: Client[] = []
   readonly #endings: (() => void)[] = []
 
   protected constructor(bed: BedOf<Client>) {
     this.bed = bed
     this.world = bed.world
+    this.name = `c${Buffer.from(bed.world.random.bytes(6)).toString('hex')}`
+  }
+
+  async play(body: (scene: this) => Promise<void>): Promise<void> {
+    try {
+      await this.#inTime(async () => {
+        await this.open()
+        await body(this)
+        await this.closeAll()
+        await this.tidy(await this.open())
+      })
+    } finally {
+      await this.closeAll()
+    }
+  }
+
+  async open(): Promise<Client> {
+    const client = await this.bed.open()
+    this.#clients.push(client)
+    return client
+  }
+
+  async closeAll(): Promise<void> {
+    for (const client of this.#clients.splice(0).reverse()) await client.close()
+  }
+
+  /** Ends the server and starts it again. Unless the clients are kept, they are closed before, and one is opened after. */
+  async restart(keepsClients = false): Promise<void> {
+    if (this.bed.restart === undefined) throw lacksAbility('restart')
+    if (!keepsClients) await this.closeAll()
+    await this.bed.restart()
+    if (!keepsClients) await this.open()
   }
 
   async failover(): Promise<void> {
@@ -51,7 +86,16 @@ export class Stage<Client> {
     this.#endings.push(end)
   }
 
-  protected async inTime(body: () => Promise<void>): Promise<void> {
+  /** Removes all that the case has made. */
+  protected abstract tidy(client: Client): Promise<void>
+
+  protected clientAt(place: number): Client {
+    const client = this.#clients.at(place)
+    check.ok(client !== undefined, 'a client is open')
+    return client
+  }
+
+  async #inTime(body: () => Promise<void>): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       const timer = this.world.timers.after(caseMsMax, () => {
         reject(new Error(`the case is not done after ${caseMsMax} ms`))

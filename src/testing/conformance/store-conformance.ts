@@ -12,7 +12,8 @@ import { olderReadCases, readCases } from './cases/reads.ts'
 import { revisionCases } from './cases/revisions.ts'
 import { transactionCases } from './cases/transactions.ts'
 import { resumeCases, watchCases, watchEndCases } from './cases/watches.ts'
-import { type Cases, type ConformanceCase, toCases } from './conformance-case.ts'
+import { type Cases, type ConformanceCase, holds, lacking, toCases } from './conformance-case.ts'
+import { Scene } from './scene.ts'
 
 const areas: Readonly<Record<string, Cases>> = {
   reads: readCases,
@@ -45,5 +46,8 @@ export function storeConformance(options: ConformanceOptions): readonly Conforma
       check.equal(store.broadcast !== undefined, scene.has('broadcast'), 'broadcast')
     },
   }
-  return Object.entries({ declarations, ...areas }).flatMap(([area, cases]) => toCases(area, cases, options))
+  const suite = { areas: { declarations, ...areas }, holds, without: lacking }
+  return toCases(suite, options, (bed, play, title) =>
+    new Scene(bed, options, title.includes('lease')).play(play),
+  )
 }

@@ -1,5 +1,6 @@
 import { strict as check } from 'node:assert'
 import type { Broadcast, Store } from '../../../contracts/store.ts'
+import type { ConformanceAbility } from '../bed.ts'
 import type { Cases, CaseDefinition } from '../conformance-case.ts'
 import { bytesOf } from '../plain.ts'
 import { failureOf, refusedChange } from '../refusals.ts'
@@ -41,7 +42,7 @@ async function reached(scene: Scene, sender: Store, store: Store): Promise<void>
   })
 }
 
-const needing = (play: CaseDefinition['play'], ...needs: NonNullable<CaseDefinition['needs']>) => ({
+const needing = (play: CaseDefinition['play'], ...needs: readonly ConformanceAbility[]) => ({
   needs: ['broadcast', ...needs] as const,
   play,
 })
