@@ -2,35 +2,19 @@ import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { Administrator } from '../store-simulation/administrator.ts'
 import { ClientProcess } from '../store-simulation/client-process.ts'
-import { type ClientFault, ClientFaults } from '../store-simulation/client-faults.ts'
+import { clientFaults } from '../store-simulation/client-faults.ts'
+import { FaultyCluster } from '../store-simulation/faulty-cluster.ts'
 import { clientCounts, sumOver } from '../store-simulation/reached.ts'
-import { StoreCluster } from '../store-simulation/store-cluster.ts'
-import { Survival } from '../store-simulation/survival.ts'
-import { countsOf } from '../store-simulation/run-report.ts'
-import { FaultInjector } from '../world/fault-injector.ts'
 import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
 
-const userFaults: readonly ClientFault[] = [
-  'crash',
-  'pause',
-  'block-loop',
-  'isolate',
-  'clock-drift',
-  'clock-step',
-]
-
 /** Three nodes, and each user on a machine of its own. */
-export class ClusterBed implements RecipeBed {
+export class ClusterBed extends FaultyCluster implements RecipeBed {
   readonly hasRenewalThread = true
   readonly lateMs = 2_500
   readonly #options: BedOptions
-  readonly #cluster: StoreCluster
-  readonly #survival: Survival
-  readonly #injector: FaultInjector
   readonly #counts = { ...clientCounts }
   readonly #processOptions: UserProcessOptions
-  #userFaults: ClientFaults | undefined
   #users: readonly UserProcess[] = []
   #observers: readonly UserProcess[] = []
   #first: UserProcess | undefined
@@ -39,43 +23,28 @@ export class ClusterBed implements RecipeBed {
   #isHealed = false
 
   constructor(options: BedOptions) {
-    this.#options = options
     const { simulation, configuration } = options
-    this.#cluster = new StoreCluster({
-      simulation,
-      configuration: configuration.store,
-      violated: options.violated,
-      harmless: (process) => this.#injector.rebuilt(process),
-    })
+    const store = { ...configuration.store, faultPlan: configuration.faultPlan }
+    // No topic can be made while a member was never seen.
+    super(simulation, store, { mayDamage: (process) => this.cluster.wasSeen(process) })
+    this.#options = options
     this.#processOptions = {
       ...options,
       openStore: async (world, name) =>
         openClusterStore(world, {
-          endpoints: simulation.random(`endpoints/${name}`).shuffle(this.#cluster.endpoints),
+          endpoints: simulation.random(`endpoints/${name}`).shuffle(this.cluster.endpoints),
           timeoutMs: configuration.store.callTimeoutMs,
         }),
       mayEnd: () => false,
     }
-    this.#survival = new Survival(this.#cluster, () => simulation.nowMs)
-    this.#injector = new FaultInjector(simulation, {
-      processes: this.#cluster.processes,
-      hosts: () => [...this.#cluster.hosts, ...this.#userHosts()],
-      plan: configuration.faultPlan,
-      rule: {
-        mayStop: () => true,
-        // No topic can be made while a member was never seen.
-        mayDamage: (process) => this.#cluster.wasSeen(process) && this.#survival.mayDamage(process),
-      },
-      onDamage: (process, damage) => this.#cluster.damaged(process, damage),
-    })
   }
 
   get log(): CommittedLog {
-    return this.#cluster.own.log
+    return this.cluster.own.log
   }
 
   get steps(): number {
-    return this.#cluster.own.view.steps
+    return this.cluster.own.view.steps
   }
 
   get areUsersDone(): boolean {
@@ -87,27 +56,24 @@ export class ClusterBed implements RecipeBed {
   }
 
   start(users: readonly NamedProgram[], observers: readonly NamedProgram[]): void {
-    const { configuration, simulation } = this.#options
+    const { configuration } = this.#options
     this.#users = users.map((each) => this.#spawn(each))
     this.#observers = observers.map((each) => this.#spawn(each))
-    this.#injector.start()
-    this.#userFaults = new ClientFaults({
-      simulation,
-      processes: [...this.#users, ...this.#observers].map(({ process }) => process),
-      kinds: userFaults,
+    const processes = [...this.#users, ...this.#observers].map(({ process }) => process)
+    this.clientHosts.push(...processes.map(({ host }) => host))
+    this.injectFaults({
+      processes,
+      kinds: clientFaults,
       intervalMsMean: configuration.userFaultMsMean,
       driftMax: configuration.driftMax,
       stepMsMax: configuration.stepMsMax,
-      crashed: () => {},
     })
-    this.#userFaults.start()
     if (configuration.store.membersMsMean > 0) this.#administrator = this.#changeMembers()
   }
 
-  heal(): void {
+  override heal(): void {
     this.#isHealed = true
-    this.#injector.heal()
-    this.#userFaults?.heal()
+    super.heal()
   }
 
   enter(first: NamedProgram): void {
@@ -127,21 +93,14 @@ export class ClusterBed implements RecipeBed {
   }
 
   handOverPartitions(): void {
-    this.#cluster.handOverPartitions()
-  }
-
-  faults(): Record<string, number> {
-    return {
-      ...countsOf(this.#injector.counts),
-      ...countsOf(this.#userFaults?.counts ?? new Map(), 'client-'),
-    }
+    this.cluster.handOverPartitions()
   }
 
   reached(): Record<string, number> {
-    const { own, groups, refusals } = this.#cluster
+    const { own, groups, refusals } = this.cluster
     const { restarts } = own.view
     if (groups.size === 1) return { restarts }
-    const partitionsFetched = sumOver(this.#cluster, (group) =>
+    const partitionsFetched = sumOver(this.cluster, (group) =>
       group === own ? 0 : group.counts.snapshotsInstalled,
     )
     const { invitations, removals, replacements } = this.#counts
@@ -150,8 +109,8 @@ export class ClusterBed implements RecipeBed {
 
   #changeMembers(): ClientProcess {
     const { simulation, configuration } = this.#options
-    const cluster = this.#cluster
-    const { changeMembers } = new Administrator({ cluster, survival: this.#survival, groupCreated: () => {} })
+    const { cluster, survival } = this
+    const { changeMembers } = new Administrator({ cluster, survival, groupCreated: () => {} })
     const options = {
       simulation,
       configuration: configuration.store,
@@ -161,11 +120,6 @@ export class ClusterBed implements RecipeBed {
       isStopping: () => this.#isHealed,
     }
     return new ClientProcess(options, 'members', changeMembers)
-  }
-
-  #userHosts(): string[] {
-    if (!this.#options.configuration.store.partsClients) return []
-    return [...this.#users, ...this.#observers].map(({ process }) => process.host)
   }
 
   #spawn(program: NamedProgram): UserProcess {

@@ -7,11 +7,9 @@ import type { ShardMap } from '../../models/shard/shard-map.ts'
 import { openShardedStore } from '../../shards/open-sharded-store.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import { attempt } from '../store-simulation/client-process.ts'
-import { ClientFaults } from '../store-simulation/client-faults.ts'
+import { clientFaults } from '../store-simulation/client-faults.ts'
+import { FaultyCluster } from '../store-simulation/faulty-cluster.ts'
 import { countsOf } from '../store-simulation/run-report.ts'
-import { StoreCluster } from '../store-simulation/store-cluster.ts'
-import { Survival } from '../store-simulation/survival.ts'
-import { FaultInjector } from '../world/fault-injector.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
@@ -24,35 +22,15 @@ export interface Program {
 }
 
 /** A cluster with one sharded store, programs that use it, each on a machine of its own, and the faults of all. */
-export class ShardBed {
-  readonly simulation: Simulation
+export class ShardBed extends FaultyCluster {
   readonly configuration: ShardConfiguration
-  readonly cluster: StoreCluster
-  readonly survival: Survival
-  readonly #injector: FaultInjector
-  readonly #hosts: string[] = []
-  #userFaults: ClientFaults | undefined
   #phase: 'starting' | 'faults' | 'healed' | 'stopping' = 'starting'
   #strikes = 0
 
   constructor(simulation: Simulation, configuration: ShardConfiguration) {
-    this.simulation = simulation
+    super(simulation, configuration.cluster, { mayDamage: (process) => this.#mayDamage(process) })
     this.configuration = configuration
     simulation.network.setBase({ delayMsMean: configuration.linkDelayMsMean })
-    this.cluster = new StoreCluster({
-      simulation,
-      configuration: configuration.cluster,
-      violated: (violation) => simulation.fail(violation.message, violation),
-      harmless: (process) => this.#injector.rebuilt(process),
-    })
-    this.survival = new Survival(this.cluster, () => simulation.nowMs)
-    this.#injector = new FaultInjector(simulation, {
-      processes: this.cluster.processes,
-      hosts: () => [...this.cluster.hosts, ...(configuration.cluster.partsClients ? this.#hosts : [])],
-      plan: configuration.cluster.faultPlan,
-      rule: { mayStop: () => true, mayDamage: (process) => this.#mayDamage(process) },
-      onDamage: (process, damage) => this.cluster.damaged(process, damage),
-    })
   }
 
   /** The nodes that have not lost their disk. */
@@ -69,12 +47,8 @@ export class ShardBed {
     return this.cluster.records.get<ShardMap>(shardsPrefix + this.configuration.settings.name) as ShardMap
   }
 
-  get faults(): Record<string, number> {
-    return {
-      ...countsOf(this.#injector.counts),
-      ...countsOf(this.#userFaults?.counts ?? new Map(), 'client-'),
-      ...countsOf(new Map([['client-struck-in-commit', this.#strikes]])),
-    }
+  override faults(): Record<string, number> {
+    return { ...super.faults(), ...countsOf(new Map([['client-struck-in-commit', this.#strikes]])) }
   }
 
   /** After a crash the program begins again under a new name. */
@@ -91,7 +65,7 @@ export class ShardBed {
       spawned.isDone = true
     })
     const spawned: Program = { process, isDone: false }
-    this.#hosts.push(process.host)
+    this.clientHosts.push(process.host)
     return spawned
   }
 
@@ -104,21 +78,16 @@ export class ShardBed {
       to: (host) => hosts.slice(-2).includes(host),
       conditions: { delayMsMin: this.configuration.lagMs },
     })
-    this.#injector.start()
-    this.#userFaults = new ClientFaults({
-      simulation: this.simulation,
+    this.injectFaults({
       processes: users.map(({ process }) => process),
-      kinds: ['crash', 'pause', 'block-loop', 'isolate', 'clock-drift', 'clock-step'],
+      kinds: clientFaults,
       intervalMsMean: this.configuration.userFaultMsMean,
-      crashed: () => {},
     })
-    this.#userFaults.start()
   }
 
-  heal(): void {
+  override heal(): void {
     this.#phase = 'healed'
-    this.#injector.heal()
-    this.#userFaults?.heal()
+    super.heal()
   }
 
   stopUsers(): void {
@@ -178,6 +147,6 @@ export class ShardBed {
   #mayDamage(process: SimulatedProcess): boolean {
     const { replication, minInSync = 2 } = this.configuration.settings
     if (isConvergent(replication) || minInSync < 2 || !this.isWhole) return false
-    return this.cluster.wasSeen(process) && this.survival.mayDamage(process)
+    return this.cluster.wasSeen(process)
   }
 }

@@ -35,7 +35,7 @@ export async function simulateShards(options: ShardSimulationOptions): Promise<R
     steps: groups.reduce((sum, { view }) => sum + view.steps, 0),
     entries: cluster.own.log.index,
     calls: run.registers.calls.all.length + run.ledger.calls.all.length,
-    faults: run.bed.faults,
+    faults: run.bed.faults(),
     reached: run.reached,
   }
 }

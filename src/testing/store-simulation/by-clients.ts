@@ -34,13 +34,13 @@ export async function playByClients(
   watchers: ((step: MemberStep) => void)[],
   clock: Pick<Clock, 'monotonicMs'>,
 ): Promise<Judgement> {
-  const { simulation, cluster, observations, injector, clientOptions } = run
+  const { simulation, cluster, observations, faulty, clientOptions } = run
   const { electionTimeoutMs, seconds } = clientOptions.configuration
   for (const name of ['reads1', 'reads2']) run.clients.push(new ClientProcess(clientOptions, name, runReader))
   // With disks of different speeds, a write that is acknowledged too early stays in danger for longer.
   const random = simulation.random('disks')
   for (const { disk } of cluster.processes) disk.conditions.slowness = random.pick([1, 10, 100])
-  const ambushes = new Ambushes(cluster, injector, electionTimeoutMs)
+  const ambushes = new Ambushes(cluster, faulty.injector, electionTimeoutMs)
   watchers.push((step) => ambushes.stepped(step))
   keepLooking(simulation, lookEveryMs, () => {
     const violation = checkRealTimeOrder(observations.answers)

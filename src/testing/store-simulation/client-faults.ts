@@ -2,7 +2,8 @@ import type { SeededRandom } from '../world/seeded-random.ts'
 import type { CrashKind, SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
 
-export type ClientFault = 'crash' | 'pause' | 'block-loop' | 'isolate' | 'clock-drift' | 'clock-step'
+export const clientFaults = ['crash', 'pause', 'block-loop', 'isolate', 'clock-drift', 'clock-step'] as const
+export type ClientFault = (typeof clientFaults)[number]
 
 export interface ClientFaultsOptions {
   readonly simulation: Simulation
@@ -14,7 +15,7 @@ export interface ClientFaultsOptions {
   /** By how much a wall clock may jump, forwards or back. Default a minute. */
   readonly stepMsMax?: number
   /** Called right after a process was killed. */
-  crashed(process: SimulatedProcess): void
+  crashed?(process: SimulatedProcess): void
 }
 
 /** Stops, kills and holds up the clients' own processes: what they hold must be safe without their help. */
@@ -83,7 +84,7 @@ export class ClientFaults {
     else if (kind === 'clock-step') process.clock.stepWall(this.#random.integer(-stepMsMax, stepMsMax))
     else {
       process.crash(this.#random.pick<CrashKind>(['power', 'kill']))
-      crashed(process)
+      crashed?.(process)
       simulation.after(durationMs, () => {
         if (!process.isRunning) process.start()
       })

@@ -47,8 +47,7 @@ export async function expectServing(run: StoreRun): Promise<void> {
   const { simulation, clients } = run
   const { servesMs, callsEndMs } = healingLimits
   const mustCome = mustComeIn(simulation)
-  run.injector.heal()
-  run.clientFaults.heal()
+  run.faulty.heal()
   const probe = new ClientProcess(run.clientOptions, 'probe', useAll)
   await mustCome('serves-after-healing', 'a new client is served', servesMs, () => probe.isDone)
   run.stop()

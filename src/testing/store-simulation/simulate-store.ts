@@ -1,14 +1,14 @@
 import type { Clock } from '../../contracts/world.ts'
 import type { MemberStep } from '../invariants/cluster-view.ts'
 import type { FaultClass } from '../world/fault-classes.ts'
-import { FaultInjector } from '../world/fault-injector.ts'
 import { Simulation } from '../world/simulation.ts'
 import { Administrator } from './administrator.ts'
 import { BackupClient } from './backup-client.ts'
 import { isSeenByClients, playByClients } from './by-clients.ts'
-import { type ClientFault, ClientFaults } from './client-faults.ts'
+import type { ClientFault } from './client-faults.ts'
 import { type ClientOptions, ClientProcess, type ClientProgram } from './client-process.ts'
 import { drawConfiguration, type StoreConfiguration, type StoreSimulationOptions } from './configuration.ts'
+import { FaultyCluster } from './faulty-cluster.ts'
 import { runFiller } from './filler-client.ts'
 import { runKeyClient } from './key-client.ts'
 import { runLeaseClient } from './lease-client.ts'
@@ -18,9 +18,8 @@ import { heal } from './healing.ts'
 import { runOperator } from './operator-client.ts'
 import { enableAccess, runOutsider } from './outsiders.ts'
 import { clientCounts, reachedIn, sumOver } from './reached.ts'
-import { countsOf, judged, keepLooking, reportOf, type RunReport } from './run-report.ts'
-import { StoreCluster } from './store-cluster.ts'
-import { Survival } from './survival.ts'
+import { judged, keepLooking, reportOf, type RunReport } from './run-report.ts'
+import type { StoreCluster } from './store-cluster.ts'
 import { runWatchClient } from './watch-client.ts'
 import { mustComeIn } from './within.ts'
 
@@ -57,7 +56,7 @@ export async function simulateStore(options: StoreSimulationOptions, hooks: RunH
   const run = setUp(options, (step) => {
     for (const watch of watchers) watch(step)
   })
-  const { simulation, cluster, injector, clientFaults } = run
+  const { simulation, cluster, faulty } = run
   const { faultPlan, ...configuration } = run.clientOptions.configuration
   const judgement = await judged(async () => {
     const { tokens } = run.clientOptions
@@ -67,8 +66,12 @@ export async function simulateStore(options: StoreSimulationOptions, hooks: RunH
       await mustComeIn(simulation)('serves', 'the named group serves', firstGroupMs, isMade)
     }
     const faultsFromMs = configuration.sync === undefined ? 0 : simulation.nowMs
-    injector.start()
-    clientFaults.start()
+    faulty.injectFaults({
+      processes: run.processes,
+      kinds: clientFaultKinds.filter((kind) => options.faults.includes(kind)),
+      intervalMsMean: configuration.clientFaultMsMean,
+      crashed: (process) => run.observations.died(simulation.nowMs, process.name),
+    })
     if (options.judge === 'clients') return playByClients(run, watchers, hooks.clock)
     keepLooking(simulation, lookEveryMs, () => look(run))
     await simulation.runUntil(faultsFromMs + configuration.seconds * 1000)
@@ -81,7 +84,7 @@ export async function simulateStore(options: StoreSimulationOptions, hooks: RunH
     steps: sumOver(cluster, ({ view }) => view.steps),
     entries: sumOver(cluster, (group) => group.log.index),
     calls: sumOver(cluster, ({ observations: { keys, txns } }) => keys.calls + txns.calls),
-    faults: { ...countsOf(injector.counts), ...countsOf(clientFaults.counts, 'client-') },
+    faults: faulty.faults(),
     reached: reachedIn(run),
   }
 }
@@ -90,17 +93,13 @@ function setUp(options: StoreSimulationOptions, stepped: RunHooks['stepped']) {
   const simulation = new Simulation({ seed: options.seed, logCapacity: 0 })
   const configuration = drawConfiguration(simulation.random('configuration'), options)
   const byClients = options.judge === 'clients'
-  const cluster = new StoreCluster({
-    simulation,
-    configuration,
-    violated: (violation) => {
-      if (!byClients || isSeenByClients(violation)) simulation.fail(violation.message, violation)
-    },
-    harmless: (process) => injector.rebuilt(process),
+  const faulty = new FaultyCluster(simulation, configuration, {
+    isJudged: (violation) => !byClients || isSeenByClients(violation),
+    mayDamage: () => !byClients,
     stepped,
   })
+  const { cluster, survival } = faulty
   const { observations, log } = cluster.own
-  const survival = new Survival(cluster, () => simulation.nowMs)
   const phase = { isStopping: false }
   const clientOptions: ClientOptions = {
     simulation,
@@ -125,25 +124,11 @@ function setUp(options: StoreSimulationOptions, stepped: RunHooks['stepped']) {
   const clients = startClients(clientOptions, cluster, administrator)
   const watchers = startSome(clientOptions, 'watches', configuration.watchClients, runWatchClient)
   const processes = [...clients, ...watchers].map(({ process }) => process)
-  const clientHosts = configuration.partsClients ? processes.map(({ host }) => host) : []
-  const injector = new FaultInjector(simulation, {
-    processes: cluster.processes,
-    hosts: () => [...cluster.hosts, ...clientHosts],
-    plan: configuration.faultPlan,
-    rule: survival,
-    ...(!byClients && { onDamage: (process, damage) => cluster.damaged(process, damage) }),
-  })
-  const clientFaults = new ClientFaults({
-    simulation,
-    processes,
-    kinds: clientFaultKinds.filter((kind) => options.faults.includes(kind)),
-    intervalMsMean: configuration.clientFaultMsMean,
-    crashed: (process) => observations.died(simulation.nowMs, process.name),
-  })
+  faulty.clientHosts.push(...processes.map(({ host }) => host))
   const stop = (): void => {
     phase.isStopping = true
   }
-  return { simulation, log, observations, cluster, clients, injector, clientFaults, clientOptions, stop }
+  return { simulation, log, observations, cluster, clients, processes, faulty, clientOptions, stop }
 }
 
 function startClients(

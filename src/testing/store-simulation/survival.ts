@@ -4,14 +4,13 @@ import type { GroupView } from '../../protocols/machine.ts'
 import { isJoint } from '../../protocols/raft/configuration.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
-import type { SurvivabilityRule } from '../world/survivability.ts'
 import type { StoreCluster } from './store-cluster.ts'
 
 /**
  * How many disks may be lost: any node may stop, for it comes back with what it had written, but of the voters of each group only as many as its protocol tolerates may be out for good; and none
  * while who votes is being changed, for then nobody can say how many that is.
  */
-export class Survival implements SurvivabilityRule {
+export class Survival {
   readonly #cluster: StoreCluster
   readonly #nowMs: () => number
   /** Ends of the times in which no disk may be lost. */
@@ -20,10 +19,6 @@ export class Survival implements SurvivabilityRule {
   constructor(cluster: StoreCluster, nowMs: () => number) {
     this.#cluster = cluster
     this.#nowMs = nowMs
-  }
-
-  mayStop(): boolean {
-    return true
   }
 
   mayDamage(candidate: SimulatedProcess): boolean {
