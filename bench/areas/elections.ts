@@ -1,6 +1,10 @@
-import { bullyCost, type ElectionCost, ringCost } from '../../src/testing/machines/election-costs.ts'
+import {
+  bullyCost,
+  type ElectionCost,
+  raftCost,
+  ringCost,
+} from '../../src/testing/machines/election-costs.ts'
 import { electorAlgorithms, type ElectorAlgorithm } from '../../src/coordination/electors/elector-types.ts'
-import { raftCost } from '../../src/testing/machines/raft-election-cost.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { type Failover, leaderFailover } from '../elections/elector-failover.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'

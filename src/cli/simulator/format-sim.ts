@@ -1,6 +1,31 @@
 import type { RunReport } from '../../testing/store-simulation/run-report.ts'
 import type { Sweep, SweepSummary } from '../../testing/store-simulation/sweep.ts'
 
+/** The options that change what a seed draws. */
+const drawnBy = [
+  'faults',
+  'nodes',
+  'liars',
+  'clusterProtocol',
+  'protocol',
+  'judge',
+  'engine',
+  'replication',
+  'by',
+  'seconds',
+] as const
+
+export function replayCommand(
+  what: string,
+  options: Partial<Record<(typeof drawnBy)[number], string>>,
+  seed: number,
+): string {
+  const flags = drawnBy
+    .filter((name) => options[name] !== undefined)
+    .map((name) => `--${name.replace(/[A-Z]/, '-$&').toLowerCase()} ${options[name]}`)
+  return [`npx althing sim ${what} --seeds ${seed}`, ...flags].join(' ')
+}
+
 export function describeProgress(sweep: Sweep, total: number, elapsedMs: number): string {
   const pace = `${perSecond(sweep.seeds, elapsedMs)} seeds/s, ${hours(sweep.virtualMs)} simulated hours`
   return `${sweep.seeds} of ${total} seeds, ${pace}${sweep.hasFailed ? ', FAILED' : ''}\n`
@@ -48,6 +73,6 @@ function perSecond(count: number, elapsedMs: number): string {
   return (count / Math.max(0.001, elapsedMs / 1000)).toFixed(1)
 }
 
-function hours(ms: number): string {
+export function hours(ms: number): string {
   return (ms / 3_600_000).toFixed(2)
 }

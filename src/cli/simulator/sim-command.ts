@@ -23,9 +23,9 @@ import { parseFaultClasses } from '../../testing/world/fault-plan.ts'
 import { NodeClock } from '../../world/clock.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Form, type Typed } from '../command-form.ts'
-import { describeFailure, describeProgress, describeSummary } from './format-sim.ts'
+import { describeFailure, describeProgress, describeSummary, replayCommand } from './format-sim.ts'
 import { parseFaults, registerMachineSims } from './machine-sim.ts'
-import { parseSeeds, type SeedRange } from './seed-range.ts'
+import { parseSeeds } from './seed-range.ts'
 import { SimJob } from './sim-jobs.ts'
 import { runSimTask, type SimTask } from './sim-task.ts'
 
@@ -121,7 +121,7 @@ export async function runSimCommand(
   }
   const startedMs = clock.monotonicMs()
   const sweep = new Sweep()
-  const replay = replayCommand(what, options)
+  const replay = (seed: number): string => replayCommand(what, options, seed)
   let shownMs = startedMs
   const take = (report: RunReport): void => {
     sweep.add(report)
@@ -132,24 +132,22 @@ export async function runSimCommand(
     shownMs = nowMs
     terminal.error(describeProgress(sweep, range.last - range.first + 1, nowMs - startedMs))
   }
-  const run = options.twice === true ? runTwice : runOnce
   const shouldStop = (): boolean => options.stopOnFirst === true && sweep.hasFailed
   const jobs = Math.min(wholeNumber('--jobs', options.jobs), range.last - range.first + 1)
-  if (jobs === 1)
-    await runHere(
-      range,
-      (seed) => run((each) => runTraced(each, options.trace), taskOf(seed)),
-      take,
-      shouldStop,
-    )
-  else
-    await runInProcesses(
-      range,
-      jobs,
-      (job, seed) => run((each) => job.run(each), taskOf(seed)),
-      take,
-      shouldStop,
-    )
+  let next = range.first
+  const work = async (): Promise<void> => {
+    const job = jobs === 1 ? undefined : new SimJob()
+    const run: RunSeed = (task) => job?.run(task) ?? runTraced(task, options.trace)
+    try {
+      while (next <= range.last && !shouldStop()) {
+        const task = taskOf(next++)
+        take(await (options.twice === true ? runTwice(run, task) : run(task)))
+      }
+    } finally {
+      job?.stop()
+    }
+  }
+  await Promise.all(Array.from({ length: jobs }, work))
   const summary = sweep.summary()
   const elapsedMs = clock.monotonicMs() - startedMs
   if (options.json === true)
@@ -162,8 +160,6 @@ export async function runSimCommand(
 
 type RunSeed = (task: SimTask) => Promise<RunReport>
 
-const runOnce = (run: RunSeed, task: SimTask): Promise<RunReport> => run(task)
-
 /** The same seed must take the same course. */
 async function runTwice(run: RunSeed, task: SimTask): Promise<RunReport> {
   const first = await run(task)
@@ -175,34 +171,6 @@ async function runTwice(run: RunSeed, task: SimTask): Promise<RunReport> {
     verdict: 'violation',
     violation: { invariant: 'deterministic', message, explanation: '' },
   }
-}
-
-async function runHere(
-  { first, last }: SeedRange,
-  run: (seed: number) => Promise<RunReport>,
-  take: (report: RunReport) => void,
-  shouldStop: () => boolean,
-): Promise<void> {
-  for (let seed = first; seed <= last && !shouldStop(); seed++) take(await run(seed))
-}
-
-async function runInProcesses(
-  { first, last }: SeedRange,
-  count: number,
-  run: (job: SimJob, seed: number) => Promise<RunReport>,
-  take: (report: RunReport) => void,
-  shouldStop: () => boolean,
-): Promise<void> {
-  let next = first
-  const work = async (): Promise<void> => {
-    const job = new SimJob()
-    try {
-      while (next <= last && !shouldStop()) take(await run(job, next++))
-    } finally {
-      job.stop()
-    }
-  }
-  await Promise.all(Array.from({ length: count }, work))
 }
 
 async function runTraced(task: SimTask, file: string | undefined): Promise<RunReport> {
@@ -265,27 +233,6 @@ function tasksOf(
 function engineOf(name = 'cluster'): RecipeEngine {
   if (name !== 'local' && name !== 'cluster') throw invalidArgument('--engine', name, "'local' or 'cluster'")
   return name
-}
-
-/** What was drawn hangs on every option that the run was given. */
-function replayCommand(what: SimSubject, options: SimOptions): (seed: number) => string {
-  const { faults } = options
-  const { nodes, liars, clusterProtocol, protocol, judge, engine, replication, by, seconds } = options
-  const given = {
-    nodes,
-    liars,
-    'cluster-protocol': clusterProtocol,
-    protocol,
-    judge,
-    engine,
-    replication,
-    by,
-    seconds,
-  }
-  const more = Object.entries(given).flatMap(([flag, value]) =>
-    value === undefined ? [] : [`--${flag} ${value}`],
-  )
-  return (seed) => [`npx althing sim ${what} --seeds ${seed} --faults ${faults}`, ...more].join(' ')
 }
 
 const processTerminal: SimTerminal = {

@@ -25,10 +25,10 @@ describe('a chain', () => {
       group.settle()
     }
     expect(group.running.map((id) => group.machine(id).status().lastIndex)).toEqual([5, 4, 3, 2])
-    expect(group.copy(1).applied).toEqual(['a'])
+    expect(group.copy(1).commands).toEqual(['a'])
     group.heal()
     group.run(200)
-    expect(group.copy(4).applied).toHaveLength(4)
+    expect(group.copy(4).commands).toHaveLength(4)
   })
 
   test('a read passes down the chain, and is served when the tail has confirmed it', () => {
@@ -51,7 +51,7 @@ describe('a chain', () => {
     group.propose(2, 'new')
     const reads = [group.read(1), group.read(3)]
     group.run(2 * timeoutMs)
-    expect(group.copy(2).applied).toEqual(['a', 'new'])
+    expect(group.copy(2).commands).toEqual(['a', 'new'])
     expect(reads.map((id) => group.outcomes.get(id))).toEqual(['dropped', 'dropped'])
   })
 })
@@ -70,7 +70,7 @@ describe.each([
     group.crash(1, isNoticed)
     group.run(1.2 * timeoutMs)
     expect(group.view.sync).toEqual({ epoch: 2, inSync: [2, 3, 4] })
-    expect(group.copy(4).applied).toEqual(['a', 'passed on'])
+    expect(group.copy(4).commands).toEqual(['a', 'passed on'])
   })
 
   test('a middle: its predecessor sends its successor what had not got through, and nobody else is dropped', () => {
@@ -83,7 +83,7 @@ describe.each([
     group.run(1.2 * timeoutMs)
     expect(group.view).toMatchObject({ revision: 2, sync: { epoch: 1, inSync: [1, 2, 4] } })
     expect(takeHops(group)).toContain('2>4')
-    expect(group.copy(4).applied).toEqual(['a', 'b'])
+    expect(group.copy(4).commands).toEqual(['a', 'b'])
   })
 
   test('the tail: its predecessor is the tail, and all that it has is committed', () => {
@@ -94,7 +94,7 @@ describe.each([
     group.crash(4, isNoticed)
     group.run(1.2 * timeoutMs)
     expect(group.inSync).toEqual([1, 2, 3])
-    expect(group.copy(3).applied).toEqual(['a', 'b'])
+    expect(group.copy(3).commands).toEqual(['a', 'b'])
   })
 })
 
@@ -107,7 +107,7 @@ describe('extending a chain', () => {
     group.propose(1, 'b')
     group.run(timeoutMs)
     expect(group.inSync).toEqual([1, 2, 3])
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
     group.heal()
     group.run(timeoutMs)
     expect(group.inSync).toEqual([1, 2, 3, 4])
@@ -128,7 +128,7 @@ describe('extending a chain', () => {
     expect(takeHops(group)).not.toContain('2>4')
     group.heal()
     group.run(300)
-    expect(group.copy(4).applied).toEqual(['a'])
+    expect(group.copy(4).commands).toEqual(['a'])
   })
 })
 

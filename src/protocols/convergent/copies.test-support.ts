@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import { Heap } from '../../base/heap.ts'
+import { HeldMessages } from '../../testing/consensus/held-messages.ts'
+import { VirtualTime } from '../../testing/world/virtual-time.ts'
 import type { GroupView, MachineEffect, MachineEvent } from '../machine.ts'
 import { SeededRandom } from '../raft/raft-cluster.test-support.ts'
 import type { Entry, Message, NodeId } from '../raft/types.ts'
@@ -27,8 +28,7 @@ interface Running {
   readonly machine: ConvergentMachine
   readonly state: CopyState
   readonly asked: Map<number, (answer: Answer | undefined) => void>
-  held: { readonly message: Message; readonly after: number }[]
-  durable: number
+  readonly held: HeldMessages
   writtenMs: number
   tickMs: number
   appliedIndex: number
@@ -37,13 +37,12 @@ interface Running {
 type Terms = Partial<Omit<ReadRequest, 'op'> & Omit<WriteRequest, 'op'>>
 
 /** Copies of one group over a network and disks of make-believe, with group 1 as a variable. All chance comes from the seed. */
-export class Copies {
+export class Copies extends VirtualTime {
   readonly random: SeededRandom
   readonly running = new Map<NodeId, Running>()
   readonly disks = new Map<NodeId, Disk>()
   readonly skewsMs = new Map<NodeId, number>()
   view: GroupView
-  nowMs = 0
   /** Whether a message is lost. */
   drops: (from: NodeId, to: NodeId, body: Body) => boolean = () => false
   delayMs: () => number = () => 1
@@ -53,12 +52,10 @@ export class Copies {
   stepped: (id: NodeId, state: CopyState) => void = () => {}
   readonly #style: MakeStyle
   readonly #terms: Terms
-  readonly #queue = new Heap<{ atMs: number; order: number; run: () => void }>(
-    (a, b) => a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order),
-  )
-  #order = 0
+  #requests = 0
 
   constructor(style: MakeStyle, terms: Terms, { seed = 1, ids = [1, 2, 3] } = {}) {
+    super()
     this.random = new SeededRandom(seed)
     this.#style = style
     this.#terms = { n: ids.length, ...terms }
@@ -88,22 +85,8 @@ export class Copies {
     return value === undefined ? undefined : textFromBytes(value)
   }
 
-  after(delayMs: number, run: () => void): void {
-    this.#queue.push({ atMs: this.nowMs + delayMs, order: this.#order++, run })
-  }
-
   run(forMs: number, isDone = (): boolean => false): void {
-    const endMs = this.nowMs + forMs
-    while (!isDone()) {
-      const next = this.#queue.peek()
-      if (next === undefined || next.atMs > endMs) {
-        this.nowMs = endMs
-        return
-      }
-      this.#queue.pop()
-      this.nowMs = next.atMs
-      next.run()
-    }
+    if (!isDone()) this.runUntil(this.nowMs + forMs, isDone)
   }
 
   /** Cuts these off from the others, and waits until all have noticed. */
@@ -141,8 +124,7 @@ export class Copies {
       machine,
       state,
       asked: new Map(),
-      held: [],
-      durable: 0,
+      held: new HeldMessages((message) => this.#send(message)),
       writtenMs: 0,
       tickMs: -1,
       appliedIndex,
@@ -189,7 +171,7 @@ export class Copies {
 
   /** `undefined`: the copy has died. */
   ask(id: NodeId, request: Request, done: (answer: Answer | undefined) => void): void {
-    const number = this.#order++
+    const number = this.#requests++
     this.#copy(id).asked.set(number, done)
     this.step(id, { type: 'request', id: number, request })
   }
@@ -225,7 +207,7 @@ export class Copies {
     this.stepped(id, copy.state)
     for (const effect of effects) this.#perform(id, copy, effect)
     const dueMs = copy.machine.nextDeadlineMs
-    if (dueMs === copy.tickMs) return
+    if (dueMs === copy.tickMs || dueMs === Infinity) return
     copy.tickMs = dueMs
     this.#later(id, copy, Math.max(0, dueMs - this.nowMs), () => this.step(id, { type: 'tick' }))
   }
@@ -241,10 +223,8 @@ export class Copies {
   }
 
   #perform(id: NodeId, copy: Running, effect: MachineEffect): void {
-    if (effect.type === 'send') {
-      if (effect.after > copy.durable) copy.held.push(effect)
-      else this.#send(effect.message)
-    } else if (effect.type === 'answer') {
+    if (effect.type === 'send') copy.held.send(effect)
+    else if (effect.type === 'answer') {
       const done = copy.asked.get(effect.id)
       assert(done !== undefined, 'a request is answered once')
       copy.asked.delete(effect.id)
@@ -256,10 +236,7 @@ export class Copies {
       copy.writtenMs = Math.max(copy.writtenMs, this.nowMs + this.diskMs())
       this.#later(id, copy, copy.writtenMs - this.nowMs, () => {
         this.disks.get(id)?.entries.push(...effect.entries)
-        copy.durable = effect.sequence
-        const { held } = copy
-        copy.held = held.filter(({ after }) => after > effect.sequence)
-        for (const { message, after } of held) if (after <= effect.sequence) this.#send(message)
+        copy.held.persisted(effect.sequence)
         this.step(id, { type: 'persisted', sequence: effect.sequence })
       })
     }

@@ -139,7 +139,7 @@ export class RandomRun {
     if (!this.#isFaulty) return
     const id = copies.running.size === 0 ? undefined : this.#pick([...copies.running.keys()])
     const go = (outcome: Outcome | undefined): void =>
-      copies.after(copies.random.integer(1, 60), () => done(outcome, id ?? 0))
+      void copies.after(copies.random.integer(1, 60), () => done(outcome, id ?? 0))
     if (id === undefined) return go(undefined)
     copies.ask(id, copies.request(id, op, key, terms), (answer) =>
       go(answer === undefined || 'error' in answer ? undefined : answer),

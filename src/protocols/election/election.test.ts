@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ElectionCluster } from '../../testing/machines/election-cluster.ts'
-import { bullyCost, ringCost } from '../../testing/machines/election-costs.ts'
-import { raftCost } from '../../testing/machines/raft-election-cost.ts'
+import { bullyCost, raftCost, ringCost } from '../../testing/machines/election-costs.ts'
 import { electionFaults, simulateElection } from '../../testing/machines/simulate-election.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { Bully } from './bully.ts'
@@ -47,14 +46,14 @@ describe.each(algorithms)('the %s machine', (algorithm) => {
       expect(cluster.network.runUntil(cluster.network.nowMs + 5_000, () => cluster.hasAgreed)).toBe(true)
     }
     agree()
-    const first = cluster.machine(5)?.state.term
+    const first = cluster.node(5)?.state.term
     cluster.crash(5)
     agree()
     expect([...cluster.leaders.keys()]).toEqual([4])
     cluster.start(5)
     agree()
     expect([...cluster.leaders.keys()]).toEqual([5])
-    expect(cluster.machine(5)?.state.term).not.toBe(first)
+    expect(cluster.node(5)?.state.term).not.toBe(first)
   })
 
   test('in two parts each has its leader; once the network is whole again the greatest leads all', () => {
@@ -81,7 +80,7 @@ describe.each(algorithms)('the %s machine', (algorithm) => {
     expect(cluster.leaders.size).toBe(0)
     expect(cluster.network.runUntil(5_000 + 12 * 50, () => cluster.leaders.has(4))).toBe(true)
     cluster.network.runUntil(10_000)
-    expect(cluster.machine(5)?.state).toMatchObject({ role: 'follower', leader: 4 })
+    expect(cluster.node(5)?.state).toMatchObject({ role: 'follower', leader: 4 })
     cluster.setEligible(5, true)
     cluster.network.runUntil(15_000)
     expect([...cluster.leaders.keys()]).toEqual([5])

@@ -80,7 +80,7 @@ function runSeed(make: MakeMachine, seed: number): ScriptedGroup {
   expect(isWhole(), `in sync: ${group.inSync.join()}`).toBe(true)
   group.propose(group.inSync[0] as number, 'last')
   group.run(100)
-  for (const id of members) expect(group.copy(id).applied.at(-1)).toBe('last')
+  for (const id of members) expect(group.copy(id).commands.at(-1)).toBe('last')
   return group
 }
 

@@ -1,34 +1,23 @@
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { bytesFromText } from '../../base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createSyncInvariants } from '../../testing/invariants/raft-invariants.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import type { GroupMachine, GroupView, MachineEffect, MachineEvent, MakeMachine } from '../machine.ts'
-import type { Entry, HardState, Message, NodeId, SnapshotMeta } from '../raft/types.ts'
+import { type EffectOf, ManualMember } from '../manual-member.test-support.ts'
+import type { Message, NodeId } from '../raft/types.ts'
 import { hasMoved } from './view-rules.ts'
-
-type Effect<Type> = Extract<MachineEffect, { type: Type }>
 
 export const timeoutMs = 1_000
 const heartbeatMs = 100
 
-/** A machine with its disk. */
-class Copy {
-  machine: GroupMachine | undefined
-  hardState: HardState = { term: 0, vote: 0 }
-  entries: Entry[] = []
-  snapshot: SnapshotMeta | undefined
-  writes: Effect<'persist'>[] = []
-  held: Effect<'send'>[] = []
-  durableSequence = 0
+class Copy extends ManualMember {
   seenRevision = 0
-  /** Commands, since its start. */
-  applied: string[] = []
 
-  write({ hardState, snapshot, entries, sequence }: Effect<'persist'>): void {
-    this.hardState = hardState ?? this.hardState
-    const fromIndex = snapshot === undefined ? (entries[0]?.index ?? Number.POSITIVE_INFINITY) : 0
-    this.entries = [...this.entries.filter(({ index }) => index < fromIndex), ...entries]
-    this.durableSequence = sequence
+  /** A snapshot counts as sent at once. The next heartbeat shows whether it has arrived. */
+  protected override perform(effect: MachineEffect): MachineEvent | undefined {
+    const next = super.perform(effect)
+    if (effect.type !== 'sendSnapshot') return next
+    return { type: 'snapshotSent', to: effect.to, index: this.disk.snapshotIndex, ok: true }
   }
 }
 
@@ -40,7 +29,7 @@ export class ScriptedGroup {
   readonly network: Message[] = []
   readonly sent: Message[] = []
   /** Questions on their way to group 1. */
-  readonly claims: (Effect<'changeView'> & { readonly from: NodeId })[] = []
+  readonly claims: (EffectOf<'changeView'> & { readonly from: NodeId })[] = []
   /** Why a proposal was refused, or the index that a read may be served at; by id. */
   readonly outcomes = new Map<number, string | number>()
   /** What {@link settle} leaves undone. */
@@ -69,7 +58,7 @@ export class ScriptedGroup {
   }
 
   get running(): NodeId[] {
-    return [...this.copies].filter(([, { machine }]) => machine !== undefined).map(([id]) => id)
+    return [...this.copies].filter(([, { isUp }]) => isUp).map(([id]) => id)
   }
 
   get leaders(): NodeId[] {
@@ -81,30 +70,19 @@ export class ScriptedGroup {
   }
 
   machine(id: NodeId): GroupMachine {
-    return this.copy(id).machine as GroupMachine
+    return this.copy(id).machine
   }
 
   start(id: NodeId, view: GroupView = this.view): void {
-    const copy = this.copies.get(id) ?? new Copy()
-    this.copies.set(id, copy)
-    const restored = { ...copy, entries: [...copy.entries], initialConfiguration: { voters: [] } }
-    const options = { id, electionTimeoutMs: timeoutMs, heartbeatMs, messageBytesMax: 100 }
-    copy.machine = this.#make(options, restored, this.#random, this.nowMs)
+    if (this.copies.has(id)) this.copy(id).restart()
+    else this.copies.set(id, this.#createCopy(id))
     this.judge.started(id)
     this.show(id, view)
   }
 
   /** What was not written is lost. `isNoticed`: the others learn at once that its process is no more. */
   crash(id: NodeId, isNoticed = false): void {
-    const fresh = {
-      machine: undefined,
-      writes: [],
-      held: [],
-      durableSequence: 0,
-      seenRevision: 0,
-      applied: [],
-    }
-    Object.assign(this.copy(id), fresh)
+    Object.assign(this.copy(id), { isUp: false, seenRevision: 0 })
     if (isNoticed)
       for (const other of this.running) this.step(other, { type: 'peerUnreachable', peer: id, isGone: true })
   }
@@ -134,14 +112,8 @@ export class ScriptedGroup {
 
   /** Takes a snapshot, and cuts the whole log. */
   compact(id: NodeId): void {
-    const machine = this.machine(id)
-    const { appliedIndex, persistedIndex } = machine.status()
-    const index = Math.min(appliedIndex, persistedIndex)
-    const term = machine.term(index)
-    if (term === undefined || index <= (this.copy(id).snapshot?.index ?? 0)) return
-    const snapshot = { index, term, configuration: { voters: [] } }
-    this.copy(id).snapshot = snapshot
-    this.step(id, { type: 'compacted', snapshot, keepEntries: 0 })
+    const { appliedIndex, persistedIndex } = this.machine(id).status()
+    this.copy(id).compact(0, Math.min(appliedIndex, persistedIndex))
   }
 
   move(members: readonly NodeId[]): void {
@@ -154,29 +126,29 @@ export class ScriptedGroup {
   endMove(): void {
     const { members, holders, sync, revision } = this.view
     const reporter = this.copy(sync.inSync[0] as NodeId)
-    const status = reporter.machine?.status()
-    const isReady = status?.committedInTerm === true && status.term === sync.epoch
+    const status = reporter.machine.status()
+    const isReady = reporter.isUp && status.committedInTerm && status.term === sync.epoch
     if (!isReady || reporter.seenRevision < revision || !hasMoved(this.view)) return
     if (holders.toSorted((a, b) => a - b).join() === members.toSorted((a, b) => a - b).join()) return
     this.#change({ holders: members })
     for (const id of holders.filter((each) => !members.includes(each))) {
-      while (this.copy(id).writes.length > 0) this.persist(id)
+      while (this.persist(id));
       this.crash(id)
       this.judge.givenUp(id)
-      Object.assign(this.copy(id), { entries: [], snapshot: undefined })
+      this.copy(id).loseLog()
       this.start(id)
     }
   }
 
   show(id: NodeId, view: GroupView = this.view): void {
     const copy = this.copy(id)
-    if (copy.machine === undefined || copy.seenRevision >= view.revision) return
+    if (!copy.isUp || copy.seenRevision >= view.revision) return
     copy.seenRevision = view.revision
     this.step(id, { type: 'view', view })
   }
 
   /** Compare-and-set. */
-  decide({ revision, sync }: Effect<'changeView'>): void {
+  decide({ revision, sync }: EffectOf<'changeView'>): void {
     if (revision === this.view.revision) this.#change({ sync })
   }
 
@@ -184,14 +156,9 @@ export class ScriptedGroup {
     if (this.copies.has(message.to)) this.step(message.to, { type: 'receive', message })
   }
 
-  /** The oldest write of the copy reaches its disk. */
-  persist(id: NodeId): void {
-    const copy = this.copy(id)
-    const write = copy.writes.shift()
-    if (write === undefined) return
-    copy.write(write)
-    for (const effect of copy.held.splice(0)) this.#send(copy, effect)
-    this.step(id, { type: 'persisted', sequence: write.sequence })
+  /** The oldest write of the copy reaches its disk. Returns whether there was one. */
+  persist(id: NodeId): boolean {
+    return this.copy(id).isUp && this.copy(id).write(1)
   }
 
   /** Everything happens that can without time passing. */
@@ -221,55 +188,38 @@ export class ScriptedGroup {
   }
 
   step(id: NodeId, event: MachineEvent): void {
-    const copy = this.copy(id)
-    const { machine } = copy
-    if (machine === undefined) return
-    const effects = machine.step(event, this.nowMs)
-    this.judge.stepped(this.nowMs, id, event, effects, machine)
-    const next = effects.map((effect) => this.#perform(id, copy, effect))
-    for (const each of next) if (each !== undefined) this.step(id, each)
+    this.copy(id).step(event)
+  }
+
+  #createCopy(id: NodeId): Copy {
+    const options = { id, electionTimeoutMs: timeoutMs, heartbeatMs, messageBytesMax: 100 }
+    const initial = { voters: [] }
+    return new Copy(id, initial, {
+      disk: 'raft',
+      reportsApplied: true,
+      make: (restored, nowMs) => this.#make(options, restored, this.#random, nowMs),
+      nowMs: () => this.nowMs,
+      send: (message) => {
+        this.network.push(message)
+        this.sent.push(message)
+      },
+      stepped: (event, effects) => {
+        this.judge.stepped(this.nowMs, id, event, effects, this.machine(id))
+        for (const effect of effects) this.#note(id, effect)
+      },
+    })
   }
 
   #change(change: Partial<GroupView>): void {
     this.view = { ...this.view, ...change, revision: this.view.revision + 1 }
   }
 
-  /** Returns the event that follows at once. */
-  #perform(id: NodeId, copy: Copy, effect: MachineEffect): MachineEvent | undefined {
-    if (effect.type === 'persist') copy.writes.push(effect)
-    if (effect.type === 'send') this.#send(copy, effect)
+  #note(id: NodeId, effect: MachineEffect): void {
     if (effect.type === 'changeView') this.claims.push({ ...effect, from: id })
     if (effect.type === 'proposalsDropped') this.outcomes.set(effect.id, effect.reason)
     if (effect.type === 'readDropped') this.outcomes.set(effect.id, 'dropped')
     if (effect.type === 'readReady') this.outcomes.set(effect.id, effect.index)
     if (effect.type === 'peerLostData') throw new Error(`${id} says that ${effect.peer} has lost data`)
-    if (effect.type === 'apply') {
-      for (const { kind, data } of effect.entries)
-        if (kind === 'command') copy.applied.push(textFromBytes(data))
-      return { type: 'applied', index: effect.entries.at(-1)?.index ?? 0 }
-    }
-    if (effect.type === 'sendSnapshot') return this.#sendSnapshot(copy, effect.to)
-    if (effect.type !== 'acceptSnapshot') return undefined
-    const { from, transferId, snapshot } = effect.message
-    copy.snapshot = snapshot
-    return { type: 'snapshotInstalled', from, transferId, snapshot }
-  }
-
-  /** In one message; whether it has arrived, the next heartbeat shows. */
-  #sendSnapshot(copy: Copy, to: NodeId): MachineEvent {
-    const snapshot = copy.snapshot as SnapshotMeta
-    const message = copy.machine?.snapshotMessage?.(to, 1, snapshot, 0, new Uint8Array(0), true)
-    if (message !== undefined) this.#send(copy, { type: 'send', message, after: 0 })
-    return { type: 'snapshotSent', to, index: snapshot.index, ok: true }
-  }
-
-  #send(copy: Copy, effect: Effect<'send'>): void {
-    if (effect.after > copy.durableSequence) {
-      copy.held.push(effect)
-      return
-    }
-    this.network.push(effect.message)
-    this.sent.push(effect.message)
   }
 }
 

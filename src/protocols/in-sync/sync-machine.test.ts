@@ -12,10 +12,10 @@ describe.each([
     group.stalledDisks.add(slow)
     group.propose(1, 'b')
     group.run(timeoutMs)
-    for (const id of [1, 2, 3]) expect(group.copy(id).applied).toEqual(['a'])
+    for (const id of [1, 2, 3]) expect(group.copy(id).commands).toEqual(['a'])
     group.heal()
     group.settle()
-    for (const id of [1, 2, 3]) expect(group.copy(id).applied).toEqual(['a', 'b'])
+    for (const id of [1, 2, 3]) expect(group.copy(id).commands).toEqual(['a', 'b'])
   })
 
   test('a copy that lags leaves the set, and joins again when it has caught up', () => {
@@ -24,7 +24,7 @@ describe.each([
     group.propose(1, 'b')
     group.run(3 * timeoutMs)
     expect(group.view.sync).toEqual({ epoch: 1, inSync: [1, 3] })
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
     expect(group.machine(2).standing(group.nowMs)).toEqual({ role: 'catching up', hasQuorum: true })
     group.heal()
     group.run(timeoutMs)
@@ -37,10 +37,10 @@ describe.each([
     group.crash(3, true)
     group.propose(1, 'b')
     group.run(timeoutMs)
-    expect(group.copy(1).applied).toEqual(['a'])
+    expect(group.copy(1).commands).toEqual(['a'])
     group.heal()
     group.run(timeoutMs / 2)
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
   })
 
   test('a copy that was asked for counts, although the question may be lost', () => {
@@ -58,10 +58,10 @@ describe.each([
     group.crash(2, true)
     group.propose(1, 'b')
     group.run(timeoutMs)
-    expect(group.copy(1).applied).toEqual(['a'])
+    expect(group.copy(1).commands).toEqual(['a'])
     group.heal()
     group.run(timeoutMs / 2)
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
     group.decide(late)
     expect(group.inSync).toEqual([1])
   })
@@ -75,7 +75,7 @@ describe.each([
       group.propose(id + 1, `after ${id}`)
     }
     group.settle()
-    expect(group.copy(4).applied).toEqual(['a', 'after 1', 'after 2', 'after 3'])
+    expect(group.copy(4).commands).toEqual(['a', 'after 1', 'after 2', 'after 3'])
   })
 
   test('and three failures at once', () => {
@@ -84,7 +84,7 @@ describe.each([
     group.run(4 * timeoutMs)
     group.propose(4, 'b')
     group.settle()
-    expect(group.copy(4).applied).toEqual(['a', 'b'])
+    expect(group.copy(4).commands).toEqual(['a', 'b'])
   })
 
   test('a leader whose process has ended is followed without a timeout', () => {
@@ -110,7 +110,7 @@ describe.each([
     expect(group.inSync).toEqual([1, 3])
     group.propose(1, 'c')
     group.settle()
-    expect(group.copy(3).applied).toEqual(['a', 'c'])
+    expect(group.copy(3).commands).toEqual(['a', 'c'])
   })
 
   test('a copy out of sync never leads, even as the last one', () => {
@@ -124,7 +124,7 @@ describe.each([
     expect(group.leaders).toEqual([])
     group.start(1)
     group.run(timeoutMs)
-    expect(group.copy(2).applied).toEqual(['a', 'b'])
+    expect(group.copy(2).commands).toEqual(['a', 'b'])
   })
 
   test('a deposed leader that knows of nothing neither commits nor reads, and loses what it had taken', () => {
@@ -141,7 +141,7 @@ describe.each([
     expect(group.leaders).toEqual([2])
     group.heal()
     group.run(timeoutMs)
-    expect(group.copy(1).applied).toEqual(['a', 'new'])
+    expect(group.copy(1).commands).toEqual(['a', 'new'])
     expect(group.inSync).toEqual([2, 3, 1])
   })
 
@@ -157,7 +157,7 @@ describe.each([
     expect(group.view.sync).toEqual({ epoch: 2, inSync: [1, 2, 3] })
     group.propose(1, 'b')
     group.settle()
-    for (const id of [1, 2, 3]) expect(group.copy(id).applied).toEqual(['a', 'b'])
+    for (const id of [1, 2, 3]) expect(group.copy(id).commands).toEqual(['a', 'b'])
   })
 
   test('every copy gets a read index that covers what is committed', () => {
@@ -174,7 +174,7 @@ describe.each([
     expect(group.outcomes.get(group.propose(1, 'c'))).toBe('transferring')
     group.run(50)
     expect(group.view.sync).toEqual({ epoch: 2, inSync: [3, 2, 1] })
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
   })
 
   test('one that should not lead hands over to one that may, and leads on where none may', () => {
@@ -186,7 +186,7 @@ describe.each([
     group.run(3 * timeoutMs)
     group.propose(3, 'b')
     group.settle()
-    expect(group.copy(1).applied).toEqual(['a', 'b'])
+    expect(group.copy(1).commands).toEqual(['a', 'b'])
   })
 
   test('moves to other nodes, by a snapshot where the log is cut; the old copies stay until the new ones are in sync', () => {
@@ -199,10 +199,10 @@ describe.each([
     group.heal()
     group.run(timeoutMs)
     expect(group.inSync).toEqual([3, 4])
-    expect(group.copy(4).snapshot?.index).toBe(2)
+    expect(group.copy(4).disk.snapshotIndex).toBe(2)
     group.propose(3, 'b')
     group.settle()
-    expect(group.copy(4).applied).toEqual(['b'])
+    expect(group.copy(4).commands).toEqual(['a', 'b'])
   })
 
   test('two copies that reach group 1 and not each other take turns no faster than the timeout', () => {

@@ -189,10 +189,10 @@ describe('snapshots and disks (Paxos Made Live, section 5)', () => {
     const group = compactedGroup()
     const [, two, three] = group.members
     group.campaign(two, among(1, 2))
-    three.isDiskInstant = false
+    three.isDiskStalled = true
     group.receive(chunkOf(two))
     expect(three.all('acceptSnapshot')).toEqual([])
-    three.sync()
+    three.write()
     group.receive(chunkOf(two))
     expect(three.all('acceptSnapshot')).toHaveLength(1)
   })
@@ -200,7 +200,8 @@ describe('snapshots and disks (Paxos Made Live, section 5)', () => {
   test('the leader reports an acceptor that has lost its votes, once', () => {
     const group = ledGroup()
     const [one, two] = group.members
-    two.restart({ entries: [] })
+    two.loseLog()
+    two.restart()
     for (let beat = 0; beat < 3; beat++) group.heartbeat(one)
     expect(one.all('peerLostData')).toMatchObject([{ peer: 2, matchIndex: 1 }])
   })

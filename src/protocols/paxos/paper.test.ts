@@ -127,11 +127,11 @@ describe('the implementation (section 2.5)', () => {
 
   test('an acceptor records promise and vote before it answers', () => {
     const acceptor = new ScriptedMember(3, [1, 2, 3])
-    acceptor.isDiskInstant = false
+    acceptor.isDiskStalled = true
     for (const message of [prepare, accept(1, ballot1, 'a')]) {
       acceptor.hear(1, ballot1, message)
       expect(acceptor.outbox).toEqual([])
-      acceptor.sync()
+      acceptor.write()
       expect(acceptor.outbox.splice(0)).toHaveLength(1)
     }
   })
@@ -147,11 +147,11 @@ describe('the implementation (section 2.5)', () => {
   test('a leader counts its own vote only once it is on the disk', () => {
     const group = ledGroup()
     const [one] = group.members
-    one.isDiskInstant = false
+    one.isDiskStalled = true
     one.propose('a')
     group.deliver(among(1, 2))
     expect(one.applied).toEqual(['empty@1'])
-    one.sync()
+    one.write()
     expect(one.applied).toEqual(['empty@1', 'a@1'])
   })
 })

@@ -1,12 +1,11 @@
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import type { MachineEvent } from '../machine.ts'
+import { textFromBytes } from '../../base/bytes.ts'
+import type { MachineEffect, MachineEvent } from '../machine.ts'
+import { ManualMember } from '../manual-member.test-support.ts'
 import { SeededRandom } from '../raft/raft-cluster.test-support.ts'
-import type { Entry, Message, NodeId, RaftEffect, RaftOptions, RestoredState } from '../raft/types.ts'
+import type { Entry, Message, NodeId, RaftOptions } from '../raft/types.ts'
 import { proposerOf } from './ballot.ts'
 import { decodeMessage, encodeMessage, type MessageOf, type PaxosMessage } from './messages.ts'
 import { MultiPaxos } from './multi-paxos.ts'
-
-type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Type }>
 
 /** Says whether a message arrives. */
 export type Filter = (from: NodeId, to: NodeId, message: PaxosMessage | undefined) => boolean
@@ -19,20 +18,10 @@ export function contentOf(message: Message): PaxosMessage | undefined {
   return message.type === 'protocol' ? decodeMessage(message.data, message.term) : undefined
 }
 
-/** One machine and its disk, stepped by hand. */
-export class ScriptedMember {
-  readonly id: NodeId
-  machine: MultiPaxos
-  disk: RestoredState
-  /** Since the last start. */
-  effects: RaftEffect[] = []
+/** A member whose messages and snapshots the test moves. */
+export class ScriptedMember extends ManualMember<MultiPaxos> {
   /** Messages that have left. */
   readonly outbox: Message[] = []
-  /** While false, writes wait for {@link sync}. */
-  isDiskInstant = true
-  readonly #options: Partial<RaftOptions>
-  readonly #clock: { readonly nowMs: number }
-  #waiting: EffectOf<'persist' | 'send'>[] = []
 
   constructor(
     id: NodeId,
@@ -40,11 +29,14 @@ export class ScriptedMember {
     options: Partial<RaftOptions> = {},
     clock = { nowMs: 0 },
   ) {
-    this.id = id
-    this.#options = options
-    this.#clock = clock
-    this.disk = { hardState: { term: 0, vote: 0 }, entries: [], initialConfiguration: { voters } }
-    this.machine = this.#make()
+    const initial = { voters }
+    super(id, initial, {
+      disk: 'paxos',
+      isDiskInstant: true,
+      make: (restored, nowMs) => new MultiPaxos({ ...options, id }, restored, new SeededRandom(id), nowMs),
+      nowMs: () => clock.nowMs,
+      send: (message) => this.outbox.push(message),
+    })
   }
 
   get status() {
@@ -58,23 +50,10 @@ export class ScriptedMember {
     return entries.map((entry) => `${textOf(entry)}@${proposerOf(entry.term)}`)
   }
 
-  all<Type extends RaftEffect['type']>(type: Type): EffectOf<Type>[] {
-    return this.effects.filter((effect): effect is EffectOf<Type> => effect.type === type)
-  }
-
   /** Whether they have left or still wait for the disk. */
   told<Kind extends PaxosMessage['kind']>(kind: Kind): MessageOf<Kind>[] {
     const messages = this.all('send').map(({ message }) => contentOf(message))
     return messages.filter((message): message is MessageOf<Kind> => message?.kind === kind)
-  }
-
-  step(event: MachineEvent): void {
-    for (const effect of this.machine.step(event, this.#clock.nowMs)) {
-      this.effects.push(effect)
-      if (effect.type === 'send' && effect.after === 0) this.outbox.push(effect.message)
-      else if (effect.type === 'send' || effect.type === 'persist') this.#waiting.push(effect)
-    }
-    if (this.isDiskInstant) this.sync()
   }
 
   hear(from: NodeId, ballot: number, message: PaxosMessage): void {
@@ -82,56 +61,15 @@ export class ScriptedMember {
     this.step({ type: 'receive', message: { type: 'protocol', from, to: this.id, term: ballot, data } })
   }
 
-  propose(...texts: readonly string[]): void {
-    this.step({ type: 'propose', id: 1, data: texts.map(bytesFromText) })
-  }
-
-  sync(): void {
-    let sequence = 0
-    for (const effect of this.#waiting.splice(0)) {
-      if (effect.type === 'send') this.outbox.push(effect.message)
-      else sequence = this.#write(effect)
-    }
-    if (sequence > 0) this.step({ type: 'persisted', sequence })
-  }
-
-  /** Takes a snapshot of all that is chosen, and keeps no slot before it. */
-  compact(): void {
-    const { commitIndex: index, configuration } = this.status
-    const snapshot = { index, term: this.machine.term(index) ?? 0, configuration }
-    this.disk = { ...this.disk, snapshot }
-    this.step({ type: 'compacted', snapshot, keepEntries: 0 })
-  }
-
-  restart(changes: Partial<RestoredState> = {}): void {
-    this.disk = { ...this.disk, ...changes }
-    this.effects = []
-    this.#waiting = []
-    this.machine = this.#make()
+  override restart(): void {
+    super.restart()
     this.step({ type: 'tick' })
   }
 
-  /** As a node does whose copy of the group is moved away, and later comes back. */
-  giveUp(): void {
-    const { lastIndex: index, lastTerm: term } = this.status
-    const hardState = this.disk.hardState
-    this.disk = { hardState, entries: [], initialConfiguration: { voters: [] }, votingFloor: { index, term } }
-    this.restart()
-  }
-
-  #make(): MultiPaxos {
-    return new MultiPaxos(
-      { ...this.#options, id: this.id },
-      this.disk,
-      new SeededRandom(this.id),
-      this.#clock.nowMs,
-    )
-  }
-
-  #write({ sequence, hardState = this.disk.hardState, entries }: EffectOf<'persist'>): number {
-    const kept = this.disk.entries.filter(({ index }) => index < (entries[0]?.index ?? Infinity))
-    this.disk = { ...this.disk, hardState, entries: [...kept, ...entries] }
-    return sequence
+  protected override perform(effect: MachineEffect): MachineEvent | undefined {
+    return effect.type === 'sendSnapshot' || effect.type === 'acceptSnapshot'
+      ? undefined
+      : super.perform(effect)
   }
 }
 

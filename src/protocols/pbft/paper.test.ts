@@ -64,10 +64,10 @@ describe('the normal case (OSDI section 4.2)', () => {
 
   test('a prepare and a commit wait for the disk', () => {
     const group = new ScriptedGroup()
-    group.at(2).isDiskHeld = true
+    group.at(2).isDiskStalled = true
     group.propose(1, 'a')
     expect([...group.sentBy(2, 'prepare'), ...group.sentBy(2, 'commit')]).toEqual([])
-    group.at(2).isDiskHeld = false
+    group.at(2).isDiskStalled = false
     group.step(2, { type: 'tick' })
     expect([group.sentBy(2, 'prepare').length, group.sentBy(2, 'commit').length]).toEqual([3, 3])
   })
@@ -75,10 +75,10 @@ describe('the normal case (OSDI section 4.2)', () => {
   test("a replica's own commit counts only when its certificate is durable", () => {
     const group = new ScriptedGroup()
     group.isLost = (from, _, { kind }) => from === 4 && kind === 'commit'
-    group.at(2).isDiskHeld = true
+    group.at(2).isDiskStalled = true
     group.propose(1, 'a')
     expect(group.commandsOf(2)).toEqual([''])
-    group.at(2).isDiskHeld = false
+    group.at(2).isDiskStalled = false
     group.step(2, { type: 'tick' })
     expect(group.commandsOf(2)).toEqual(['a'])
   })

@@ -112,7 +112,7 @@ describe('the primary', () => {
 
   test('does not lead its view again after a restart, for it may have sent more than it wrote', () => {
     const group = new ScriptedGroup()
-    group.at(1).isDiskHeld = true
+    group.at(1).isDiskStalled = true
     group.propose(1, 'a')
     group.start(1)
     group.run(200)
@@ -172,10 +172,10 @@ describe('a group', () => {
 
   test('goes on without a replica whose disk stands still, and that replica takes no slots without bound', () => {
     const group = new ScriptedGroup(4, { uncommittedBytesMax: 100 })
-    group.at(4).isDiskHeld = true
+    group.at(4).isDiskStalled = true
     group.run(2 * timeoutMs, () => group.propose(1, 'a'.repeat(60)))
     expect([group.at(1).commands.length, group.at(4).machine.status().lastIndex]).toEqual([20, 3])
-    group.at(4).isDiskHeld = false
+    group.at(4).isDiskStalled = false
     group.run(timeoutMs)
     expect(group.at(4).commands).toHaveLength(20)
   })
@@ -320,7 +320,7 @@ describe('snapshots', () => {
     const group = new ScriptedGroup()
     group.stop(4)
     group.run(25 * timeoutMs, () => {
-      const operation = group.request(4, wish, group.at(1).applied.index)
+      const operation = group.request(4, wish, group.at(1).appliedIndex)
       group.say(4, 1, { kind: 'request', operation })
     })
     expect(group.at(2).all('takeSnapshot').length).toBeGreaterThanOrEqual(3)
@@ -334,7 +334,7 @@ describe('snapshots', () => {
     const forged = [2, 3].map((id) => ({ ...wish, client: { id, timestamp: 3, signature: 'forged' } }))
     const prePrepare = group.prePrepare(1, group.positionOf(2), [...spent, ...forged])
     for (const to of [2, 3, 4]) group.say(1, to, prePrepare)
-    expect([group.at(2).applied.index, group.at(2).all('takeSnapshot').length]).toEqual([7, 1])
+    expect([group.at(2).appliedIndex, group.at(2).all('takeSnapshot').length]).toEqual([7, 1])
   })
 
   test('reach a replica that is behind, from another sender if the first one lies (TOCS section 6.2)', () => {

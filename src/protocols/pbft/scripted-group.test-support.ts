@@ -1,9 +1,8 @@
-import { createHash } from 'node:crypto'
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { bytesFromText } from '../../base/bytes.ts'
 import { cheapKeyring } from '../../testing/consensus/pbft-keys.ts'
-import { MemberDisk } from '../../testing/consensus/member-disk.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
-import type { MachineEffect, MachineEvent } from '../machine.ts'
+import type { MachineEvent } from '../machine.ts'
+import { ManualMember } from '../manual-member.test-support.ts'
 import type { Message, NodeId } from '../raft/types.ts'
 import { Authenticator, peek } from './authenticator.ts'
 import { encode } from './formats.ts'
@@ -24,40 +23,10 @@ import type { PbftOptions } from './replica.ts'
 import { chain } from './slot-log.ts'
 import { statements } from './statements.ts'
 
-type Of<Type> = Extract<MachineEffect, { type: Type }>
-
 export const timeoutMs = 1_000
 
 export function command(view: number, text: string): Operation {
   return { view, kind: 'command', data: bytesFromText(text), client: undefined }
-}
-
-export function sha256(data: Uint8Array): Uint8Array {
-  return createHash('sha256').update(data).digest()
-}
-
-/** One replica in one life. Its model is the list of its commands. */
-export class ScriptedReplica {
-  readonly machine: Pbft
-  readonly disk: MemberDisk
-  readonly effects: MachineEffect[] = []
-  commands: string[]
-  applied: { index: number; term: number }
-  /** Its writes wait until this is false. */
-  isDiskHeld = false
-  /** What waits for the disk, in order. */
-  readonly waiting: (Of<'persist'> | Of<'send'>)[] = []
-
-  constructor(machine: Pbft, disk: MemberDisk) {
-    this.machine = machine
-    this.disk = disk
-    this.commands = disk.snapshot === undefined ? [] : JSON.parse(textFromBytes(disk.snapshot.data))
-    this.applied = disk.snapshot?.meta ?? { index: 0, term: 0 }
-  }
-
-  all<Type extends MachineEffect['type']>(type: Type): Of<Type>[] {
-    return this.effects.filter((effect): effect is Of<Type> => effect.type === type)
-  }
 }
 
 /** Replicas whose messages and writes take no time. The test can speak for any of them, and so play a liar. */
@@ -72,8 +41,7 @@ export class ScriptedGroup {
   readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: PbftMessage }[] = []
   readonly #voters: readonly NodeId[]
   readonly #options: Partial<PbftOptions>
-  readonly #replicas = new Map<NodeId, ScriptedReplica>()
-  readonly #down = new Set<NodeId>()
+  readonly #replicas = new Map<NodeId, ManualMember<Pbft>>()
   readonly #due: (() => void)[] = []
   readonly #random = new SeededRandom(1)
   #lastId = 0
@@ -82,32 +50,22 @@ export class ScriptedGroup {
   constructor(size = 4, options: Partial<PbftOptions> = {}) {
     this.#voters = Array.from({ length: size }, (_, i) => i + 1)
     this.#options = options
-    for (const id of this.#voters) this.start(id)
+    for (const id of this.#voters) this.#replicas.set(id, this.#make(id))
     this.run(300)
     this.sent.length = 0
   }
 
-  at(id: NodeId): ScriptedReplica {
-    return this.#replicas.get(id) as ScriptedReplica
+  at(id: NodeId): ManualMember<Pbft> {
+    return this.#replicas.get(id) as ManualMember<Pbft>
   }
 
   /** With what its disk holds. */
   start(id: NodeId): void {
-    const disk = this.#replicas.get(id)?.disk ?? new MemberDisk('pbft')
-    const { snapshot } = disk
-    const restored = {
-      entries: disk.recover(this.#random),
-      hardState: disk.hardState,
-      initialConfiguration: { voters: this.#voters },
-      ...(snapshot && { snapshot: snapshot.meta, snapshotDigest: sha256(snapshot.data) }),
-    }
-    const options = { ...this.#options, id, keyring: cheapKeyring(id, this.#voters) }
-    this.#replicas.set(id, new ScriptedReplica(new Pbft(options, restored, this.#random, this.nowMs), disk))
-    this.#down.delete(id)
+    this.at(id).restart()
   }
 
   stop(...ids: NodeId[]): void {
-    for (const id of ids) this.#down.add(id)
+    for (const id of ids) this.at(id).isUp = false
   }
 
   run(ms: number, each?: () => void): void {
@@ -120,7 +78,7 @@ export class ScriptedGroup {
 
   /** With all that follows from it at once. */
   step(id: NodeId, event: MachineEvent): void {
-    this.#step(id, event)
+    this.at(id).step(event)
     for (let next = this.#due.shift(); next !== undefined; next = this.#due.shift()) next()
   }
 
@@ -184,48 +142,21 @@ export class ScriptedGroup {
     return { kind: 'pre-prepare', view, index, digest, operations }
   }
 
-  #step(id: NodeId, event: MachineEvent): void {
-    if (this.#down.has(id)) return
-    const replica = this.at(id)
-    for (const effect of replica.machine.step(event, this.nowMs)) {
-      replica.effects.push(effect)
-      this.#perform(id, replica, effect)
-    }
-    for (const effect of replica.isDiskHeld ? [] : replica.waiting.splice(0)) {
-      if (effect.type === 'send') this.#send(effect.message)
-      else {
-        replica.disk.write(effect)
-        this.#later(id, { type: 'persisted', sequence: effect.sequence })
-      }
-    }
-  }
-
-  #perform(id: NodeId, replica: ScriptedReplica, effect: MachineEffect): void {
-    const { machine, disk } = replica
-    if (effect.type === 'persist' || (effect.type === 'send' && effect.after > 0))
-      replica.waiting.push(effect)
-    else if (effect.type === 'send') this.#send(effect.message)
-    else if (effect.type === 'apply') {
-      for (const { kind, data } of effect.entries)
-        if (kind === 'command') replica.commands.push(textFromBytes(data))
-      replica.applied = effect.entries.at(-1) ?? replica.applied
-    } else if (effect.type === 'takeSnapshot') {
-      const { index, term } = replica.applied
-      const meta = { index, term, configuration: machine.configurationAt(index) }
-      const data = bytesFromText(JSON.stringify(replica.commands))
-      disk.keep({ meta, data })
-      this.#later(id, { type: 'compacted', snapshot: meta, keepEntries: 0, digest: sha256(data) })
-    } else if (effect.type === 'sendSnapshot' && disk.snapshot !== undefined) {
-      const { meta, data } = disk.snapshot
-      this.#send(machine.snapshotMessage(effect.to, ++this.#lastId, meta, 0, this.snapshotOf(id, data), true))
-    } else if (effect.type === 'acceptSnapshot') {
-      const { from, transferId, snapshot, data } = effect.message
-      if (!machine.vouchesFor(snapshot, sha256(data))) return
-      disk.keep({ meta: snapshot, data })
-      this.received(id)
-      replica.commands = JSON.parse(textFromBytes(data))
-      this.#later(id, { type: 'snapshotInstalled', from, transferId, snapshot })
-    }
+  #make(id: NodeId): ManualMember<Pbft> {
+    const options = { ...this.#options, id, keyring: cheapKeyring(id, this.#voters) }
+    const initial = { voters: this.#voters }
+    return new ManualMember(id, initial, {
+      disk: 'pbft',
+      isDiskInstant: true,
+      make: (restored, nowMs) => new Pbft(options, restored, this.#random, nowMs),
+      nowMs: () => this.nowMs,
+      send: (message) => this.#send(message),
+      forgeSnapshot: (data) => this.snapshotOf(id, data),
+      defer: (event) => {
+        if (event.type === 'snapshotInstalled') this.received(id)
+        this.#later(id, event)
+      },
+    })
   }
 
   #send(sealed: Message): void {
@@ -239,6 +170,6 @@ export class ScriptedGroup {
   }
 
   #later(id: NodeId, event: MachineEvent): void {
-    this.#due.push(() => this.#step(id, event))
+    this.#due.push(() => this.at(id).step(event))
   }
 }

@@ -22,7 +22,7 @@ test('a backup cuts its log by epochs, not at the high watermark: what only it h
   group.run(1.2 * timeoutMs)
   group.propose(2, 'b')
   group.settle()
-  expect(group.copy(3).applied).toEqual(['a', 'b'])
+  expect(group.copy(3).commands).toEqual(['a', 'b'])
 })
 
 test('an acknowledged entry outlives a backup that starts again before it has heard of the commit', () => {
@@ -30,10 +30,10 @@ test('an acknowledged entry outlives a backup that starts again before it has he
   group.isLost = (message) => message.type === 'appendEntries' && message.leaderCommit > 2
   group.propose(1, 'b')
   group.settle()
-  expect([group.copy(1).applied, group.copy(2).applied]).toEqual([['a', 'b'], ['a']])
+  expect([group.copy(1).commands, group.copy(2).commands]).toEqual([['a', 'b'], ['a']])
   group.crash(1)
   group.crash(2)
   group.start(2)
   group.run(1.2 * timeoutMs)
-  expect(group.copy(2).applied).toEqual(['a', 'b'])
+  expect(group.copy(2).commands).toEqual(['a', 'b'])
 })

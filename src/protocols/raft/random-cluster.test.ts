@@ -3,9 +3,14 @@ import { effort } from '../../../test/levels/level.ts'
 import { bytesFromText } from '../../base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createRaftInvariants } from '../../testing/invariants/raft-invariants.ts'
+import type { MachineEffect } from '../machine.ts'
+import { ManualMember } from '../manual-member.test-support.ts'
 import { decodeConfiguration, isJoint, membersOf } from './configuration.ts'
-import { describeEntry, SeededRandom, TestMember } from './raft-cluster.test-support.ts'
-import type { Configuration, Entry, Message, NodeId, RaftEffect, RaftEvent } from './types.ts'
+import { describeEntry, SeededRandom } from './raft-cluster.test-support.ts'
+import { Raft } from './raft.ts'
+import type { Configuration, Entry, Message, NodeId, RaftEvent } from './types.ts'
+
+type TestMember = ManualMember<Raft>
 
 interface Play {
   readonly voters: number
@@ -56,17 +61,22 @@ class RandomCluster {
       throw violation
     })
     const limits = this.#random.float() < 0.5 ? { inflightMessagesMax: 2, messageBytesMax: 100 } : {}
-    this.members = ids.map(
-      (id) =>
-        new TestMember(
-          { id, ...limits, ...(hasLeases && { leaseDriftMax: 0.1 }) },
-          { voters: id > size ? [] : voters },
-          this.#random,
-          (message) => this.#network.push(message),
-          (member, effect) => this.#check(member, effect),
-          (member, event, effects) => this.#view.stepped(this.#nowMs, member.id, event, effects, member.raft),
-        ),
-    )
+    const options = { ...limits, ...(hasLeases && { leaseDriftMax: 0.1 }) }
+    this.members = ids.map((id) => {
+      const initial = { voters: id > size ? [] : voters }
+      const member: TestMember = new ManualMember(id, initial, {
+        disk: 'raft',
+        reportsApplied: true,
+        make: (restored, nowMs) => new Raft({ ...options, id }, restored, this.#random, nowMs),
+        nowMs: () => this.#nowMs * (this.#rates[id - 1] as number),
+        send: (message) => this.#network.push(message),
+        stepped: (event, effects) => {
+          this.#view.stepped(this.#nowMs, id, event, effects, member.machine)
+          for (const effect of effects) this.#check(member, effect)
+        },
+      })
+      return member
+    })
     for (const { id } of this.members) this.#view.started(id)
   }
 
@@ -90,7 +100,7 @@ class RandomCluster {
       this.#nowMs += 50
       for (const member of this.members) {
         this.#step(member, { type: 'tick' })
-        member.sync(this.#timeOf(member))
+        member.write()
         if (turn % 40 === 39 && member.role === 'leader') this.#propose(member)
         if (turn % 20 === 19) this.#giveUpTransfers(member)
         if (turn === 0) this.#step(member, { type: 'setEligible', eligible: true })
@@ -108,7 +118,7 @@ class RandomCluster {
 
   /** What a shell does with a transfer whose chunks go unanswered. */
   #giveUpTransfers(member: TestMember): void {
-    for (const [to, { state }] of member.raft.status().progress) {
+    for (const [to, { state }] of member.machine.status().progress) {
       if (state === 'snapshot') this.#step(member, { type: 'snapshotSent', to, index: 0, ok: false })
     }
   }
@@ -117,27 +127,23 @@ class RandomCluster {
     const batch = this.#network
     this.#network = []
     for (const message of batch) this.#deliver(message)
-    for (const member of this.members) member.sync(this.#timeOf(member))
+    for (const member of this.members) member.write()
   }
 
   /** All who belong to the group by then have all of the log, and nothing is left half done. */
   #hasConverged(before: number): boolean {
     const leader = this.members.find(({ role }) => role === 'leader')
     if (leader === undefined || this.committedCount <= before) return false
-    const { configuration, configurationIndex } = leader.raft.status()
+    const { configuration, configurationIndex } = leader.machine.status()
     if (isJoint(configuration) || configurationIndex > this.committedCount) return false
     return this.members
       .filter(({ id }) => [...configuration.voters, ...(configuration.learners ?? [])].includes(id))
-      .every((member) => member.raft.status().commitIndex === this.committedCount)
-  }
-
-  #timeOf({ id }: TestMember): number {
-    return this.#nowMs * (this.#rates[id - 1] as number)
+      .every((member) => member.machine.status().commitIndex === this.committedCount)
   }
 
   #step(member: TestMember, event: RaftEvent): void {
     if (this.#retired.has(member.id)) return
-    member.step(event, this.#timeOf(member))
+    member.step(event)
   }
 
   /**
@@ -146,8 +152,8 @@ class RandomCluster {
    */
   #retireOrReturn(): void {
     const leader = this.#newestLeader()
-    if (leader?.raft.status().committedInTerm !== true) return
-    const { configuration, configurationIndex, commitIndex } = leader.raft.status()
+    if (leader?.machine.status().committedInTerm !== true) return
+    const { configuration, configurationIndex, commitIndex } = leader.machine.status()
     const out = this.members.filter(({ id }) => !membersOf(configuration).includes(id))
     const retired = this.members.filter(({ id }) => this.#retired.has(id))
     const [able, act] =
@@ -158,7 +164,7 @@ class RandomCluster {
   }
 
   #retire(member: TestMember): void {
-    member.retire(this.#timeOf(member))
+    member.giveUp()
     this.#view.givenUp(member.id)
     this.#retired.add(member.id)
   }
@@ -171,13 +177,13 @@ class RandomCluster {
 
   #newestLeader(): TestMember | undefined {
     const leaders = this.members.filter(({ id, role }) => role === 'leader' && !this.#retired.has(id))
-    return leaders.sort((a, b) => b.raft.status().term - a.raft.status().term)[0]
+    return leaders.sort((a, b) => b.machine.status().term - a.machine.status().term)[0]
   }
 
   #restart(member: TestMember): void {
     if (this.#retired.has(member.id)) return
     this.#view.started(member.id)
-    member.restart(this.#timeOf(member))
+    member.restart()
     this.#step(member, { type: 'tick' })
   }
 
@@ -188,7 +194,7 @@ class RandomCluster {
     if (dice < 0.6) this.#deliverSome()
     else if (dice < 0.7) this.#nowMs += random.integer(1, 100)
     else if (dice < 0.8) this.#step(member, { type: 'tick' })
-    else if (dice < 0.88) member.sync(this.#timeOf(member), random.integer(1, 3))
+    else if (dice < 0.88) member.write(random.integer(1, 3))
     else if (dice < 0.94) this.#propose(this.members.find(({ role }) => role === 'leader') ?? member)
     else if (dice < 0.965) this.#read(member)
     else if (dice < 0.973) this.#disturb(member)
@@ -198,7 +204,7 @@ class RandomCluster {
     else if (dice < 0.99)
       this.#cut = new Set(this.members.filter(() => random.float() < 0.4).map(({ id }) => id))
     else if (dice < 0.995) this.#cut = new Set()
-    else if (!this.#retired.has(member.id)) member.compact(this.#timeOf(member), random.integer(0, 3))
+    else if (!this.#retired.has(member.id)) member.compact(random.integer(0, 3))
   }
 
   #disturb(member: TestMember): void {
@@ -246,7 +252,7 @@ class RandomCluster {
   /** One member comes, goes or is promoted; or, as often, any other set of members takes over. */
   #change(anyone: TestMember): void {
     const leader = this.members.find(({ role }) => role === 'leader') ?? anyone
-    const { voters, learners = [] } = leader.raft.configuration
+    const { voters, learners = [] } = leader.machine.configuration
     const isNearby = this.#random.float() < 0.5
     const one = this.#pick(this.members).id
     const rest = voters.filter((id) => id !== one)
@@ -264,7 +270,7 @@ class RandomCluster {
     return others.filter((id) => this.#random.float() < (before.includes(id) ? 0.7 : 0.2))
   }
 
-  #check(member: TestMember, effect: RaftEffect): void {
+  #check(member: TestMember, effect: MachineEffect): void {
     if (effect.type === 'stateChanged' && effect.role === 'leader') this.#checkLeader(member, effect.term)
     if (effect.type === 'apply') for (const entry of effect.entries) this.#checkCommitted(member, entry)
     if (effect.type === 'acceptSnapshot') this.snapshotsInstalled++
@@ -278,8 +284,8 @@ class RandomCluster {
   #checkLeader(member: TestMember, term: number): void {
     expect(this.#leaderOfTerm.get(term) ?? member.id, 'election safety').toBe(member.id)
     this.#leaderOfTerm.set(term, member.id)
-    for (let index = member.raft.status().firstIndex; index <= this.#committed.length; index++) {
-      expect(member.raft.term(index), 'leader completeness').toBe(this.#committed[index - 1]?.term)
+    for (let index = member.machine.status().firstIndex; index <= this.#committed.length; index++) {
+      expect(member.machine.term(index), 'leader completeness').toBe(this.#committed[index - 1]?.term)
     }
   }
 
@@ -292,7 +298,7 @@ class RandomCluster {
       return
     }
     expect(index, 'commits without gaps').toBe(this.#committed.length + 1)
-    this.#checkOnDisks(member.raft.configuration, index, term)
+    this.#checkOnDisks(member.machine.configuration, index, term)
     this.#committed.push({ term, text })
     if (kind !== 'configuration') return
     this.changesCommitted++
@@ -301,7 +307,7 @@ class RandomCluster {
 
   /** Of the first member that knows it, which is the leader that committed it. */
   #checkOnDisks({ voters, outgoingVoters = voters }: Configuration, index: number, term: number): void {
-    const holders = this.members.filter((member) => member.hasDurably(index, term)).map(({ id }) => id)
+    const holders = this.members.filter((member) => hasDurably(member, index, term)).map(({ id }) => id)
     for (const set of [voters, outgoingVoters]) {
       const agreed = set.filter((id) => holders.includes(id))
       expect(agreed.length * 2, 'what is committed is on the disks of a quorum').toBeGreaterThan(set.length)
@@ -313,14 +319,21 @@ class RandomCluster {
   }
 }
 
+/** Whether a crash now would leave the entry at `index`, as itself or within a snapshot. */
+function hasDurably({ disk }: TestMember, index: number, term: number): boolean {
+  return (
+    index <= disk.snapshotIndex || disk.entries.some((each) => each.index === index && each.term === term)
+  )
+}
+
 /** Log matching (paper section 5.3): where two logs have the same term at an index, they are equal up to there. */
 function expectLogsToMatch(a: TestMember, b: TestMember): void {
-  const from = Math.max(a.raft.status().firstIndex, b.raft.status().firstIndex)
-  let agreed = Math.min(a.raft.status().lastIndex, b.raft.status().lastIndex)
-  while (agreed >= from && a.raft.term(agreed) !== b.raft.term(agreed)) agreed--
+  const from = Math.max(a.machine.status().firstIndex, b.machine.status().firstIndex)
+  let agreed = Math.min(a.machine.status().lastIndex, b.machine.status().lastIndex)
+  while (agreed >= from && a.machine.term(agreed) !== b.machine.term(agreed)) agreed--
   if (agreed < from) return
   const texts = [a, b].map((member) =>
-    member.raft.entries(from, agreed, Number.POSITIVE_INFINITY).map(describeEntry),
+    member.machine.entries(from, agreed, Number.POSITIVE_INFINITY).map(describeEntry),
   )
   expect(texts[0], 'log matching').toEqual(texts[1])
 }

@@ -1,8 +1,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { assert } from '../../base/assert.ts'
-import { bytesFromText } from '../../base/bytes.ts'
-import { describeEntry, SeededRandom, TestMember } from './raft-cluster.test-support.ts'
+import { ManualMember } from '../manual-member.test-support.ts'
+import { describeEntry, SeededRandom } from './raft-cluster.test-support.ts'
+import { Raft } from './raft.ts'
 import type { Configuration, Entry, Message, RaftEffect } from './types.ts'
 
 /**
@@ -15,7 +16,7 @@ import type { Configuration, Entry, Message, RaftEffect } from './types.ts'
  *     waiting N                    change N voters=1,2 [learners=3]    eligible N yes|no
  */
 class Scenario {
-  readonly #members: TestMember[] = []
+  readonly #members: ManualMember<Raft>[] = []
   readonly #slow = new Set<number>()
   readonly #cut = new Set<number>()
   readonly #random = new SeededRandom(1)
@@ -39,32 +40,28 @@ class Scenario {
     nodes: (words) => this.#start(words),
     campaign: ([id]) => {
       const member = this.#member(id)
-      this.#nowMs = Math.max(this.#nowMs, member.raft.nextDeadlineMs)
-      member.step({ type: 'tick' }, this.#nowMs)
+      this.#nowMs = Math.max(this.#nowMs, member.machine.nextDeadlineMs)
+      member.step({ type: 'tick' })
     },
     tick: ([id, ms]) => {
       this.#nowMs += Number(ms)
-      this.#member(id).step({ type: 'tick' }, this.#nowMs)
+      this.#member(id).step({ type: 'tick' })
     },
     'tick-all': ([ms]) => {
       this.#nowMs += Number(ms)
-      for (const member of this.#members) member.step({ type: 'tick' }, this.#nowMs)
+      for (const member of this.#members) member.step({ type: 'tick' })
     },
     deliver: ([from, to]) => this.#deliver(Number(from ?? 0), Number(to ?? 0)),
     drop: ([from, to]) => this.#drop(Number(from), Number(to)),
-    propose: ([id, ...texts]) =>
-      this.#member(id).step({ type: 'propose', id: 1, data: texts.map(bytesFromText) }, this.#nowMs),
-    read: ([id, read]) => this.#member(id).step({ type: 'read', id: Number(read) }, this.#nowMs),
-    sync: ([id, count]) =>
-      this.#member(id).sync(this.#nowMs, count === undefined ? undefined : Number(count)),
+    propose: ([id, ...texts]) => this.#member(id).propose(...texts),
+    read: ([id, read]) => this.#member(id).step({ type: 'read', id: Number(read) }),
+    sync: ([id, count]) => this.#member(id).write(count === undefined ? undefined : Number(count)),
     disk: ([id, speed]) =>
       void (speed === 'slow' ? this.#slow.add(Number(id)) : this.#slow.delete(Number(id))),
-    restart: ([id]) => this.#member(id).restart(this.#nowMs),
-    compact: ([id, keep]) => this.#member(id).compact(this.#nowMs, Number(keep)),
-    transfer: ([id, to]) =>
-      this.#member(id).step({ type: 'transferLeadership', to: Number(to) }, this.#nowMs),
-    unreachable: ([id, peer]) =>
-      this.#member(id).step({ type: 'peerUnreachable', peer: Number(peer) }, this.#nowMs),
+    restart: ([id]) => this.#member(id).restart(),
+    compact: ([id, keep]) => this.#member(id).compact(Number(keep)),
+    transfer: ([id, to]) => this.#member(id).step({ type: 'transferLeadership', to: Number(to) }),
+    unreachable: ([id, peer]) => this.#member(id).step({ type: 'peerUnreachable', peer: Number(peer) }),
     cut: ([id]) => void this.#cut.add(Number(id)),
     join: ([id]) => void this.#cut.delete(Number(id)),
     waiting: ([id]) => {
@@ -74,10 +71,9 @@ class Scenario {
     change: ([id, ...parts]) => {
       this.#showsConfigurations = true
       const target = configurationOf(parts)
-      this.#member(id).step({ type: 'changeConfiguration', id: 1, target }, this.#nowMs)
+      this.#member(id).step({ type: 'changeConfiguration', id: 1, target })
     },
-    eligible: ([id, answer]) =>
-      this.#member(id).step({ type: 'setEligible', eligible: answer === 'yes' }, this.#nowMs),
+    eligible: ([id, answer]) => this.#member(id).step({ type: 'setEligible', eligible: answer === 'yes' }),
     status: () => this.#printStatus(),
     log: ([id]) => this.#printLog(this.#member(id)),
   }
@@ -92,13 +88,14 @@ class Scenario {
 
   /** A node that is not told yet to what it belongs: the next number. */
   #add(id: number, initial: Configuration): void {
-    const member = new TestMember(
-      { ...this.#options, id },
-      initial,
-      this.#random,
-      (message) => this.#network.push(message),
-      ({ id: at }, effect) => this.#print(at, effect),
-    )
+    const member = new ManualMember(id, initial, {
+      disk: 'raft',
+      reportsApplied: true,
+      make: (restored, nowMs) => new Raft({ ...this.#options, id }, restored, this.#random, nowMs),
+      nowMs: () => this.#nowMs,
+      send: (message) => this.#network.push(message),
+      stepped: (_, effects) => effects.forEach((effect) => this.#print(id, effect as RaftEffect)),
+    })
     this.#members.push(member)
   }
 
@@ -120,7 +117,7 @@ class Scenario {
       return
     }
     this.#output.push(`${message.from}->${message.to} ${describeMessage(message)}`)
-    this.#member(String(message.to)).step({ type: 'receive', message }, this.#nowMs)
+    this.#member(String(message.to)).step({ type: 'receive', message })
   }
 
   #drop(from: number, to: number): void {
@@ -131,10 +128,10 @@ class Scenario {
   }
 
   #syncFastDisks(): void {
-    for (const member of this.#members) if (!this.#slow.has(member.id)) member.sync(this.#nowMs)
+    for (const member of this.#members) if (!this.#slow.has(member.id)) member.write()
   }
 
-  #member(id: string | undefined): TestMember {
+  #member(id: string | undefined): ManualMember<Raft> {
     const member = this.#members[Number(id) - 1]
     assert(member !== undefined, 'the member exists', { id })
     return member
@@ -147,7 +144,7 @@ class Scenario {
 
   #printStatus(): void {
     this.#output.push(`now=${Math.floor(this.#nowMs)}`)
-    for (const { raft } of this.#members) {
+    for (const { machine: raft } of this.#members) {
       const status = raft.status()
       const { id, role, term, vote, leader, commitIndex, firstIndex, lastIndex, persistedIndex, progress } =
         status
@@ -167,7 +164,7 @@ class Scenario {
     }
   }
 
-  #printLog({ raft }: TestMember): void {
+  #printLog({ machine: raft }: ManualMember<Raft>): void {
     const { firstIndex, lastIndex } = raft.status()
     this.#output.push(describeEntries(raft.entries(firstIndex, lastIndex, Number.POSITIVE_INFINITY)))
   }

@@ -59,7 +59,7 @@ test('damaged bytes are another frame in its one form, or the machine drops them
       for (const [at, byte] of changes) bytes[at % bytes.length] = byte
       return bytes
     })
-  const { zab } = Ensemble.established(2).at(1)
+  const { machine: zab } = Ensemble.established(2).at(1)
   fc.assert(
     fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 40 })), (data) => {
       const frame = decodeFrame(data)

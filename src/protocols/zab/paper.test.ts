@@ -34,7 +34,7 @@ describe('leader election', () => {
     ensemble.kill(3)
     ensemble.pass(heartbeatMs)
     expect(ensemble.leaders).toEqual([1])
-    expect(ensemble.at(2).delivered).toEqual(['a'])
+    expect(ensemble.at(2).commands).toEqual(['a'])
   })
 
   test('a later current epoch beats a longer history', () => {
@@ -82,7 +82,7 @@ describe('discovery (section IV, phase 1)', () => {
     ensemble.at(1).disk.write({ type: 'persist', sequence: 1, entries: [], hardState: { term: 7, vote: 0 } })
     ensemble.at(1).restart()
     ensemble.pass(0)
-    expect(ensemble.at(2).zab.status()).toMatchObject({ role: 'leader', term: 8, vote: 8 })
+    expect(ensemble.at(2).machine.status()).toMatchObject({ role: 'leader', term: 8, vote: 8 })
   })
 
   test('ACKEPOCH waits until the accepted epoch is durable, and the current epoch stays (f.1.2)', () => {
@@ -90,7 +90,7 @@ describe('discovery (section IV, phase 1)', () => {
     ensemble.at(1).isDiskStalled = true
     ensemble.pass(0)
     expect(ensemble.dialogue(1, 2)).toEqual(['CEPOCH', 'NEWEPOCH'])
-    ensemble.at(1).write()
+    ensemble.at(1).write(1)
     expect(ensemble.dialogue(1, 2).at(-1)).toBe('ACKEPOCH')
     expect(ensemble.at(1).disk.hardState).toEqual({ term: 1, vote: 0 })
   })
@@ -109,7 +109,7 @@ describe('discovery (section IV, phase 1)', () => {
     ensemble.at(1).isDiskStalled = true
     ensemble.withholds = ({ kind }) => kind === 'ACKEPOCH'
     ensemble.pass(0)
-    ensemble.at(1).write()
+    ensemble.at(1).write(1)
     // After a restart it cannot tell whose epoch it accepted.
     ensemble.at(1).restart()
     ensemble.heal()
@@ -119,7 +119,7 @@ describe('discovery (section IV, phase 1)', () => {
     })
     expect(ensemble.dialogue(1, 2)).not.toContain('NEWLEADER')
     ensemble.pass(3 * electionTimeoutMs)
-    expect(ensemble.at(2).zab.status()).toMatchObject({ role: 'leader', term: 2 })
+    expect(ensemble.at(2).machine.status()).toMatchObject({ role: 'leader', term: 2 })
   })
 
   test('a follower with a better history than the leader does not count (l.1.2)', () => {
@@ -145,7 +145,7 @@ describe('synchronisation (section IV, phase 2)', () => {
     expect(ensemble.dialogue(1, 3).join(' ')).toBe(
       'CEPOCH NEWEPOCH ACKEPOCH DIFF PROPOSE NEWLEADER ACK-LD COMMIT-LD',
     )
-    expect(ensemble.at(1).delivered).toEqual(['a'])
+    expect(ensemble.at(1).commands).toEqual(['a'])
   })
 
   test('TRUNC removes proposals that the new epoch has skipped', () => {
@@ -157,7 +157,7 @@ describe('synchronisation (section IV, phase 2)', () => {
     ensemble.heal()
     ensemble.pass(heartbeatMs)
     expect(ensemble.sent.find(({ kind }) => kind === 'TRUNC')).toMatchObject({ to: 3, frame: { index: 1 } })
-    expect(ensemble.at(3).delivered).toEqual(['a'])
+    expect(ensemble.at(3).commands).toEqual(['a'])
     expect(ensemble.at(3).disk.entries).toEqual(ensemble.at(2).disk.entries)
   })
 
@@ -167,8 +167,8 @@ describe('synchronisation (section IV, phase 2)', () => {
     ensemble.at(3).propose('b')
     ensemble.pass(0)
     expect(ensemble.dialogue(1, 3)).toContain('SNAP')
-    expect(ensemble.at(1).delivered).toEqual(['a', 'b'])
-    expect(ensemble.at(1).role).toBe('follower')
+    expect(ensemble.at(1).commands).toEqual(['a', 'b'])
+    expect(ensemble.at(1).machine.standing().role).toBe('follower')
   })
 
   test('the history is durable before the current epoch, and both before ACK-LD (f.2.1)', () => {
@@ -186,7 +186,7 @@ describe('synchronisation (section IV, phase 2)', () => {
       states.push(
         `epoch ${hardState.vote}, ${entries.length} entries, ${ensemble.dialogue(1, 2).includes('ACK-LD')}`,
       )
-    } while (laggard.write())
+    } while (laggard.write(1))
     expect(states).toEqual([
       'epoch 1, 1 entries, false',
       'epoch 1, 3 entries, false',
@@ -204,11 +204,11 @@ describe('synchronisation (section IV, phase 2)', () => {
       ensemble.pass(heartbeatMs)
       laggard.isDiskStalled = true
       ensemble.release()
-      for (let done = 0; done < writes; done++) laggard.write()
+      for (let done = 0; done < writes; done++) laggard.write(1)
       ensemble.kill(2)
       for (const id of [1, 3]) ensemble.at(id).restart()
       ensemble.pass(heartbeatMs)
-      expect([laggard.delivered, ensemble.at(3).delivered]).toEqual([['a'], ['a']])
+      expect([laggard.commands, ensemble.at(3).commands]).toEqual([['a'], ['a']])
     },
   )
 
@@ -225,7 +225,7 @@ describe('synchronisation (section IV, phase 2)', () => {
     ensemble.kill(3)
     ensemble.pass(heartbeatMs / 2)
     ensemble.at(2).propose('early')
-    expect(ensemble.at(2).role).toBe('prospective leader')
+    expect(ensemble.at(2).machine.standing().role).toBe('prospective leader')
     expect(ensemble.at(2).effects.at(-1)).toMatchObject({ type: 'proposalsDropped', reason: 'not-leader' })
     ensemble.release()
     expect(ensemble.leaders).toEqual([2])
@@ -241,7 +241,7 @@ describe('synchronisation (section IV, phase 2)', () => {
     ensemble.pass(heartbeatMs)
     ensemble.at(1).propose('b')
     ensemble.run()
-    expect(ensemble.at(2).delivered).toEqual(['a', 'b'])
+    expect(ensemble.at(2).commands).toEqual(['a', 'b'])
   })
 })
 
@@ -252,9 +252,9 @@ describe('broadcast (section IV, phase 3)', () => {
     for (const command of 'abc') ensemble.at(3).propose(command)
     ensemble.run()
     expect(ensemble.dialogue(1, 3).slice(0, 3)).toEqual(['PROPOSE', 'PROPOSE', 'PROPOSE'])
-    expect(ensemble.at(3).delivered).toEqual([])
+    expect(ensemble.at(3).commands).toEqual([])
     ensemble.release()
-    for (const { delivered } of ensemble.servers) expect(delivered).toEqual(['a', 'b', 'c'])
+    for (const { commands } of ensemble.servers) expect(commands).toEqual(['a', 'b', 'c'])
   })
 
   test('a commit waits for the disks of a quorum (f.3.1, l.3.2)', () => {
@@ -262,12 +262,12 @@ describe('broadcast (section IV, phase 3)', () => {
     for (const server of ensemble.servers) server.isDiskStalled = true
     ensemble.at(3).propose('a')
     ensemble.run()
-    ensemble.at(1).write()
+    ensemble.at(1).write(1)
     ensemble.pass(heartbeatMs)
-    expect(ensemble.at(3).delivered).toEqual([])
-    ensemble.at(2).write()
+    expect(ensemble.at(3).commands).toEqual([])
+    ensemble.at(2).write(1)
     ensemble.run()
-    expect(ensemble.at(3).delivered).toEqual(['a'])
+    expect(ensemble.at(3).commands).toEqual(['a'])
   })
 })
 
@@ -278,9 +278,9 @@ describe('the holes that model checking found in the paper', () => {
     ensemble.pass(0)
     ensemble.at(3).propose('b')
     ensemble.run()
-    expect(ensemble.at(1).zab.status().lastIndex).toBe(3)
+    expect(ensemble.at(1).machine.status().lastIndex).toBe(3)
     ensemble.release()
-    expect(ensemble.at(1).delivered).toEqual(['a', 'b'])
+    expect(ensemble.at(1).commands).toEqual(['a', 'b'])
   })
 
   test('a proposal that came with the history is dropped when it comes again', () => {
@@ -314,7 +314,7 @@ describe('the holes that model checking found in the paper', () => {
     ensemble.at(1).restart()
     ensemble.isolate(1, 5)
     ensemble.pass(heartbeatMs)
-    expect(ensemble.at(1).zab.status()).toMatchObject({ leader: 5, lastIndex: 2, commitIndex: 1 })
+    expect(ensemble.at(1).machine.status()).toMatchObject({ leader: 5, lastIndex: 2, commitIndex: 1 })
   })
 })
 
@@ -330,17 +330,17 @@ describe('the channels that the paper assumes (section II)', () => {
   test('packets that come doubled and in reverse are taken once and in order', () => {
     const ensemble = withheldProposals()
     ensemble.deliver(...ensemble.withheld.toReversed(), ...ensemble.withheld)
-    expect(ensemble.at(1).delivered).toEqual(['a', 'b', 'c'])
+    expect(ensemble.at(1).commands).toEqual(['a', 'b', 'c'])
     expect(ensemble.dialogue(1, 2)).not.toContain('CEPOCH')
   })
 
   test('a gap ends the session, and the next one needs no election', () => {
     const ensemble = withheldProposals()
     ensemble.deliver(...ensemble.withheld.slice(1))
-    expect(ensemble.at(1).zab.status().lastIndex).toBe(1)
+    expect(ensemble.at(1).machine.status().lastIndex).toBe(1)
     ensemble.pass(heartbeatMs)
-    expect(ensemble.at(1).delivered).toEqual(['a', 'b', 'c'])
-    expect(ensemble.at(2).zab.status()).toMatchObject({ role: 'leader', term: 1 })
+    expect(ensemble.at(1).commands).toEqual(['a', 'b', 'c'])
+    expect(ensemble.at(2).machine.status()).toMatchObject({ role: 'leader', term: 1 })
   })
 
   test('a flood of packets behind a gap ends the session at once', () => {
@@ -348,7 +348,7 @@ describe('the channels that the paper assumes (section II)', () => {
     const { session } = (ensemble.withheld[0] as Sent).frame as Sequenced
     for (let at = 0; at < 256; at++)
       hand(ensemble, 2, 1, 1, { kind: 'PING', round: 1, session, sequence: 100 + at })
-    expect(ensemble.at(1).delivered).toEqual(['a', 'b', 'c'])
+    expect(ensemble.at(1).commands).toEqual(['a', 'b', 'c'])
   })
 
   test('a replay of a whole session that has ended changes no history', () => {

@@ -16,8 +16,8 @@ describe('leadership', () => {
     ensemble.run()
     ensemble.at(1).restart()
     ensemble.pass(0)
-    expect(ensemble.at(1).zab.status()).toMatchObject({ role: 'leader', term: 2, committedInTerm: true })
-    expect(ensemble.at(1).delivered).toEqual(['a'])
+    expect(ensemble.at(1).machine.status()).toMatchObject({ role: 'leader', term: 2, committedInTerm: true })
+    expect(ensemble.at(1).commands).toEqual(['a'])
   })
 
   test('a leader without a quorum steps down, and the others elect another', () => {
@@ -25,7 +25,7 @@ describe('leadership', () => {
     ensemble.isolate(3)
     ensemble.pass(electionTimeoutMs + heartbeatMs)
     expect(ensemble.leaders).toEqual([2])
-    expect(ensemble.at(3).zab.standing()).toEqual({ role: 'looking', hasQuorum: false })
+    expect(ensemble.at(3).machine.standing()).toEqual({ role: 'looking', hasQuorum: false })
   })
 
   test('a member that comes back deposes nobody, although it would win an election', () => {
@@ -36,7 +36,7 @@ describe('leadership', () => {
       ensemble.at(3).restart()
       ensemble.pass(2 * electionTimeoutMs)
     }
-    expect(ensemble.at(3).zab.status()).toMatchObject({ leader: 2, term: 2 })
+    expect(ensemble.at(3).machine.status()).toMatchObject({ leader: 2, term: 2 })
   })
 
   test('a leader moves to a later epoch for a member that has accepted one', () => {
@@ -44,7 +44,8 @@ describe('leadership', () => {
     ensemble.at(1).disk.write({ type: 'persist', sequence: 1, entries: [], hardState: { term: 5, vote: 1 } })
     ensemble.at(1).restart()
     ensemble.pass(0)
-    for (const { zab } of ensemble.servers) expect(zab.status()).toMatchObject({ leader: 3, term: 6 })
+    for (const { machine: zab } of ensemble.servers)
+      expect(zab.status()).toMatchObject({ leader: 3, term: 6 })
   })
 
   test('a hand-over waits for the heir to catch up, and refuses proposals meanwhile', () => {
@@ -59,7 +60,7 @@ describe('leadership', () => {
     expect(ensemble.dialogue(1, 3)).not.toContain('HANDOVER')
     ensemble.release()
     expect(ensemble.leaders).toEqual([1])
-    expect(ensemble.at(1).delivered).toEqual(['a'])
+    expect(ensemble.at(1).commands).toEqual(['a'])
   })
 
   test('a hand-over to a member that is down is given up', () => {
@@ -69,7 +70,7 @@ describe('leadership', () => {
     ensemble.pass(electionTimeoutMs)
     ensemble.at(3).propose('a')
     ensemble.run()
-    expect(ensemble.at(2).delivered).toEqual(['a'])
+    expect(ensemble.at(2).commands).toEqual(['a'])
   })
 
   test('a member that should not lead hands over, and then only votes', () => {
@@ -91,9 +92,9 @@ describe('reads', () => {
     ensemble.run()
     ensemble.at(id).step({ type: 'read', id: 7 })
     ensemble.run()
-    expect(ensemble.at(id).effectsOf('readReady')).toEqual([])
+    expect(ensemble.at(id).all('readReady')).toEqual([])
     ensemble.release()
-    expect(ensemble.at(id).effectsOf('readReady')).toEqual([{ type: 'readReady', id: 7, index: 2 }])
+    expect(ensemble.at(id).all('readReady')).toEqual([{ type: 'readReady', id: 7, index: 2 }])
   })
 
   test('a leader that was replaced without knowing it answers no read', () => {
@@ -104,8 +105,8 @@ describe('reads', () => {
     expect(ensemble.leaders).toEqual([2, 3])
     ensemble.at(3).step({ type: 'read', id: 7 })
     ensemble.pass(electionTimeoutMs)
-    expect(ensemble.at(3).effectsOf('readReady')).toEqual([])
-    expect(ensemble.at(3).effectsOf('readDropped')).toEqual([{ type: 'readDropped', id: 7 }])
+    expect(ensemble.at(3).all('readReady')).toEqual([])
+    expect(ensemble.at(3).all('readDropped')).toEqual([{ type: 'readDropped', id: 7 }])
   })
 })
 
@@ -127,7 +128,7 @@ describe('bounds', () => {
     ensemble.run()
     ensemble.at(2).propose('c')
     ensemble.run()
-    expect(ensemble.at(1).delivered).toEqual(['a', 'c'])
+    expect(ensemble.at(1).commands).toEqual(['a', 'c'])
   })
 
   test('a PROPOSE within announceDelayMs saves the COMMIT', () => {
@@ -136,7 +137,7 @@ describe('bounds', () => {
       ensemble.at(2).propose(command)
       ensemble.run()
     }
-    expect(ensemble.at(1).delivered).toEqual(['a'])
+    expect(ensemble.at(1).commands).toEqual(['a'])
     ensemble.pass(20)
     expect(ensemble.dialogue(1, 2)).toEqual(['PROPOSE', 'ACK', 'PROPOSE', 'ACK', 'COMMIT'])
   })
@@ -145,7 +146,7 @@ describe('bounds', () => {
 describe('members', () => {
   test('a member without a configuration waits in silence', () => {
     const ensemble = new Ensemble(0)
-    const { zab } = ensemble.add()
+    const { machine: zab } = ensemble.add()
     ensemble.at(1).step({ type: 'tick' })
     expect([zab.nextDeadlineMs, ensemble.sent]).toEqual([Number.POSITIVE_INFINITY, []])
   })
@@ -155,12 +156,15 @@ describe('members', () => {
     const observer = ensemble.add()
     ensemble.at(2).propose('a')
     change(ensemble, 2, { voters: [1, 2], learners: [3] })
-    expect(ensemble.at(2).zab.status().progress.get(3)).toMatchObject({ state: 'replicate', matchIndex: 3 })
-    expect(observer.role).toBe('observer')
+    expect(ensemble.at(2).machine.status().progress.get(3)).toMatchObject({
+      state: 'replicate',
+      matchIndex: 3,
+    })
+    expect(observer.machine.standing().role).toBe('observer')
     ensemble.kill(1)
     ensemble.at(2).propose('b')
     ensemble.pass(3 * electionTimeoutMs)
-    expect([observer.delivered, ensemble.leaders]).toEqual([['a'], []])
+    expect([observer.commands, ensemble.leaders]).toEqual([['a'], []])
   })
 
   test('a change of several voters needs a quorum of the old and of the new ones', () => {
@@ -169,11 +173,11 @@ describe('members', () => {
     ensemble.isolate(1, 2)
     change(ensemble, 3, { voters: [3, 4, 5] })
     change(ensemble, 3, { voters: [3] })
-    expect(ensemble.at(3).zab.status().commitIndex).toBe(1)
-    expect(ensemble.at(3).effectsOf('configurationRefused')).toMatchObject([{ reason: 'in-progress' }])
+    expect(ensemble.at(3).machine.status().commitIndex).toBe(1)
+    expect(ensemble.at(3).all('configurationRefused')).toMatchObject([{ reason: 'in-progress' }])
     ensemble.release()
-    expect(ensemble.at(4).zab.status()).toMatchObject({ commitIndex: 3, configurationIndex: 3 })
-    expect(ensemble.at(4).zab.configuration).toEqual({ voters: [3, 4, 5] })
+    expect(ensemble.at(4).machine.status()).toMatchObject({ commitIndex: 3, configurationIndex: 3 })
+    expect(ensemble.at(4).machine.configuration).toEqual({ voters: [3, 4, 5] })
   })
 
   test('a leader that removes itself names its successor', () => {
@@ -189,19 +193,14 @@ describe('members', () => {
     ensemble.at(3).propose('a')
     ensemble.run()
     const returned = ensemble.at(1)
-    const { hardState } = returned.disk
-    returned.disk = new MemberDisk('zab')
-    returned.disk.write({ type: 'persist', sequence: 1, entries: [], hardState })
-    returned.initialConfiguration = { voters: [] }
-    returned.votingFloor = { term: 1, index: 2 }
-    returned.restart()
+    returned.giveUp()
     ensemble.heal()
     ensemble.kill(3)
     ensemble.pass(3 * electionTimeoutMs)
     expect(ensemble.leaders).toEqual([])
     ensemble.at(3).restart()
     ensemble.pass(heartbeatMs)
-    expect(returned.delivered).toEqual(['a'])
+    expect(returned.commands).toEqual(['a'])
   })
 
   test('a follower that has lost what it acknowledged is reported once', () => {
@@ -211,8 +210,6 @@ describe('members', () => {
       ensemble.at(1).restart()
       ensemble.pass(heartbeatMs)
     }
-    expect(ensemble.at(3).effectsOf('peerLostData')).toEqual([
-      { type: 'peerLostData', peer: 1, matchIndex: 1 },
-    ])
+    expect(ensemble.at(3).all('peerLostData')).toEqual([{ type: 'peerLostData', peer: 1, matchIndex: 1 }])
   })
 })

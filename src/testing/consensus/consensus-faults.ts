@@ -1,8 +1,8 @@
 import { protocolCapabilities } from '../../protocols/consensus.ts'
 import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
+import type { NetworkConditions } from '../machines/message-network.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { ConsensusGroup, GroupMember } from './consensus-group.ts'
-import type { LinkConditions } from './links.ts'
 import type { MemberLife } from './member-life.ts'
 import type { MachineStep } from './subject.ts'
 
@@ -62,9 +62,9 @@ export class ConsensusFaults {
     const next = (): void => {
       if (this.#isHealed) return
       this.#strike(...this.#random.pick(strikes))
-      group.time.after(this.#random.exponential(intervalMsMean), next)
+      group.network.after(this.#random.exponential(intervalMsMean), next)
     }
-    group.time.after(this.#random.exponential(intervalMsMean), next)
+    group.network.after(this.#random.exponential(intervalMsMean), next)
   }
 
   heal(): void {
@@ -100,7 +100,7 @@ export class ConsensusFaults {
       if (this.#mends.delete(mend)) end()
     }
     this.#mends.add(mend)
-    this.#group.time.after(this.#random.exponential(this.#random.pick([20, 300, 1_000])), mend)
+    this.#group.network.after(this.#random.exponential(this.#random.pick([20, 300, 1_000])), mend)
   }
 
   #count(name: string): void {
@@ -114,10 +114,10 @@ export class ConsensusFaults {
     return this.#random.pick([...members.values()].filter(({ isRetired }) => !isRetired))
   }
 
-  #worsen(condition: keyof LinkConditions, value: number): () => void {
-    const { links, shape } = this.#group
-    links.conditions = { ...links.conditions, [condition]: value }
-    return () => (links.conditions = { ...links.conditions, [condition]: shape.links[condition] })
+  #worsen(condition: keyof NetworkConditions, value: number): () => void {
+    const { network, shape } = this.#group
+    network.change({ [condition]: value })
+    return () => network.change({ [condition]: shape.links[condition] })
   }
 
   #part(isOneWay: boolean): () => void {
@@ -130,7 +130,7 @@ export class ConsensusFaults {
     // A bridge still reaches both sides.
     const bridge = random.chance(0.25) ? this.#victim().id : 0
     const isOutward = random.chance(0.5)
-    return this.#group.links.cut(
+    return this.#group.network.cut(
       (from, to) =>
         from !== bridge &&
         to !== bridge &&
@@ -144,7 +144,7 @@ export class ConsensusFaults {
     const [owner, peer] = [this.#victim(), this.#victim().id]
     if (owner.id === peer) return undefined
     owner.life?.step({ type: 'peerUnreachable', peer, isGone: this.#random.chance(0.2) })
-    const mend = this.#group.links.cut((from, to) => from === owner.id && to === peer)
+    const mend = this.#group.network.cut((from, to) => from === owner.id && to === peer)
     return () => {
       mend()
       owner.life?.step({ type: 'peerReachable', peer })
@@ -183,7 +183,7 @@ export class ConsensusFaults {
     leader.step({ type: 'changeConfiguration', id: this.#group.nextId(), target })
     if (!mayPart || this.#random.chance(0.6)) return () => {}
     // The worst moment: the old voters hear nothing of the change, and may decide by themselves.
-    return this.#group.links.cut((from, to) => old.includes(from) !== old.includes(to))
+    return this.#group.network.cut((from, to) => old.includes(from) !== old.includes(to))
   }
 
   /** Any of the members may stay, go or change its part, and new ones may come. */
@@ -219,10 +219,10 @@ export class ConsensusFaults {
       const member = this.#group.members.get(id) as GroupMember
       const strike: Strike = this.#random.chance(0.6)
         ? () => this.#crash([member])
-        : () => this.#group.links.cut((from, to) => from === id || to === id)
+        : () => this.#group.network.cut((from, to) => from === id || to === id)
       // Some protocols write their hard state all the time, so one ambush waits for the end of the other.
       if (this.#mends.size > 1) return
-      this.#group.time.after(this.#random.exponential(this.#random.pick([1, 10, 50])), () => {
+      this.#group.network.after(this.#random.exponential(this.#random.pick([1, 10, 50])), () => {
         if (!this.#isHealed) this.#strike('ambush', strike)
       })
     }

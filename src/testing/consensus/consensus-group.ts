@@ -1,9 +1,8 @@
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type { MachineEvent, MakeMachine } from '../../protocols/machine.ts'
 import type { Configuration, Message, NodeId, RaftOptions } from '../../protocols/raft/types.ts'
+import { MessageNetwork, type NetworkConditions, type Packet } from '../machines/message-network.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import { VirtualTime } from '../world/virtual-time.ts'
-import { type LinkConditions, Links } from './links.ts'
 import { MemberDisk } from './member-disk.ts'
 import { MemberLife } from './member-life.ts'
 import { OneLog } from './one-log.ts'
@@ -14,7 +13,7 @@ export interface GroupShape {
   readonly nodes: number
   readonly liars: readonly NodeId[]
   readonly machine: Partial<Omit<RaftOptions, 'id'>>
-  readonly links: LinkConditions
+  readonly links: Required<NetworkConditions>
   readonly diskMsMean: number
   readonly snapshotEntries: number
   readonly keepEntries: number
@@ -35,13 +34,12 @@ export interface GroupMember {
   diskSlowness: number
 }
 
-/** Machines of one protocol with their disks and links, in virtual time, under the eyes of the invariants. What breaks one throws out of `time.runUntil`. */
+/** Machines of one protocol with their disks and links, in virtual time, under the eyes of the invariants. What breaks one throws out of `network.runUntil`. */
 export class ConsensusGroup {
-  readonly time = new VirtualTime()
+  readonly network: MessageNetwork<Packet<Message>>
   readonly shape: GroupShape
   readonly random: SeededRandom
   readonly subject: Subject
-  readonly links: Links
   readonly log: OneLog
   readonly make: MakeMachine
   readonly members = new Map<NodeId, GroupMember>()
@@ -49,8 +47,6 @@ export class ConsensusGroup {
   readonly counts = new Map<string, number>()
   /** They see every step, before it is judged. */
   readonly watchers: ((step: MachineStep) => void)[] = []
-  /** Sees every message that leaves. */
-  sent: ((message: Message) => void) | undefined
   readonly #run: SubjectRun
   #lastId = 0
 
@@ -61,7 +57,7 @@ export class ConsensusGroup {
     this.subject = subject
     const founders = Array.from({ length: shape.nodes }, (_, i) => i + 1)
     this.log = new OneLog({ voters: founders }, shape.liars)
-    this.links = new Links(this.time, random.fork('links'), shape.links, (message) =>
+    this.network = new MessageNetwork(random.fork('links'), shape.links, ({ message }) =>
       this.members.get(message.to)?.life?.step({ type: 'receive', message }),
     )
     this.#run = this.subject.setUp({
@@ -138,11 +134,6 @@ export class ConsensusGroup {
 
   diskMs({ diskSlowness }: GroupMember): number {
     return this.random.exponential(this.shape.diskMsMean * diskSlowness)
-  }
-
-  send(sender: NodeId, message: Message): void {
-    this.sent?.(message)
-    this.links.send(sender, message)
   }
 
   stepped(step: MachineStep): void {

@@ -25,26 +25,25 @@ const settleMs = 10 * delayMs
 /** Counts the messages of the real machines. Every message takes the same time, and disks take none. */
 export function measureDecision(protocol: ConsensusProtocol, nodes: number): DecisionCost {
   const { group, leader } = established(protocol, nodes)
-  const { time, log, lives } = group
-  let messages = 0
-  group.sent = () => messages++
+  const { network, log, lives } = group
   const settle = (): number => {
-    time.runUntil(time.nowMs + settleMs)
-    const count = messages
-    messages = 0
+    network.runUntil(network.nowMs + settleMs)
+    const count = network.sentCount
+    network.clearCounts()
     return count
   }
   const delaysUntil = (command: Uint8Array, appliers: readonly MemberLife[]): number => {
-    const startMs = time.nowMs
+    const startMs = network.nowMs
     const isDone = (): boolean => haveApplied(appliers, log.indexOf(command))
-    assert(isDone() || time.runUntil(startMs + settleMs, isDone), 'the command is applied')
-    return Math.round((time.nowMs - startMs) / delayMs)
+    assert(isDone() || network.runUntil(startMs + settleMs, isDone), 'the command is applied')
+    return Math.round((network.nowMs - startMs) / delayMs)
   }
   const propose = (): Uint8Array => {
     const command = log.command()
     leader.step({ type: 'propose', id: group.nextId(), data: [command] })
     return command
   }
+  network.clearCounts()
   while (settle() > 0);
   const first = propose()
   const delaysToLeader = delaysUntil(first, [leader])
@@ -79,8 +78,8 @@ function established(
     new SeededRandom(1),
   )
   for (const member of group.members.values()) group.start(member)
-  const { time, log, lives } = group
-  time.runUntil(100 * heartbeatMs, () => haveApplied(lives, log.lastIndex))
+  const { network, log, lives } = group
+  network.runUntil(100 * heartbeatMs, () => haveApplied(lives, log.lastIndex))
   const [leader] = group.leaders
   assert(leader !== undefined, 'a leader is established')
   return { group, leader }

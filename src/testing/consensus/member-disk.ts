@@ -1,6 +1,13 @@
+import { createHash } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
-import type { Entry, HardState, SnapshotMeta } from '../../protocols/raft/types.ts'
+import type {
+  Configuration,
+  Entry,
+  HardState,
+  RestoredState,
+  SnapshotMeta,
+} from '../../protocols/raft/types.ts'
 import { LogImage } from '../../replication/wal/log-image.ts'
 import type { PersistEffect } from '../invariants/durable-state.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
@@ -9,6 +16,10 @@ import type { DiskView } from './subject.ts'
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta
   readonly data: Uint8Array
+}
+
+export function digestOf(data: Uint8Array): Uint8Array {
+  return createHash('sha256').update(data).digest()
 }
 
 /** What a member keeps over its crashes. The log follows the rules of the real one, for it is the real one's image. */
@@ -57,11 +68,17 @@ export class MemberDisk implements DiskView {
     this.#compactedIndex = Math.max(this.#compactedIndex, index)
   }
 
-  /** The entries that a start finds. The real log removes whole segments, so some that were cut off may still be there. */
-  recover(random: SeededRandom): readonly Entry[] {
-    const joined = this.#log.join(this.snapshot?.meta)
+  /** What a start finds. The real log removes whole segments, so `random` draws how many compacted entries are gone. */
+  recover(initialConfiguration: Configuration, random?: SeededRandom): RestoredState {
+    const { snapshot, hardState } = this
+    const joined = this.#log.join(snapshot?.meta)
     assert(typeof joined !== 'string', 'the disk lacks nothing', { lacks: joined })
-    this.#lostIndex = random.integer(this.#lostIndex, this.#compactedIndex)
-    return this.#log.entries.filter(({ index }) => index > this.#lostIndex)
+    if (random !== undefined) this.#lostIndex = random.integer(this.#lostIndex, this.#compactedIndex)
+    return {
+      entries: this.#log.entries.filter(({ index }) => index > this.#lostIndex),
+      hardState,
+      initialConfiguration,
+      ...(snapshot && { snapshot: snapshot.meta, snapshotDigest: digestOf(snapshot.data) }),
+    }
   }
 }

@@ -6,9 +6,10 @@ import type { Entry, Message, NodeId, SnapshotMeta } from '../../protocols/raft/
 import type { PersistEffect } from '../invariants/durable-state.ts'
 import type { ScheduledEvent } from '../world/virtual-time.ts'
 import type { ConsensusGroup, GroupMember } from './consensus-group.ts'
-import type { StoredSnapshot } from './member-disk.ts'
+import { HeldMessages } from './held-messages.ts'
+import { digestOf, type StoredSnapshot } from './member-disk.ts'
 import { nextState } from './one-log.ts'
-import { digestOf, SnapshotTransfers } from './snapshot-transfers.ts'
+import { SnapshotTransfers } from './snapshot-transfers.ts'
 
 /** As long as a real node stays after it has learned of its removal. */
 const farewellMs = 500
@@ -34,8 +35,7 @@ export class MemberLife {
   #savedMs = 0
   #writing: readonly PersistEffect[] = []
   #unwritten: PersistEffect[] = []
-  #durableSequence = 0
-  #held: { readonly message: Message; readonly after: number }[] = []
+  readonly #held = new HeldMessages((message) => this.send(message))
   #tick: ScheduledEvent | undefined
   #tickAtMs = Number.POSITIVE_INFINITY
   #wasMember = false
@@ -48,12 +48,7 @@ export class MemberLife {
     this.#number = ++member.starts
     this.#applied = snapshot === undefined ? { index: 0, term: 0, state: 0 } : stateOf(snapshot)
     this.#snapshotIndex = this.#applied.index
-    const restored = {
-      entries: disk.recover(group.random),
-      hardState: disk.hardState,
-      initialConfiguration: member.initialConfiguration,
-      ...(snapshot && { snapshot: snapshot.meta, snapshotDigest: digestOf(snapshot.data) }),
-    }
+    const restored = disk.recover(member.initialConfiguration, group.random)
     this.machine = group.make({ ...group.shape.machine, id }, restored, group.random, this.#nowMs)
     this.#transfers = new SnapshotTransfers(group, this)
   }
@@ -90,7 +85,7 @@ export class MemberLife {
   }
 
   after(delayMs: number, action: () => void): () => void {
-    return this.#group.time.after(delayMs, () => this.run(action))
+    return this.#group.network.after(delayMs, () => this.run(action))
   }
 
   step(event: MachineEvent): void {
@@ -98,7 +93,7 @@ export class MemberLife {
   }
 
   send(message: Message): void {
-    this.#group.send(this.member.id, message)
+    this.#group.network.send({ from: this.member.id, to: message.to, message }, message.type)
   }
 
   /** The snapshot is durable. */
@@ -112,7 +107,7 @@ export class MemberLife {
   }
 
   get #nowMs(): number {
-    return this.#group.time.nowMs * this.member.clockRate
+    return this.#group.network.nowMs * this.member.clockRate
   }
 
   #step(first: MachineEvent): void {
@@ -122,7 +117,7 @@ export class MemberLife {
     const { machine, member } = this
     for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) {
       const effects = machine.step(event, this.#nowMs)
-      const timeMs = this.#group.time.nowMs
+      const timeMs = this.#group.network.nowMs
       this.#group.stepped({ timeMs, id: member.id, life: this.#number, event, effects, machine })
       for (const effect of effects) this.#perform(effect)
     }
@@ -136,9 +131,7 @@ export class MemberLife {
         this.#unwritten.push(effect)
         return this.#writeNext()
       case 'send':
-        if (effect.after > this.#durableSequence) this.#held.push(effect)
-        else this.send(effect.message)
-        return
+        return this.#held.send(effect)
       case 'apply':
         return this.#apply(effect.entries)
       case 'takeSnapshot':
@@ -160,10 +153,7 @@ export class MemberLife {
       for (const effect of writing) this.member.disk.write(effect)
       this.#writing = []
       const { sequence } = writing.at(-1) as PersistEffect
-      this.#durableSequence = sequence
-      const held = this.#held
-      this.#held = held.filter(({ after }) => after > sequence)
-      for (const { message, after } of held) if (after <= sequence) this.send(message)
+      this.#held.persisted(sequence)
       this.#writeNext()
       this.#step({ type: 'persisted', sequence })
     })
@@ -200,7 +190,7 @@ export class MemberLife {
     const meta: SnapshotMeta = { index, term, configuration: this.machine.configurationAt(index) }
     const data = Buffer.alloc(4)
     data.writeUInt32LE(state)
-    const { nowMs } = this.#group.time
+    const { nowMs } = this.#group.network
     // One after the other, as in the real shell.
     this.#savedMs = Math.max(this.#savedMs, nowMs) + 3 * this.#group.diskMs(this.member) + 0.01
     this.after(this.#savedMs - nowMs, () => {
@@ -217,7 +207,7 @@ export class MemberLife {
     if (this.#tick !== undefined) this.#tick.action = undefined
     this.#tickAtMs = dueMs
     const delayMs = Math.max(0, dueMs - this.#nowMs) / this.member.clockRate + 1
-    this.#tick = this.#group.time.schedule(Math.ceil(delayMs * 1_000), () => {
+    this.#tick = this.#group.network.schedule(Math.ceil(delayMs * 1_000), () => {
       this.#tickAtMs = Number.POSITIVE_INFINITY
       this.step({ type: 'tick' })
     })

@@ -16,8 +16,8 @@ import {
 import { chain } from '../../protocols/pbft/slot-log.ts'
 import { statements } from '../../protocols/pbft/statements.ts'
 import type { Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
+import { digestOf } from './member-disk.ts'
 import type { Plot } from './pbft-plot.ts'
-import { digestOf } from './snapshot-transfers.ts'
 
 /** What a lie has to work with. */
 export interface Stage {

@@ -66,11 +66,11 @@ export function simulateConsensus(
     injector.begin(faults, random.pick([150, 400, 1_000]))
     for (const member of group.members.values()) group.start(member)
     runClients(group, random.fork('clients'), endMs)
-    group.time.runUntil(endMs)
+    group.network.runUntil(endMs)
     injector.heal()
     expectServing(group)
   })
-  const { nowMs } = group.time
+  const { nowMs } = group.network
   return {
     seed,
     verdict: violation === undefined ? 'ok' : 'violation',
@@ -165,7 +165,7 @@ function drawShape(
 function runClients(group: ConsensusGroup, random: SeededRandom, endMs: number): void {
   const thinkMsMean = random.pick([30, 80, 250])
   const act = (): void => {
-    if (group.time.nowMs >= endMs) return
+    if (group.network.nowMs >= endMs) return
     const { leaders, lives } = group
     const chosen = leaders.length > 0 && random.chance(0.75) ? leaders : lives
     const life = chosen.length === 0 ? undefined : random.pick(chosen)
@@ -180,15 +180,15 @@ function runClients(group: ConsensusGroup, random: SeededRandom, endMs: number):
       )
       life?.step({ type: 'propose', id, data })
     }
-    group.time.after(random.exponential(random.chance(0.4) ? 2 : thinkMsMean), act)
+    group.network.after(random.exponential(random.chance(0.4) ? 2 : thinkMsMean), act)
   }
   act()
 }
 
 /** A new command must reach every honest member, and then each must answer a read. */
 function expectServing(group: ConsensusGroup): void {
-  const { log, time } = group
-  const endMs = time.nowMs + healingMsMax
+  const { log, network } = group
+  const endMs = network.nowMs + healingMsMax
   const honest = (): MemberLife[] =>
     membersOf(log.configuration).flatMap((id) => {
       const member = group.members.get(id)
@@ -196,9 +196,9 @@ function expectServing(group: ConsensusGroup): void {
     })
   const expectSoon = (what: string, probe: () => void, lacking: () => readonly MemberLife[]): void => {
     for (let left = lacking(); left.length > 0 || honest().length === 0; left = lacking()) {
-      if (time.nowMs >= endMs) throw notServing(group, what, left)
+      if (network.nowMs >= endMs) throw notServing(group, what, left)
       probe()
-      time.runUntil(time.nowMs + probeEveryMs)
+      network.runUntil(network.nowMs + probeEveryMs)
     }
   }
   const commands: Uint8Array[] = []

@@ -1,8 +1,7 @@
-import { createHash } from 'node:crypto'
 import type { MachineEffect } from '../../protocols/machine.ts'
 import type { Message, NodeId } from '../../protocols/raft/types.ts'
 import type { ConsensusGroup } from './consensus-group.ts'
-import type { StoredSnapshot } from './member-disk.ts'
+import { digestOf, type StoredSnapshot } from './member-disk.ts'
 import type { MemberLife } from './member-life.ts'
 
 interface Stream extends StoredSnapshot {
@@ -12,10 +11,6 @@ interface Stream extends StoredSnapshot {
 /** As in the real shell. */
 const resendMs = 1_000
 const roundsMax = 10
-
-export function digestOf(data: Uint8Array): Uint8Array {
-  return createHash('sha256').update(data).digest()
-}
 
 /** The snapshots that one member sends and receives. Each is a single chunk. */
 export class SnapshotTransfers {

@@ -10,25 +10,18 @@ import type {
   ChordPlace,
 } from '../../protocols/chord/types.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import { MessageNetwork, type NetworkConditions } from './message-network.ts'
-
-interface Packet {
-  readonly from: number
-  readonly to: number
-  readonly message: ChordMessage
-}
+import { MachineGroup } from './machine-group.ts'
+import type { NetworkConditions } from './message-network.ts'
 
 export type ChordAnswer = Extract<ChordEffect, { readonly request: number }>
 
 /** Every message arrives, within a round trip of 200 ms. */
 export const calm: NetworkConditions = { delayMsMin: 10, delayMsMax: 100, lossShare: 0, doubleShare: 0 }
 
-/** Chord machines on a {@link MessageNetwork}. */
-export class ChordRing {
-  readonly network: MessageNetwork<Packet>
+/** Chord machines on a simulated network. */
+export class ChordRing extends MachineGroup<ChordMessage, ChordEvent, ChordEffect, ChordNode> {
   readonly #hash: ChordHash
   readonly #options: Partial<ChordOptions>
-  readonly #running = new Map<ChordId, ChordNode>()
   readonly #answers = new Map<number, ChordAnswer>()
   #request = 0
   joinsFailed = 0
@@ -39,49 +32,38 @@ export class ChordRing {
     options: Partial<ChordOptions>,
     conditions: NetworkConditions = calm,
   ) {
+    super(random, conditions)
     this.#hash = hash
     this.#options = options
-    this.network = new MessageNetwork(random, conditions, ({ to, message }) =>
-      this.#step(to, { type: 'receive', message }),
-    )
   }
 
   /** Identifiers of the nodes that are in the ring, in order. */
   get members(): ChordId[] {
-    return [...this.#running]
+    return [...this.machines]
       .filter(([, node]) => node.isIn)
       .map(([id]) => id)
       .sort((a, b) => a - b)
   }
 
   get running(): ChordId[] {
-    return [...this.#running.keys()]
-  }
-
-  node(id: ChordId): ChordNode | undefined {
-    return this.#running.get(id)
+    return [...this.machines.keys()]
   }
 
   /** All at their places, as after a long time of peace. */
   startAll(ids: readonly ChordId[], successorsMax: number): void {
     const sorted = [...ids].sort((a, b) => a - b)
     for (const place of sorted.keys())
-      this.#add(sorted[place] as ChordId, idealPlace(sorted, place, successorsMax))
+      this.#start(sorted[place] as ChordId, idealPlace(sorted, place, successorsMax))
   }
 
   join(id: ChordId, contact: ChordId): void {
-    if (this.#running.has(id)) return
-    this.#add(id)
-    this.#step(id, { type: 'join', contact: peer(contact) })
-  }
-
-  crash(id: ChordId): void {
-    this.#running.delete(id)
-    this.#setTimer(id)
+    if (this.machines.has(id)) return
+    this.#start(id)
+    this.step(id, { type: 'join', contact: peer(contact) })
   }
 
   leave(id: ChordId): void {
-    this.#step(id, { type: 'leave' })
+    this.step(id, { type: 'leave' })
   }
 
   /** Asks a node; the answer comes when the network has run on. */
@@ -94,7 +76,7 @@ export class ChordRing {
   ): number {
     this.#request += 1
     const request = this.#request
-    this.#step(id, { ...what, request })
+    this.step(id, { ...what, request })
     return request
   }
 
@@ -105,31 +87,20 @@ export class ChordRing {
     return answer
   }
 
-  #add(id: ChordId, place?: ChordPlace): void {
+  #start(id: ChordId, place?: ChordPlace): void {
     const options = { ...this.#options, self: peer(id) }
-    this.#running.set(id, new ChordNode(options, this.#hash, this.network.nowMs, place))
-    this.#setTimer(id)
+    this.add(id, new ChordNode(options, this.#hash, this.network.nowMs, place))
   }
 
-  #step(id: ChordId, event: ChordEvent): void {
-    const node = this.#running.get(id)
-    if (node === undefined) return
-    for (const effect of node.step(event, this.network.nowMs)) {
-      if (effect.type === 'send') {
-        const { message } = effect
-        this.network.send({ from: id, to: message.to.id, message }, message.type)
-      } else if ('request' in effect) this.#answers.set(effect.request, effect)
-      else if (effect.type === 'joinFailed') {
-        this.joinsFailed += 1
-        this.crash(id)
-      } else if (effect.type === 'left') this.crash(id)
-    }
-    this.#setTimer(id)
-  }
-
-  #setTimer(id: ChordId): void {
-    const atMs = this.#running.get(id)?.nextDeadlineMs
-    this.network.wakeAt(id, atMs, () => this.#step(id, { type: 'tick' }))
+  protected perform(id: ChordId, effect: ChordEffect): undefined {
+    if (effect.type === 'send') {
+      const { message } = effect
+      this.network.send({ from: id, to: message.to.id, message }, message.type)
+    } else if ('request' in effect) this.#answers.set(effect.request, effect)
+    else if (effect.type === 'joinFailed') {
+      this.joinsFailed += 1
+      this.crash(id)
+    } else if (effect.type === 'left') this.crash(id)
   }
 }
 

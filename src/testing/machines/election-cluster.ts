@@ -1,13 +1,22 @@
 import { Bully, type BullyMessage } from '../../protocols/election/bully.ts'
+import { RaftElection } from '../../protocols/election/raft-election.ts'
 import { RingElection, type RingMessage } from '../../protocols/election/ring.ts'
-import type { ElectionEvent, ElectionMachine, NodeId } from '../../protocols/election/types.ts'
+import type {
+  ElectionEffect,
+  ElectionEvent,
+  ElectionMachine,
+  NodeId,
+} from '../../protocols/election/types.ts'
+import type { Message } from '../../protocols/raft/types.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import { MessageNetwork } from './message-network.ts'
+import { MachineGroup } from './machine-group.ts'
 
 export const electionAlgorithms = ['bully', 'ring'] as const
 export type ElectionAlgorithm = (typeof electionAlgorithms)[number]
 
-type AnyMessage = BullyMessage | RingMessage
+type AnyMessage = BullyMessage | RingMessage | Message
+type Event = ElectionEvent<AnyMessage>
+type Effect = ElectionEffect<AnyMessage>
 
 /** What one node has said of itself. */
 export interface LeaderChange {
@@ -18,7 +27,7 @@ export interface LeaderChange {
 }
 
 export interface ElectionClusterOptions {
-  readonly algorithm: ElectionAlgorithm
+  readonly algorithm: ElectionAlgorithm | 'raft'
   readonly random: SeededRandom
   readonly members: readonly NodeId[]
   /** What the machines take for granted; the network keeps to it unless told otherwise. */
@@ -28,25 +37,26 @@ export interface ElectionClusterOptions {
   readonly delayMsMin?: number
 }
 
-/** Nodes of one election machine on a {@link MessageNetwork}. */
-export class ElectionCluster {
-  readonly network: MessageNetwork<AnyMessage>
+/** Nodes of one election machine. Their disks take no time. */
+export class ElectionCluster extends MachineGroup<AnyMessage, Event, Effect, ElectionMachine<AnyMessage>> {
   readonly changes: LeaderChange[] = []
   readonly #options: ElectionClusterOptions
-  /** Of the nodes that are up. */
-  readonly #machines = new Map<NodeId, ElectionMachine<AnyMessage>>()
   readonly #leaders = new Map<NodeId, number>()
   /** What the nodes have on their disks. */
   readonly #terms = new Map<NodeId, number>()
 
   constructor(options: ElectionClusterOptions) {
-    this.#options = options
     const { delayMsMax, delayMsMin = 0 } = options
-    // A message that takes as long as it may is still in time for the timer that waits for it.
-    const conditions = { delayMsMin, delayMsMax: delayMsMax * 0.99, lossShare: 0, doubleShare: 0 }
-    this.network = new MessageNetwork(options.random, conditions, (message) =>
-      this.#step(message.to, { type: 'receive', message }),
-    )
+    const isRaft = options.algorithm === 'raft'
+    // A message that takes as long as it may is still in time for the timer that waits for it. Raft has no such timer.
+    const conditions = {
+      delayMsMin,
+      delayMsMax: delayMsMax * (isRaft ? 1 : 0.99),
+      lossShare: 0,
+      doubleShare: 0,
+    }
+    super(isRaft ? options.random.fork('network') : options.random, conditions)
+    this.#options = options
   }
 
   /** Nodes that lead now, by their own account, with their terms. */
@@ -55,17 +65,13 @@ export class ElectionCluster {
   }
 
   get up(): readonly NodeId[] {
-    return this.#options.members.filter((id) => this.#machines.has(id))
-  }
-
-  machine(id: NodeId): ElectionMachine<AnyMessage> | undefined {
-    return this.#machines.get(id)
+    return this.#options.members.filter((id) => this.machines.has(id))
   }
 
   /** As a process that remembers nothing but the last term that it led in. */
   start(id: NodeId, { eligible = true, electsAtStart = true } = {}): void {
-    const { algorithm, members, delayMsMax, heartbeatMs } = this.#options
-    if (!members.includes(id) || this.#machines.has(id)) return
+    const { algorithm, members, delayMsMax, heartbeatMs, random } = this.#options
+    if (!members.includes(id) || this.machines.has(id)) return
     const options = {
       id,
       members,
@@ -76,47 +82,49 @@ export class ElectionCluster {
       term: this.#terms.get(id) ?? 0,
     }
     const { nowMs } = this.network
-    const machine = algorithm === 'bully' ? new Bully(options, nowMs) : new RingElection(options, nowMs)
-    this.#machines.set(id, machine as ElectionMachine<AnyMessage>)
-    this.#setTimer(id)
+    const make = {
+      bully: () => new Bully(options, nowMs),
+      ring: () => new RingElection(options, nowMs),
+      raft: () =>
+        new RaftElection(
+          { id, members, heartbeatMs, electionTimeoutMs: 4 * heartbeatMs, eligible },
+          random.fork(`node ${id}`),
+          nowMs,
+        ),
+    }
+    this.add(id, make[algorithm]() as ElectionMachine<AnyMessage>)
   }
 
-  crash(id: NodeId): void {
-    if (!this.#machines.delete(id)) return
-    this.#setTimer(id)
+  override crash(id: NodeId): void {
+    super.crash(id)
     this.#setLeader(id, false, 0)
   }
 
   suspect(id: NodeId): void {
-    this.#step(id, { type: 'suspect' })
+    this.step(id, { type: 'suspect' })
   }
 
   setEligible(id: NodeId, eligible: boolean): void {
-    this.#step(id, { type: 'setEligible', eligible })
+    this.step(id, { type: 'setEligible', eligible })
   }
 
-  /** Whether all that are up follow the greatest of them, in one term. */
+  /** Whether all that are up follow the greatest of them, in one term. Raft may elect any of them. */
   get hasAgreed(): boolean {
     const { up } = this
-    const greatest = Math.max(...up)
-    const term = this.machine(greatest)?.state.term
+    const greatest = Math.max(...(this.#options.algorithm === 'raft' ? this.#leaders.keys() : up))
+    const term = this.node(greatest)?.state.term
     return up.every((id) => {
-      const state = this.machine(id)?.state
+      const state = this.node(id)?.state
       return state?.leader === greatest && state.term === term
     })
   }
 
-  #step(id: NodeId, event: ElectionEvent<AnyMessage>): void {
-    for (const effect of this.#machines.get(id)?.step(event, this.network.nowMs) ?? []) {
-      if (effect.type === 'send') this.network.send(effect.message, kindOf(effect.message))
-      else if (effect.type === 'stateChanged') this.#setLeader(id, effect.role === 'leader', effect.term)
-    }
-    this.#setTimer(id)
-  }
-
-  #setTimer(id: NodeId): void {
-    const atMs = this.#machines.get(id)?.nextDeadlineMs
-    this.network.wakeAt(id, atMs, () => this.#step(id, { type: 'tick' }))
+  protected perform(id: NodeId, effect: Effect): Event | undefined {
+    if (effect.type === 'persist') return { type: 'persisted', sequence: effect.sequence }
+    if (effect.type === 'stateChanged') this.#setLeader(id, effect.role === 'leader', effect.term)
+    else
+      this.network.send({ from: id, to: effect.message.to, message: effect.message }, kindOf(effect.message))
+    return undefined
   }
 
   #setLeader(id: NodeId, isLeader: boolean, term: number): void {

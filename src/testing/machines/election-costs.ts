@@ -39,8 +39,23 @@ export function ringCost(
   return costOf(cluster, begin)
 }
 
+/**
+ * The leader has crashed, and the others have been told so. Counted from the first request for a vote: the random wait before it
+ * is set by the heartbeat, not by the network.
+ */
+export function raftCost(nodes: number, seed = 1): ElectionCost {
+  const members = Array.from({ length: nodes }, (_, place) => place + 1)
+  const cluster = createCluster('raft', members, seed)
+  const { network } = cluster
+  for (const member of members) cluster.start(member)
+  network.runUntil(20 * heartbeatMs, () => cluster.hasAgreed)
+  network.runUntil(network.nowMs + heartbeatMs / 2)
+  for (const leader of cluster.leaders.keys()) cluster.crash(leader)
+  return costOf(cluster, cluster.up)
+}
+
 function createCluster(
-  algorithm: ElectionAlgorithm,
+  algorithm: ElectionAlgorithm | 'raft',
   members: readonly number[],
   seed: number,
 ): ElectionCluster {
@@ -58,8 +73,10 @@ function createCluster(
 function costOf(cluster: ElectionCluster, begin: readonly number[]): ElectionCost {
   const { network } = cluster
   network.clearCounts()
-  const beginMs = network.nowMs
   for (const member of begin) cluster.suspect(member)
+  const hasBegun = (): boolean => network.sent.size > 0 || cluster.hasAgreed
+  if (!hasBegun()) network.runUntil(network.nowMs + 20 * heartbeatMs, hasBegun)
+  const beginMs = network.nowMs
   if (!network.runUntil(beginMs + heartbeatMs / 2, () => cluster.hasAgreed))
     throw new Error('nobody was elected')
   const delays = (network.nowMs - beginMs) / delayMsMax

@@ -8,23 +8,37 @@ export interface NetworkConditions {
   /** Shares of messages, 0..1. */
   readonly lossShare: number
   readonly doubleShare: number
+  /** If given, each link keeps the order of its messages, as TCP does, except for this share. Those may come seconds late. */
+  readonly strayShare?: number
 }
 
-interface Addressed {
-  readonly from: number
-  readonly to: number
+export interface Addressed<Id> {
+  readonly from: Id
+  readonly to: Id
 }
+
+/** `from` is the real sender, whatever the message claims. */
+export interface Packet<Message, Id = number> extends Addressed<Id> {
+  readonly message: Message
+}
+
+const strayMsMean = 150
 
 /** Virtual time and a network for pure machines: no promises, no processes, so that a thousand nodes run fast. All chance is from the one stream given. */
-export class MessageNetwork<Message extends Addressed> extends VirtualTime {
+export class MessageNetwork<
+  Message extends Addressed<Id>,
+  Id extends number | string = number,
+> extends VirtualTime {
   conditions: NetworkConditions
   /** If set, it alone decides whether and when a message arrives. */
   carrier: ((message: Message, kind: string, deliver: () => void) => void) | undefined
   readonly #random: SeededRandom
   readonly #deliver: (message: Message) => void
   readonly #sent = new Map<string, number>()
-  #partOf: ReadonlyMap<number, number> = new Map()
-  readonly #alarms = new Map<number, () => void>()
+  readonly #cuts = new Set<(from: Id, to: Id) => boolean>()
+  /** Of each link that keeps order: when its last message arrives. */
+  readonly #lastUs = new Map<string, number>()
+  #partOf: ReadonlyMap<Id, number> = new Map()
 
   constructor(random: SeededRandom, conditions: NetworkConditions, deliver: (message: Message) => void) {
     super()
@@ -48,8 +62,18 @@ export class MessageNetwork<Message extends Addressed> extends VirtualTime {
   }
 
   /** Nodes in different parts do not reach each other. A node that is in none is in part 0. */
-  part(partOf: ReadonlyMap<number, number>): void {
+  part(partOf: ReadonlyMap<Id, number>): void {
     this.#partOf = partOf
+  }
+
+  /** Returns a function that repairs the links. */
+  cut(isCut: (from: Id, to: Id) => boolean): () => void {
+    this.#cuts.add(isCut)
+    return () => void this.#cuts.delete(isCut)
+  }
+
+  change(some: Partial<NetworkConditions>): void {
+    this.conditions = { ...this.conditions, ...some }
   }
 
   /** All parts reach each other again, under these conditions. */
@@ -69,26 +93,33 @@ export class MessageNetwork<Message extends Addressed> extends VirtualTime {
   }
 
   /** What is under way when a partition begins still arrives: it had left. */
-  send(message: Message, kind: string): void {
+  send(message: Message, kind: string, lateMs = 0): void {
     this.#sent.set(kind, (this.#sent.get(kind) ?? 0) + 1)
     if (this.carrier !== undefined) return this.carrier(message, kind, () => this.#deliver(message))
     const { lossShare, doubleShare } = this.conditions
     if ((this.#partOf.get(message.from) ?? 0) !== (this.#partOf.get(message.to) ?? 0)) return
+    for (const isCut of this.#cuts) if (isCut(message.from, message.to)) return
     if (this.#random.chance(lossShare)) return
-    this.#carry(message)
-    if (this.#random.chance(doubleShare)) this.#carry(message)
+    this.#carry(message, lateMs)
+    if (this.#random.chance(doubleShare)) this.#carry(message, lateMs)
   }
 
-  /** Wakes a machine at its next deadline, and not at the one before; `undefined` or `Infinity`: not at all. */
-  wakeAt(id: number, atMs: number | undefined, wake: () => void): void {
-    this.#alarms.get(id)?.()
-    this.#alarms.delete(id)
-    if (atMs !== undefined && atMs !== Number.POSITIVE_INFINITY)
-      this.#alarms.set(id, this.after(atMs - this.nowMs, wake))
+  #carry(message: Message, lateMs: number): void {
+    this.schedule(this.#drawDelayUs(message, lateMs), () => this.#deliver(message))
   }
 
-  #carry(message: Message): void {
-    const { delayMsMin, delayMsMax } = this.conditions
-    this.after(this.#random.between(delayMsMin, delayMsMax), () => this.#deliver(message))
+  #drawDelayUs({ from, to }: Message, lateMs: number): number {
+    const random = this.#random
+    const { delayMsMin, delayMsMax, strayShare } = this.conditions
+    const delayUs = 1_000 * (random.between(delayMsMin, delayMsMax) + lateMs)
+    if (strayShare === undefined) return Math.ceil(delayUs)
+    if (random.chance(strayShare))
+      return (
+        Math.round(delayUs) + Math.round(1_000 * random.exponential(strayMsMean) * random.pick([0.1, 1, 10]))
+      )
+    const link = `${from} ${to}`
+    const atUs = Math.max(this.nowUs + Math.round(delayUs), this.#lastUs.get(link) ?? 0)
+    this.#lastUs.set(link, atUs)
+    return atUs - this.nowUs
   }
 }

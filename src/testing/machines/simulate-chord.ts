@@ -3,7 +3,7 @@ import { type ChordHash, chordIdEnd } from '../../protocols/chord/identifiers.ts
 import type { ChordId } from '../../protocols/chord/types.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import { calm, ChordRing, isIdeal, mayCrash, ringViolation } from './chord-ring.ts'
-import type { NetworkConditions } from './message-network.ts'
+import type { MachineReport, MachineRun } from './machine-run.ts'
 
 /** `join`, `leave` and `crash` keep to what Zave takes for granted: no message is lost, and none comes after its timeout. The others break it. */
 export const chordFaults = ['join', 'leave', 'crash', 'loss', 'delay', 'partition'] as const
@@ -11,27 +11,15 @@ export type ChordFault = (typeof chordFaults)[number]
 
 const churnFaults: ReadonlySet<ChordFault> = new Set(['join', 'leave', 'crash'])
 
-export interface ChordRunOptions {
-  readonly seed: number
+export interface ChordRunOptions extends MachineRun<ChordFault> {
   readonly hash: ChordHash
-  readonly faults: readonly ChordFault[]
-  /** At the start. Default: drawn of 6 to 16. */
-  readonly nodes?: number
-  /** Virtual seconds under faults. Default 60. */
-  readonly seconds?: number
 }
 
-export interface ChordRunReport {
-  readonly seed: number
-  readonly nodes: number
-  /** What was broken; absent when all held. */
-  readonly violation?: string
+export interface ChordRunReport extends MachineReport {
   readonly joins: number
   readonly leaves: number
   readonly crashes: number
   readonly keys: number
-  readonly virtualMs: number
-  readonly messages: number
 }
 
 const successorsMax = 4
@@ -125,6 +113,7 @@ class ChordRun {
   }
 
   #churn(untilMs: number): void {
+    const { network } = this.ring
     const actions: Readonly<Record<ChordFault, () => void>> = {
       join: () => this.#join(),
       leave: () => {
@@ -133,12 +122,11 @@ class ChordRun {
       crash: () => {
         if (this.#end((id) => this.ring.crash(id))) this.crashes += 1
       },
-      loss: () => this.#setConditions({ lossShare: this.#random.pick([0, 0.05, 0.3]) }),
-      delay: () => this.#setConditions({ delayMsMax: calm.delayMsMax * this.#random.pick([1, 3, 10]) }),
+      loss: () => network.change({ lossShare: this.#random.pick([0, 0.05, 0.3]) }),
+      delay: () => network.change({ delayMsMax: calm.delayMsMax * this.#random.pick([1, 3, 10]) }),
       partition: () => this.#partition(),
     }
     const meanMs = this.#random.pick([1_000, 3_000, 8_000])
-    const { network } = this.ring
     for (const fault of this.#faults) network.repeat(this.#random, untilMs, meanMs, actions[fault])
     network.repeat(this.#random, untilMs, 500, () => this.#put())
   }
@@ -157,11 +145,6 @@ class ChordRun {
     this.#lastCrashMs = nowMs
     end(id)
     return true
-  }
-
-  #setConditions(some: Partial<NetworkConditions>): void {
-    const { network } = this.ring
-    network.conditions = { ...network.conditions, ...some }
   }
 
   /** In two parts, or whole again. */

@@ -1,31 +1,20 @@
 import type { NodeId } from '../../protocols/election/types.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import { type ElectionAlgorithm, ElectionCluster } from './election-cluster.ts'
+import type { MachineReport, MachineRun } from './machine-run.ts'
 
 /** `crash` keeps to what the algorithms assume; the others break it. */
 export const electionFaults = ['crash', 'loss', 'delay', 'partition'] as const
 export type ElectionFault = (typeof electionFaults)[number]
 
-export interface ElectionRunOptions {
+export interface ElectionRunOptions extends MachineRun<ElectionFault> {
   readonly algorithm: ElectionAlgorithm
-  readonly seed: number
-  readonly faults: readonly ElectionFault[]
-  /** Default: drawn of 2 to 9. */
-  readonly nodes?: number
-  /** Virtual seconds under faults. Default: drawn of 20 to 60. */
-  readonly seconds?: number
 }
 
-export interface ElectionRunReport {
-  readonly seed: number
-  readonly nodes: number
-  /** What was broken; absent when all held. */
-  readonly violation?: string
+export interface ElectionRunReport extends MachineReport {
   readonly elections: number
   /** Virtual time during which more than one node led. Not a violation where the faults break the assumption of the algorithm. */
   readonly doubleMs: number
-  readonly virtualMs: number
-  readonly messages: number
 }
 
 const delayMsMax = 50
@@ -96,16 +85,9 @@ function injectFaults(
       cluster.crash(victim)
       network.after(random.integer(1, 3_000), () => cluster.start(victim))
     },
-    loss: () => {
-      network.conditions = {
-        ...network.conditions,
-        lossShare: random.pick([0, 0.05, 0.3]),
-        doubleShare: random.pick([0, 0.2]),
-      }
-    },
-    delay: () => {
-      network.conditions = { ...network.conditions, delayMsMax: delayMsMax * random.pick([0.99, 3, 10]) }
-    },
+    loss: () =>
+      network.change({ lossShare: random.pick([0, 0.05, 0.3]), doubleShare: random.pick([0, 0.2]) }),
+    delay: () => network.change({ delayMsMax: delayMsMax * random.pick([0.99, 3, 10]) }),
     partition: () =>
       network.part(new Map(members.map((member) => [member, random.integer(0, random.integer(0, 2))]))),
   }

@@ -4,28 +4,17 @@ import { parseRoutingOptions } from '../../traffic/gateway-options.ts'
 import { GatewayPolicy, type Route, type RouteQuestion } from '../../traffic/balancing/gateway-policy.ts'
 import { SharedPlaces } from '../../traffic/balancing/shared-places.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
+import type { MachineReport, MachineRun } from './machine-run.ts'
 
 export const gatewayFaults = ['crash', 'hang', 'fail', 'slow', 'join', 'leave'] as const
 export type GatewayFault = (typeof gatewayFaults)[number]
 
-export interface GatewaySimulationOptions {
+export interface GatewaySimulationOptions extends Partial<MachineRun<GatewayFault>> {
   readonly seed: number
   readonly hash: KeyHash
-  /** Instances at the start. Default: drawn, 100 to 300. */
-  readonly nodes?: number
-  /** Virtual. Default 60. */
-  readonly seconds?: number
-  readonly faults?: readonly GatewayFault[]
 }
 
-export interface GatewayReport {
-  readonly seed: number
-  readonly nodes: number
-  /** The first rule that was broken, and how. */
-  readonly violation?: string
-  readonly virtualMs: number
-  /** Requests. */
-  readonly messages: number
+export interface GatewayReport extends MachineReport {
   /** By all gateways. */
   readonly ejections: number
   readonly moves: number

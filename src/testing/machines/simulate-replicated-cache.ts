@@ -9,38 +9,18 @@ import {
 } from '../../cache/replicated/replica-message.ts'
 import type { HybridTimestamp } from '../../protocols/clocks/hybrid-clock.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
-import { MessageNetwork } from './message-network.ts'
+import type { MachineReport, MachineRun } from './machine-run.ts'
+import { MessageNetwork, type Packet } from './message-network.ts'
 
 export const cacheFaults = ['crash', 'loss', 'delay', 'double', 'partition', 'clock'] as const
 export type CacheFault = (typeof cacheFaults)[number]
 
-export interface CacheRunOptions {
-  readonly seed: number
-  readonly faults: readonly CacheFault[]
-  /** Default: drawn of 2 to 7. */
-  readonly nodes?: number
-  /** Virtual seconds under faults. Default 60. */
-  readonly seconds?: number
-}
-
-export interface CacheRunReport {
-  readonly seed: number
-  readonly nodes: number
-  /** What was broken; absent when all held. */
-  readonly violation?: string
+export interface CacheRunReport extends MachineReport {
   readonly writes: number
   /** Those that the cache still reached back to in the end. */
   readonly judged: number
   readonly conflicts: number
   readonly crashes: number
-  readonly virtualMs: number
-  readonly messages: number
-}
-
-interface Message {
-  readonly from: number
-  readonly to: number
-  readonly frame: Uint8Array
 }
 
 interface Write extends Pick<Version, 'writer' | 'stamp'> {
@@ -64,7 +44,7 @@ const healMs = 60_000
  * Members that write the same few keys under faults from one seed; then all is well again. Judged: no read goes back in time at a member; in the end all members agree; and each write that is not there any more was
  * overwritten by one that knew it, lost a conflict that was reported, is older than the cache reaches, or died with its member before anybody heard of it.
  */
-export function simulateReplicatedCache(options: CacheRunOptions): CacheRunReport {
+export function simulateReplicatedCache(options: MachineRun<CacheFault>): CacheRunReport {
   const { seed, seconds = 60 } = options
   const random = new SeededRandom(seed)
   const nodes = options.nodes ?? random.integer(2, 7)
@@ -85,7 +65,7 @@ export function simulateReplicatedCache(options: CacheRunOptions): CacheRunRepor
 }
 
 class CacheRun {
-  readonly network: MessageNetwork<Message>
+  readonly network: MessageNetwork<Packet<Uint8Array>>
   readonly writes: Write[] = []
   conflicts = 0
   crashes = 0
@@ -153,14 +133,11 @@ class CacheRun {
   #plan(untilMs: number): void {
     const random = this.#random
     const { network } = this
-    const set = (some: Partial<typeof calm>): void => {
-      network.conditions = { ...network.conditions, ...some }
-    }
     const actions: Readonly<Record<CacheFault, () => void>> = {
       crash: () => this.#crash(),
-      loss: () => set({ lossShare: random.pick([0, 0.1, 0.5]) }),
-      delay: () => set({ delayMsMax: random.pick([3, 100, 4_000]) }),
-      double: () => set({ doubleShare: random.pick([0, 0.3]) }),
+      loss: () => network.change({ lossShare: random.pick([0, 0.1, 0.5]) }),
+      delay: () => network.change({ delayMsMax: random.pick([3, 100, 4_000]) }),
+      double: () => network.change({ doubleShare: random.pick([0, 0.3]) }),
       partition: () => {
         const last = random.integer(0, 2)
         network.part(new Map(this.#lives.map(({ id }) => [id, random.integer(0, last)])))
@@ -222,12 +199,12 @@ class CacheRun {
 
   #send({ id, replica }: Life, to: number, messages: readonly ReplicaMessage[]): void {
     for (const message of messages)
-      this.network.send({ from: id, to, frame: encodeReplicaFrame(replica.frame(message)) }, message.kind)
+      this.network.send({ from: id, to, message: encodeReplicaFrame(replica.frame(message)) }, message.kind)
   }
 
-  #deliver({ from, to, frame }: Message): void {
+  #deliver({ from, to, message }: Packet<Uint8Array>): void {
     const life = this.#lives[to] as Life
-    this.#send(life, from, life.replica.receive(decodeReplicaFrame(frame)))
+    this.#send(life, from, life.replica.receive(decodeReplicaFrame(message)))
   }
 
   #disagreement(): string | undefined {

@@ -76,7 +76,7 @@ function detectOne(size: number, seed: number, periodMs: number): FoundCrash {
     suspectedMs: suspectMs - crashMs,
     knownMs: last - crashMs,
     spreadPeriods: (last - first) / periodMs,
-    messagesPerMemberAndPeriod: group.messages / size / (group.nowMs / periodMs),
+    messagesPerMemberAndPeriod: group.sentCount / size / (group.nowMs / periodMs),
     wrong,
   }
 }

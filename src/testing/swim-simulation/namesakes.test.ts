@@ -87,7 +87,7 @@ describe('of two processes with one name', () => {
       const rivals = new Rivals(seed)
       const random = new SeededRandom(`${seed}/rivals`)
       const { group } = rivals
-      group.setNetwork({ loss: random.float() * 0.3, doubled: random.float() * 0.3 })
+      group.change({ lossShare: random.float() * 0.3, doubleShare: random.float() * 0.3 })
       const side = new Map(group.ids.map((id) => [id, random.chance(0.5) ? 1 : 0]))
       if (random.chance(0.5)) group.partition((id) => side.get(id) ?? 0)
       group.runUntil(random.between(0, 20_000))
@@ -101,7 +101,7 @@ describe('of two processes with one name', () => {
         group.runUntil(group.nowMs + random.between(200, 4_000))
       }
       group.partition(undefined)
-      group.setNetwork({ loss: 0, doubled: 0 })
+      group.change({ lossShare: 0, doubleShare: 0 })
       const isSettled = (): boolean => rivals.yielded.length === 1 && rivals.areOf(first)
       expect(group.runUntilTrue(isSettled, 500, 240_000)).toBeDefined()
       group.runUntil(group.nowMs + 60_000)

@@ -44,7 +44,7 @@ class StormyGroup {
       group.runUntil(group.nowMs + this.#random.between(200, 4_000))
     }
     group.partition(undefined)
-    group.setNetwork({ loss: 0, doubled: 0 })
+    group.change({ lossShare: 0, doubleShare: 0 })
     if (group.running.length === size) group.crash(this.#random.pick(group.ids))
     return group.ids.filter((id) => !group.running.includes(id))
   }
@@ -76,7 +76,7 @@ class StormyGroup {
         group.partition(undefined)
         return
       default:
-        group.setNetwork({ loss: random.float() * 0.3, doubled: random.float() * 0.3 })
+        group.change({ lossShare: random.float() * 0.3, doubleShare: random.float() * 0.3 })
     }
   }
 
@@ -122,7 +122,7 @@ describe('a failure detector in a storm', () => {
     const run = (): unknown => {
       const stormy = new StormyGroup(77)
       stormy.storm()
-      return [stormy.group.messages, stormy.changes]
+      return [stormy.group.sentCount, stormy.changes]
     }
     expect(run()).toEqual(run())
   })

@@ -35,9 +35,9 @@ describe('a group of 1,000 members', () => {
   test('finds a crash at every live member, suspects nobody else, and sends two messages a member and period', () => {
     const { group, changes } = watched({ seed: 1, size: 1_000 })
     group.runUntil(5_000)
-    const before = group.messages
+    const before = group.sentCount
     group.runUntil(10_000)
-    expect((group.messages - before) / 5 / 1_000).toBeCloseTo(2, 1)
+    expect((group.sentCount - before) / 5 / 1_000).toBeCloseTo(2, 1)
     group.crash('m500')
     expect(group.runUntilTrue(() => allSee(group, 'm500', 'failed'), 500, 60_000)).toBeDefined()
     const others = changes.filter(({ of }) => of !== 'm500')

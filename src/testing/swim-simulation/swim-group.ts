@@ -8,8 +8,8 @@ import type {
   SwimMessage,
   SwimOptions,
 } from '../../protocols/membership/types.ts'
+import { MessageNetwork, type Packet } from '../machines/message-network.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
-import { VirtualTime } from '../world/virtual-time.ts'
 
 export interface SwimGroupOptions {
   readonly seed: number | string
@@ -32,8 +32,6 @@ export interface SwimGroupOptions {
   readonly isIntroduced?: boolean
   happened?(at: MemberId, effect: Exclude<SwimEffect, { type: 'send' }>, nowMs: number): void
   sent?(from: MemberId, to: MemberId, message: SwimMessage, nowMs: number): void
-  /** If set, it alone decides whether and when a message arrives. */
-  readonly carrier?: (from: MemberId, to: MemberId, message: SwimMessage, deliver: () => void) => void
 }
 
 /** A process of the group, which may be down or stand still. */
@@ -57,26 +55,22 @@ class Place {
  * Many members of {@link Swim} on simulated time, with nothing around them: a thousand of them for minutes in seconds. Members crash, come back, stand still (what
  * is due meanwhile, timers first, is done when they go on, as in a blocked event loop); messages are lost, doubled, overtaken and cut off. The same seed gives the same run.
  */
-export class SwimGroup extends VirtualTime {
-  messages = 0
+export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, MemberId> {
   readonly #options: SwimGroupOptions
   readonly #places = new Map<MemberId, Place>()
-  readonly #random: SeededRandom
-  readonly #latency: readonly [number, number]
-  #loss: number
-  #doubled: number
-  #side: ((id: MemberId) => number) | undefined
 
   constructor(options: SwimGroupOptions) {
-    super()
+    const { latencyMs: [delayMsMin, delayMsMax] = [0.5, 2], loss = 0, doubled = 0, drift = 0, cut } = options
+    const random = new SeededRandom(`${options.seed}/network`)
+    super(
+      random,
+      { delayMsMin, delayMsMax, lossShare: loss, doubleShare: doubled },
+      ({ from, to, message }) => this.#deliver(this.#place(to), { type: 'receive', message, replyTo: from }),
+    )
     this.#options = options
-    this.#random = new SeededRandom(`${options.seed}/network`)
-    this.#latency = options.latencyMs ?? [0.5, 2]
-    this.#loss = options.loss ?? 0
-    this.#doubled = options.doubled ?? 0
-    const { drift = 0 } = options
+    this.cut((from, to) => !this.#places.has(to) || cut?.(from, to) === true)
     for (let i = 1; i <= options.size; i++) {
-      const rate = 1 + drift * (2 * this.#random.float() - 1)
+      const rate = 1 + drift * (2 * random.float() - 1)
       this.#places.set(`m${i}`, new Place(`m${i}`, rate))
     }
     for (const id of this.#places.keys()) this.start(id)
@@ -148,12 +142,7 @@ export class SwimGroup extends VirtualTime {
 
   /** Members on different sides do not reach each other; `undefined`: all do. */
   partition(side: ((id: MemberId) => number) | undefined): void {
-    this.#side = side
-  }
-
-  setNetwork({ loss, doubled }: { readonly loss: number; readonly doubled: number }): void {
-    this.#loss = loss
-    this.#doubled = doubled
+    this.part(new Map(side && this.ids.map((id) => [id, side(id)])))
   }
 
   /** Something that the one who runs the group does at that time. */
@@ -236,20 +225,9 @@ export class SwimGroup extends VirtualTime {
   }
 
   #send(place: Place, to: MemberId, message: SwimMessage): void {
-    this.messages++
     this.#options.sent?.(place.id, to, message, this.nowMs)
-    const target = this.#places.get(to)
-    const { cut, delayMs, carrier } = this.#options
-    if (target === undefined || cut?.(place.id, to) === true) return
-    const deliver = (): void => this.#deliver(target, { type: 'receive', message, replyTo: place.id })
-    if (carrier !== undefined) return carrier(place.id, to, message, deliver)
-    if (this.#side !== undefined && this.#side(place.id) !== this.#side(to)) return
-    const copies = this.#random.chance(this.#loss) ? 0 : this.#random.chance(this.#doubled) ? 2 : 1
-    for (let i = 0; i < copies; i++) {
-      const latencyMs = this.#random.between(...this.#latency) + (delayMs?.(place.id, to) ?? 0)
-      const leftMs = Math.max(this.nowMs, place.heldUntilMs)
-      this.at(leftMs + latencyMs, deliver)
-    }
+    const lateMs = Math.max(0, place.heldUntilMs - this.nowMs) + (this.#options.delayMs?.(place.id, to) ?? 0)
+    this.send({ from: place.id, to, message }, message.type, lateMs)
   }
 
   #deliver(target: Place, event: SwimEvent): void {

@@ -25,8 +25,7 @@ export class ElectionBed implements Bed {
     })
     this.time = this.#cluster.network
     const heartbeats = new Set<string>()
-    this.#cluster.network.carrier = (message, kind, deliver) => {
-      const { from, to } = message
+    this.#cluster.network.carrier = ({ from, to, message }, kind, deliver) => {
       const sequence = 'sequence' in message ? message.sequence : 0
       if (kind === 'alive') heartbeats.add(`${from} ${sequence}`)
       const isHeartbeat = kind === 'alive' || (kind === 'passed' && heartbeats.delete(`${to} ${sequence}`))
@@ -69,6 +68,6 @@ export class ElectionBed implements Bed {
   }
 
   #stateOf(id: number): ElectionState {
-    return this.#cluster.machine(id)?.state as ElectionState
+    return this.#cluster.node(id)?.state as ElectionState
   }
 }

@@ -20,9 +20,6 @@ const diskMs = 3
 
 /** The simulator's group on the lab's network. It takes no snapshots, so each log stays whole. */
 class LabGroup extends ConsensusGroup {
-  readonly #bench: Bench
-  readonly #kind: GroupKind
-
   constructor(bench: Bench, kind: GroupKind, liars: readonly number[]) {
     const shape = {
       protocol: kind.disk,
@@ -40,18 +37,12 @@ class LabGroup extends ConsensusGroup {
       kindOf: (message) => kind.describe(message).kind,
     }
     super(shape, subject, bench.random.fork('group'))
-    this.#bench = bench
-    this.#kind = kind
+    this.network.carrier = ({ from, to, message }, _, deliver) =>
+      bench.network.send(from, to, kind.describe(message), deliver)
   }
 
   override diskMs(): number {
     return diskMs
-  }
-
-  override send(sender: number, message: Message): void {
-    this.#bench.network.send(sender, message.to, this.#kind.describe(message), () =>
-      this.members.get(message.to)?.life?.step({ type: 'receive', message }),
-    )
   }
 }
 
@@ -66,7 +57,7 @@ export class GroupBed {
   constructor(bench: Bench, kind: GroupKind, liars: readonly number[] = []) {
     this.bench = bench
     this.group = new LabGroup(bench, kind, liars)
-    this.time = this.group.time
+    this.time = this.group.network
     this.group.watchers.push(({ id }) => this.#stepped.add(id))
   }
 

@@ -23,14 +23,14 @@ export class SwimBed implements Bed {
       size: bench.ids.length,
       swim,
       happened: (at) => this.#changed.add(numberOf(at)),
-      carrier: (from, to, message, deliver) => {
-        this.#changed.add(numberOf(from))
-        bench.network.send(numberOf(from), numberOf(to), describe(message), () => {
-          this.#changed.add(numberOf(to))
-          deliver()
-        })
-      },
     })
+    this.time.carrier = ({ from, to, message }, _, deliver) => {
+      this.#changed.add(numberOf(from))
+      bench.network.send(numberOf(from), numberOf(to), describe(message), () => {
+        this.#changed.add(numberOf(to))
+        deliver()
+      })
+    }
   }
 
   /** The members know each other from the start. */
