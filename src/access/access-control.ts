@@ -93,8 +93,8 @@ export class AccessControl {
   }
 
   /** The whole copy was replaced by a newer one. */
-  replaced(): void {
-    this.#state.load(this.#options.applied)
+  replaced(keys: AppliedKeys = this.#options.applied): void {
+    this.#state.load(keys)
     this.#changed()
   }
 

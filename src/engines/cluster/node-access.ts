@@ -5,6 +5,7 @@ import { type KeyDerivation, Passwords } from '../../access/passwords.ts'
 import { type RateLimitOptions, RateLimits } from '../../access/rate-limits.ts'
 import type { World } from '../../contracts/world.ts'
 import type { StoreHost } from '../core/store-host.ts'
+import { SurvivorAccess } from './backup/survivor-access.ts'
 import { fieldsOf, optionalWhole } from './operating/call-fields.ts'
 import type { OperatorCall, Plain } from './operating/operator-calls.ts'
 import type { SystemStore } from './system-store.ts'
@@ -36,6 +37,7 @@ export class NodeAccess {
     },
   }
   readonly audit: AuditLog | undefined
+  readonly #survivor: SurvivorAccess
 
   constructor(
     world: World,
@@ -59,6 +61,7 @@ export class NodeAccess {
       if (events === undefined) this.control.replaced()
       else this.control.applied(events)
     })
+    this.#survivor = new SurvivorAccess(world, host, this.control)
     const calls = new AccessCalls({
       store: node.system,
       clock: world.clock,
@@ -73,7 +76,13 @@ export class NodeAccess {
     )
   }
 
+  /** See {@link SurvivorAccess.assertCurrent}. */
+  assertCurrent(): void {
+    this.#survivor.assertCurrent()
+  }
+
   async close(): Promise<void> {
+    this.#survivor.close()
     this.control.close()
     await this.audit?.close()
   }

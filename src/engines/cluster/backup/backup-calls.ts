@@ -6,6 +6,7 @@ import type { GroupCopy } from '../../core/group-copy.ts'
 import type { StoreHost } from '../../core/store-host.ts'
 import type { FrozenPartition } from '../../log/frozen-partition.ts'
 import { PartitionHost } from '../../log/partition-host.ts'
+import type { NodeAccess } from '../node-access.ts'
 import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
 import { type FrozenKeys, isShardCopy } from '../shards/shard-copy.ts'
 import { blobKeys, type BlockRecord } from '../blobs/block-record.ts'
@@ -34,6 +35,7 @@ export interface BackupCallsOptions {
   readonly version: string
   groups(): readonly HostedGroup[]
   copyOf(group: number): GroupCopy | undefined
+  access(): NodeAccess | undefined
   blocks(): HeldBlocks | undefined
   /** Resolves when the node serves no more. */
   readonly closed: Promise<unknown>
@@ -129,7 +131,7 @@ class OpenBackups {
     const withoutAccess = optionalFlag(fields, 'withoutAccess') ?? false
     await this.#admit(found.host, fields)
     const mayLack = optionalFlag(fields, 'serializable') === true
-    const salvaged = mayLack ? await salvageStore(this.#options.world, found.host) : undefined
+    const salvaged = mayLack ? (await salvageStore(this.#options.world, found.host)).freeze() : undefined
     const { current } = (salvaged ?? found.host.model.freeze()).keys
     const held =
       found.group === 1 && hasPrefix(current, blobKeys.block('')) ? this.#options.blocks() : undefined
@@ -180,6 +182,7 @@ class OpenBackups {
     const copy = this.#options.copyOf(group)
     if (!isShardCopy(copy))
       throw refusal('not-found', `node ${this.#options.nodeId} has no copy of shard ${group}`)
+    this.#options.access()?.assertCurrent()
     return { id: this.#add(shardChunks(await salvageShard(this.#options.world, copy))) }
   }
 
@@ -207,6 +210,7 @@ class OpenBackups {
   async #admit(copy: GroupCopy, fields: ReturnType<typeof fieldsOf>): Promise<void> {
     if (optionalFlag(fields, 'serializable') !== true) await caughtUp(copy.group)
     else if (copy.group.failure !== undefined) throw copy.group.failure
+    else this.#options.access()?.assertCurrent()
   }
 
   #add(chunks: OpenBackup['chunks'], release?: () => void, blocks?: FrozenBlocks): number {

@@ -199,6 +199,25 @@ test.each(consensusProtocols)(
   },
 )
 
+test('a survivor that restarted lets the operator save its log, and nobody else', async () => {
+  const cluster = new GrowingCluster(1, 3)
+  await cluster.client(async (world) => {
+    const token = String((await cluster.operate(world, 'access.enable'))['token'])
+    await sleep(world, 500)
+    for (const { id } of cluster.running) cluster.processOf(id).crash()
+    cluster.processOf(1).start()
+    const begin = async (credentials = {}) =>
+      await (await NodeClient.open(world, 'node1:7400', { credentials })).operate('backup.begin', {
+        serializable: true,
+      })
+    await sleep(world, 500)
+    await expect(begin()).rejects.toThrow('still reading its users')
+    await sleep(world, 2_000)
+    await expect(begin()).rejects.toThrow()
+    await expect(begin({ token })).resolves.toMatchObject({ group: 1 })
+  })
+})
+
 async function backupsAroundAnOutage() {
   const cluster = new GrowingCluster(1, 3)
   const backups: Backup[] = []

@@ -6,7 +6,7 @@ import { decodeLogCommand } from '../../../models/log/commands.ts'
 import { decodeShardRequest, type ShardCommand } from '../../../models/shard/shard-requests.ts'
 import { restoreShard, shardPackr, shardSnapshot } from '../../../models/shard/shard-snapshot.ts'
 import { decodeCommand } from '../../../models/store/codec.ts'
-import { type StoreState, writeSnapshot } from '../../../models/store/snapshot.ts'
+import { writeSnapshot } from '../../../models/store/snapshot.ts'
 import { StoreModel } from '../../../models/store/store-model.ts'
 import { runInSlices } from '../../../replication/in-slices.ts'
 import type { GroupCopy } from '../../core/group-copy.ts'
@@ -19,10 +19,10 @@ import type { FrozenKeys, ShardCopy } from '../shards/shard-copy.ts'
 
 const always = (): boolean => true
 
-export async function salvageStore(world: World, host: StoreHost): Promise<StoreState> {
+export async function salvageStore(world: World, host: StoreHost): Promise<StoreModel> {
   const state = host.model.freeze()
   const rest = commandsOf(host)
-  if (rest.length === 0) return state
+  if (rest.length === 0) return host.model
   const model = new StoreModel()
   function* replay(): Generator<void> {
     yield* model.restoring(writeSnapshot(state))
@@ -37,7 +37,7 @@ export async function salvageStore(world: World, host: StoreHost): Promise<Store
     }
   }
   await runInSlices(world, replay(), always)
-  return model.freeze()
+  return model
 }
 
 export async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
@@ -60,6 +60,6 @@ export function salvagePartition(copy: PartitionHost): FrozenPartition {
   return withCommands(copy.freeze(), rest)
 }
 
-function commandsOf({ group }: GroupCopy): Uint8Array[] {
+export function commandsOf({ group }: GroupCopy): Uint8Array[] {
   return (group.unapplied?.() ?? []).filter(({ kind }) => kind === 'command').map(({ data }) => data)
 }
