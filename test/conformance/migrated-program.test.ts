@@ -1,5 +1,5 @@
 // The random program moves to each real server half way, or away from it. It must compute what it does in the simulator.
-import { createNodeWorld, NodeLogger } from 'althing/world'
+import { createNodeWorld } from 'althing/world'
 import { afterAll, beforeAll, test } from 'vitest'
 import { setUps, withServers } from '../compatibility/outside-servers.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -26,10 +26,10 @@ for (const [engine, setUp] of Object.entries(setUps))
       await withServers(setUp, async ({ store, log = store }, options) => {
         const world = createNodeWorld({
           dataFolder: scratchFolder('program'),
-          logger: new NodeLogger('error'),
+          logger: { log() {} },
         })
         // Messages and the bytes of files stay where they are.
-        const rest = { shardedUrl: 'file:second', options: { ...options, log: log.url } }
+        const rest = { shardedUrl: 'file:second', options: { ...options, log: log.url, blobs: 'file:blobs' } }
         const [from, to] = direction === 'to' ? ['file:store', store.url] : [store.url, 'file:store']
         const results = await runProgram(world, seed, { ...rest, url: from }, async (firstHalf) => {
           await firstHalf()

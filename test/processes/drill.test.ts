@@ -108,6 +108,13 @@ test('a full disk: growth is refused, and making room is all it takes', async ({
   disk.fill(0)
   const failures = load.failures.length
   await eventually('writes fail', () => load.failures.length > failures + 10)
+  // A machine reboots while no byte is free. Its node may start, or say why it cannot.
+  await cluster.member(1).kill()
+  const rebooted = cluster.member(1).start()
+  await eventually(
+    'it starts or ends',
+    () => !rebooted.isRunning || rebooted.events.some(({ event }) => event === 'listening'),
+  )
   disk.makeRoom()
   await eventually('the nodes that stopped are started', async () => {
     for (const member of cluster.members.filter(({ isUp }) => !isUp)) {

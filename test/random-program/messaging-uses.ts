@@ -166,7 +166,7 @@ export const sessions: BlockUse = ({ althing, ran, until }) => {
       addEventListener: (type: string, listener: unknown) =>
         socket.addEventListener(type, listener as () => void),
       send: (text) => void frames.push(JSON.parse(text)),
-      close() {},
+      close: (code, reason) => void frames.push({ type: 'message', data: `closed: ${code} ${reason}` }),
     })
     send({ type: 'open', version: 1, ...known })
     await until(() => frames[0])

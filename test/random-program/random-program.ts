@@ -155,6 +155,10 @@ export async function runProgram(
     await using _idle = await open(second.url, { ...second.options, world })
     await sleep(world, 1.5 * ttl)
   }
-  await runApplication(world, second, parts, (part) => part.read('read after expiry'))
+  await runApplication(world, second, parts, async (part) => {
+    // Some blocks delete expired data in a sweep, which only a running application does.
+    await sleep(world, 5_000)
+    await part.read('read after expiry')
+  })
   return Object.fromEntries(parts.map(({ block, results }) => [block, results]))
 }

@@ -13,7 +13,7 @@ import { Simulation } from '../../src/testing/world/simulation.ts'
 import { quotaBytes } from './fill-and-empty.ts'
 import { type FirstHalf, type Place, type Results, runProgram, sleep } from './random-program.ts'
 
-type Backup = () => AsyncIterable<Uint8Array>
+export type Backup = () => AsyncIterable<Uint8Array>
 
 /** Simulated machines, and what an operator does with them. The program starts on the cluster `old`. */
 export class SimulatedSite {

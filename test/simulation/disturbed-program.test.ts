@@ -4,8 +4,8 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { effort } from '../levels/level.ts'
 import { ballasts, fillAndEmpty } from '../random-program/fill-and-empty.ts'
 import { migrate } from '../random-program/migrate.ts'
-import type { Results } from '../random-program/random-program.ts'
-import { type SimulatedDisturbance, simulateProgram } from '../random-program/simulated-site.ts'
+import { type Results, sleep } from '../random-program/random-program.ts'
+import { type Backup, type SimulatedDisturbance, simulateProgram } from '../random-program/simulated-site.ts'
 
 const keysOnly = { withoutTopics: true, withoutBlobs: true }
 
@@ -15,6 +15,15 @@ const disturbances: Record<string, SimulatedDisturbance> = {
     const backup = await site.backUp()
     site.loseOldCluster()
     return await site.restore(backup)
+  },
+  async 'restored with the leases of a running application'(firstHalf, _, site) {
+    const backups: Backup[] = []
+    await firstHalf(async () => void backups.push(await site.backUp()))
+    site.loseOldCluster()
+    const next = await site.restore(backups[0] as Backup)
+    // Until these leases end, discovery rightly lists the old instances.
+    await sleep(site.world, 20_000)
+    return next
   },
   async 'migrated to a folder'(firstHalf, old, site) {
     const next = { url: 'file:store', shardedUrl: (await site.startCluster('new')).shardedUrl }
