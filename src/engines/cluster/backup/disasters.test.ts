@@ -184,7 +184,7 @@ test.each(consensusProtocols)(
       await old.operate(world, 'group.create', { name: 'orders', replicas: size, protocol: 'chain' })
       for (const store of await storesAt('node1:7400')) await put(store, 'key', 'paid')
       const log = await old.store(world).openLog()
-      await log.create({ name: at.topic, partitions: 1, replicas: size })
+      await log.create({ name: at.topic, partitions: 1 })
       await log.append(at, { records: [{ value: Buffer.from('paid') }] })
       await sleep(world, 500)
       for (const { id } of old.running) old.processOf(id).crash()
