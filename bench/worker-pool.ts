@@ -8,6 +8,7 @@ import { NodeCluster } from '../test/processes/support/node-cluster.ts'
 export interface WorkerPool {
   readonly althing: Althing
   readonly workers: readonly ProcessGroup[]
+  readonly nodePids: readonly number[]
 }
 
 /** One node, and so many processes of `althing compute work` with these arguments. */
@@ -16,7 +17,7 @@ export async function withWorkers<T>(
   args: readonly string[],
   use: (pool: WorkerPool) => Promise<T>,
 ): Promise<T> {
-  const { url } = await NodeCluster.start(1)
+  const { url, members } = await NodeCluster.start(1)
   const althing = await open(url)
   const start = () =>
     new ProcessGroup(process.execPath, [command, 'compute', 'work', ...args, '--url', url, '--json'], {
@@ -31,7 +32,7 @@ export async function withWorkers<T>(
       died,
       Promise.all(workers.map(({ child }) => once(child.stdout as Readable, 'data'))),
     ])
-    return await use({ althing, workers })
+    return await use({ althing, workers, nodePids: members.map((member) => member.process.pid) })
   } finally {
     await althing.close()
     for (const worker of workers) worker.signal('SIGKILL')

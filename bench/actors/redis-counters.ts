@@ -2,29 +2,18 @@ import { Redis } from 'ioredis'
 import { engineTable } from '../engines/engine-table.ts'
 import { type CounterSide, note, sideOf } from './counters.ts'
 
-/** Replaces a value that is still the expected one, or else returns the present one. */
-const swap = `
-local present = redis.call('get', KEYS[1]) or ''
-if present ~= ARGV[1] then return present end
-redis.call('set', KEYS[1], ARGV[2])
-return false`
+const add = `
+redis.call('hset', KEYS[1], 'note', ARGV[1])
+return redis.call('hincrby', KEYS[1], 'count', 1)`
 
-/** What one writes without actors: read, change in JavaScript, and write if nobody was faster. */
+/** One atomic script per update: a single pipelined round trip, with no retries under contention. */
 export async function startRedisCounters(): Promise<CounterSide> {
   const engine = await engineTable.redis.start()
   const redis = new Redis(engine.url, { enableAutoPipelining: true })
-  const script = String(await redis.script('LOAD', swap))
-  const call = async (id: string, method: string): Promise<number> => {
-    let stored = (await redis.get(id)) ?? ''
-    for (;;) {
-      const { count } = stored === '' ? { count: 0 } : (JSON.parse(stored) as { count: number })
-      if (method === 'get') return count
-      const present = await redis.evalsha(script, 1, id, stored, JSON.stringify({ count: count + 1, note }))
-      if (present === null) return count + 1
-      stored = String(present)
-    }
-  }
-  return sideOf(`compare-and-set by hand on ${engine.description}`, call, async () => {
+  const script = String(await redis.script('LOAD', add))
+  const call = async (id: string, method: string): Promise<number> =>
+    Number(await (method === 'get' ? redis.hget(id, 'count') : redis.evalsha(script, 1, id, note)))
+  return sideOf(`one Lua script on ${engine.description}`, call, async () => {
     redis.disconnect()
     await engine.stop()
   })

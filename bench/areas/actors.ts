@@ -1,12 +1,7 @@
 import { open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import {
-  type CallCounter,
-  callEach,
-  type CounterLoad,
-  type CounterSide,
-  keepCalling,
-} from '../actors/counters.ts'
+import { type CounterRates, measureCounters } from '../actors/counter-rates.ts'
+import { type CallCounter, callEach, type CounterSide, keepCalling } from '../actors/counters.ts'
 import { openCounters, startOurCounters } from '../actors/our-counters.ts'
 import { startRedisCounters } from '../actors/redis-counters.ts'
 import { startWorkerdCounters, workerdUnavailable } from '../actors/workerd-counters.ts'
@@ -17,13 +12,6 @@ import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { rounded } from '../statistics.ts'
 
-const counters = 1_000
-const loads: Readonly<Record<string, Omit<CounterLoad, 'ms'>>> = {
-  'writes to 1,000 actors': { method: 'add', counters, callers: 64 },
-  'writes to one actor': { method: 'add', counters: 1, callers: 64 },
-  'writes of one caller': { method: 'add', counters, callers: 1 },
-  'reads of 1,000 actors': { method: 'get', counters, callers: 64 },
-}
 const sizes = [10_000, 100_000]
 
 const sides = {
@@ -40,7 +28,7 @@ const pairs: readonly (readonly [ours: SideName, peer: SideName])[] = [
   ['three nodes', 'Redis'],
 ]
 
-/** Durable counters as actors, beside Durable Objects and beside code by hand on Redis; then the cost by the number of awake actors. */
+/** Durable counters as actors, beside Durable Objects and beside a Redis script; then the cost by the number of awake actors. */
 export async function benchActors(options: BenchOptions, print: (text: string) => void): Promise<AreaResult> {
   const running = new Map<string, CounterSide>()
   let figures: Figure[]
@@ -50,7 +38,7 @@ export async function benchActors(options: BenchOptions, print: (text: string) =
       if (missing === undefined) running.set(name, await start())
       print(`${name}: ${missing ?? running.get(name)?.description}`)
     }
-    figures = await compare(running, options)
+    figures = (await measureCounters(running, options)).flatMap(figuresOf)
   } finally {
     for (const side of running.values()) await side.stop()
   }
@@ -72,37 +60,14 @@ export async function benchActors(options: BenchOptions, print: (text: string) =
   }
 }
 
-/** The sides take turns, after one round to warm up. Throws if the counters of a side differ from its calls. */
-async function compare(
-  running: ReadonlyMap<string, CounterSide>,
-  { seconds, rounds }: BenchOptions,
-): Promise<Figure[]> {
-  const figures: Figure[] = []
-  const added = new Map<string, number>()
-  // Every counter exists and is awake before it is measured.
-  for (const side of running.values()) await side.sum(counters)
-  for (const [title, load] of Object.entries(loads)) {
-    const rates = new Map([...running.keys()].map((name) => [name, [] as number[]]))
-    for (let round = 0; round <= rounds; round++)
-      for (const [name, side] of round % 2 === 0 ? running : [...running].toReversed()) {
-        const { calls, ms } = await side.run({ ...load, ms: 1_000 * seconds })
-        if (load.method === 'add') added.set(name, (added.get(name) ?? 0) + calls)
-        if (round > 0) rates.get(name)?.push((1_000 * calls) / ms)
-      }
-    for (const [ours, peer] of pairs)
-      figures.push({
-        name: `${title}: ${ours} / ${peer}`,
-        unit: '1/s',
-        better: 'more',
-        ours: rates.get(ours) ?? [],
-        peer: rates.get(peer) ?? [],
-      })
-  }
-  for (const [name, side] of running) {
-    const sum = await side.sum(counters)
-    if (sum !== added.get(name)) throw new Error(`${name} counted ${sum} of ${added.get(name)} calls`)
-  }
-  return figures
+function figuresOf({ title, rates }: CounterRates): Figure[] {
+  return pairs.map(([ours, peer]) => ({
+    name: `${title}: ${ours} / ${peer}`,
+    unit: '1/s',
+    better: 'more',
+    ours: rates.get(ours) ?? [],
+    peer: rates.get(peer) ?? [],
+  }))
 }
 
 /** On the embedded engine, whose work is part of each figure. Its copy of the keys is not part of the memory. */

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { DoorCluster } from '../cluster.ts'
+import type { DoorCluster, Operation } from '../cluster.ts'
 import type { ZnodesRequest } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
 import type { Door, DoorOperation } from '../options.ts'
-import { callOnce, grpcHeaders, putFrame, rangeFrame, txnFrame } from '../peers/etcd-native.ts'
+import { nativeRequest } from '../peers/etcd-native.ts'
 import { runH2load } from '../peers/h2load.ts'
 import { processorSeconds } from '../processor-time.ts'
 import { valueBytes } from './rates.ts'
@@ -43,21 +43,13 @@ async function etcdRound(
   { operation, clients, seconds }: DoorLoad,
 ): Promise<DoorRound> {
   const addresses = (await leaderFirst(cluster)).slice(0, clients)
-  const value = Buffer.alloc(valueBytes, 0x61)
   const loads = await Promise.all(
-    addresses.map(async (address, member) => {
-      const key = Buffer.from(`bench/${operation}/${member}`)
-      await callOnce(address, 'Put', putFrame(key, value))
-      const [method, body] = etcdCall(operation, key, value)
-      return {
-        url: `http://${address}/etcdserverpb.KV/${method}`,
-        body,
-        replyBytes: await callOnce(address, method, body),
-        clients: Math.ceil((clients - member) / addresses.length),
-      }
-    }),
+    addresses.map(async (address, member) => ({
+      ...(await nativeRequest(address, operation as Operation, `bench/${operation}/${member}`)),
+      clients: Math.ceil((clients - member) / addresses.length),
+    })),
   )
-  const manner = { headers: grpcHeaders, connections: 1, seconds, warmupSeconds: warmupMs / 1_000 }
+  const manner = { connections: 1, seconds, warmupSeconds: warmupMs / 1_000 }
   const [before, reports] = await Promise.all([
     sleep(warmupMs).then(() => processorSeconds(cluster.pids)),
     Promise.all(loads.map((load) => runH2load({ ...load, ...manner }))),
@@ -65,12 +57,6 @@ async function etcdRound(
   const used = processorSeconds(cluster.pids) - before
   const operationsPerSecond = reports.reduce((sum, report) => sum + report.requestsPerSecond, 0)
   return { operationsPerSecond, memberUs: (used / (operationsPerSecond * seconds)) * 1e6 }
-}
-
-function etcdCall(operation: DoorOperation, key: Buffer, value: Buffer): [method: string, body: Buffer] {
-  if (operation === 'get') return ['Range', rangeFrame(key)]
-  if (operation === 'txn') return ['Txn', txnFrame(Buffer.from('bench-absent'), key, value)]
-  return ['Put', putFrame(key, value)]
 }
 
 async function zooKeeperRound(

@@ -3,8 +3,8 @@ import type { Figure } from '../figure.ts'
 import { connectStore } from '../load/connect.ts'
 import type { ClosedLoopReport } from '../load/load.ts'
 import { runLoad } from '../load/run-load.ts'
-import { putNatively } from '../peers/etcd-native.ts'
-import { h2loadUnavailable } from '../peers/h2load.ts'
+import { driveNatively } from '../peers/etcd-native.ts'
+import { h2loadUnavailable, type NativeLoad } from '../peers/h2load.ts'
 import { processorSeconds } from '../processor-time.ts'
 import { inTurn, type Side } from './sides.ts'
 import type { Measuring } from './store.ts'
@@ -13,8 +13,6 @@ export const warmupMs = 1_000
 export const keysPerClient = 1_000
 export const valueBytes = 256
 
-/** Clients from which on the native client is asked too: with fewer it says nothing that the other does not. */
-const nativeClientsMin = 64
 const revokeDeadlineMs = 60_000
 
 interface Round extends ClosedLoopReport {
@@ -37,7 +35,7 @@ export async function measureRates(
   notes: string[],
 ): Promise<Figure[]> {
   const { clients, peer } = measuring
-  const wantsNative = operation === 'put' && peer === 'etcd' && clients >= nativeClientsMin
+  const wantsNative = peer === 'etcd'
   const problem = wantsNative && measuring.sides.clusters.has('peer') ? h2loadUnavailable() : undefined
   if (problem !== undefined)
     notes.push(`etcd through a native client, ${clients} clients: not tested, ${problem}`)
@@ -56,16 +54,26 @@ async function measureRounds(
     for (const [side, cluster] of inTurn(sides.clusters, round)) {
       all[side].push(await measureRound(operation, cluster, clients, seconds))
       if (!isNative || side !== 'peer') continue
-      const { addresses } = await cluster.target()
-      const warmupSeconds = warmupMs / 1_000
-      const native = await putNatively(addresses[0] as string, { clients, seconds, warmupSeconds })
-      all.native.push(native.requestsPerSecond)
+      all.native.push(await measureNativeRound(operation, cluster, { clients, seconds }))
     }
   }
   return all
 }
 
-async function measureRound(
+/** Operations per second of etcd under h2load. */
+export async function measureNativeRound(
+  operation: Operation,
+  cluster: Cluster,
+  load: Pick<NativeLoad, 'clients' | 'connections' | 'seconds'>,
+): Promise<number> {
+  const target = await cluster.target()
+  const options = { ...load, warmupSeconds: warmupMs / 1_000 }
+  const { requestsPerSecond } = await driveNatively(target.addresses[0] as string, operation, options)
+  if (operation === 'lease') await revokeLeases(target)
+  return requestsPerSecond
+}
+
+export async function measureRound(
   operation: Operation,
   cluster: Cluster,
   clients: number,

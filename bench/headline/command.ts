@@ -23,7 +23,7 @@ function lineOf(name: HeadlineName): string {
 export const usage = `Usage: npm run headline [-- --skip NAME[,NAME]]
        npm run headline -- NAME [--write] [its options]
 
-Measures what a block is known for, live and beside the naive way. Without a name, it runs all of these in turn, and writes
+Measures what a block is known for, side by side with its rivals. Without a name, it runs all of these in turn, and writes
 the README's table and docs/headlines.md after each:
 
 ${headlineNames.map(lineOf).join('\n')}

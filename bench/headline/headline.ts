@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import { wholeNumber } from '../../src/cli/arguments.ts'
 import { formatTable } from '../report.ts'
 
 /** For the English README and the Chinese one. */
@@ -8,7 +9,7 @@ export interface Text {
 }
 
 export interface Goal {
-  /** Such as `≥ 99 %`. A goal is shown in both READMEs, so it has no words. */
+  /** Such as `≥ 99 %`. */
   readonly text: string
   readonly isMet: boolean
 }
@@ -16,12 +17,8 @@ export interface Goal {
 export interface Row {
   /** Two spaces in front make it a detail of the row above. */
   readonly what: string
-  /** A row that the README may show has its name in Chinese too. */
-  readonly zh?: string
-  /** The README shows the main rows, and every row whose goal is missed. */
-  readonly isMain?: boolean
-  /** One figure for each naive variant; empty where it has none. */
-  readonly naive: readonly string[]
+  /** One figure for each rival; empty where it has none. */
+  readonly rivals: readonly string[]
   readonly ours: string
   readonly goal?: Goal
 }
@@ -29,9 +26,11 @@ export interface Row {
 /** What one run of a headline has found. */
 export interface Comparison {
   /** The method in a few words, with the size or length of this run. */
-  readonly summary: Text
-  /** The names of the naive variants. */
-  readonly naive: readonly Text[]
+  readonly summary: string
+  /** The columns beside Althing's. */
+  readonly rivals: readonly string[]
+  /** The README's figure, against the strongest rival. */
+  readonly featured?: { readonly ours: string; readonly theirs: string; readonly rival: Text }
   readonly rows: readonly Row[]
   /** Paragraphs. */
   readonly method: readonly string[]
@@ -41,6 +40,10 @@ export interface Comparison {
 
 export interface Headline {
   readonly title: Text
+  /** The name of its figure in the README, if it has one. */
+  readonly featured?: Text
+  /** A conclusion that the page draws from the saved rows. */
+  readonly remark?: (comparison: Comparison) => string
   /** About how long it takes in a run of all headlines. */
   readonly minutes: number
   /** Its options in a run of all headlines. */
@@ -58,18 +61,37 @@ export function withoutOptions(measure: () => Promise<Comparison>): Headline['pr
   }
 }
 
-export type RowName = Pick<Row, 'what' | 'zh' | 'isMain'>
-
-/** The name of a row that the README always shows. */
-export function main(what: string, zh: string): RowName {
-  return { what, zh, isMain: true }
+export interface Rounds {
+  readonly rounds: number
+  /** The length of one round. */
+  readonly seconds: number
 }
 
-/** Makes rows that show the same figure of each naive variant and of ours. */
-export function rowsOf<Side>(naive: readonly Side[], ours: Side) {
-  return (name: string | RowName, show: (side: Side) => string, goal?: Goal): Row => ({
-    ...(typeof name === 'string' ? { what: name } : name),
-    naive: naive.map((side) => show(side)),
+export function withRounds(
+  defaults: Rounds,
+  measure: (rounds: Rounds) => Promise<Comparison>,
+): Pick<Headline, 'options' | 'prepare'> {
+  return {
+    options: `--rounds N (${defaults.rounds}), --seconds N (${defaults.seconds})`,
+    prepare: (args) => {
+      const { values } = parseArgs({
+        args: [...args],
+        options: { rounds: { type: 'string' }, seconds: { type: 'string' } },
+      })
+      const given = {
+        rounds: wholeNumber('--rounds', values.rounds) ?? defaults.rounds,
+        seconds: wholeNumber('--seconds', values.seconds) ?? defaults.seconds,
+      }
+      return () => measure(given)
+    },
+  }
+}
+
+/** Makes rows that show the same figure of each rival and of ours. */
+export function rowsOf<Side>(rivals: readonly Side[], ours: Side) {
+  return (what: string, show: (side: Side) => string, goal?: Goal): Row => ({
+    what,
+    rivals: rivals.map((side) => show(side)),
     ours: show(ours),
     ...(goal && { goal }),
   })
@@ -108,10 +130,10 @@ export function meetsGoals({ rows }: Comparison): boolean {
 }
 
 /** The full table, with its head as the first row. */
-export function cellsOf({ naive, rows }: Comparison): string[][] {
-  return [
-    ['', ...naive.map(({ en }) => en), 'Althing', 'goal', 'met'],
-    ...rows.map(({ what, naive: figures, ours, goal }) => [
+export function cellsOf({ rivals, rows }: Comparison): string[][] {
+  const cells = [
+    ['', ...rivals, 'Althing', 'goal', 'met'],
+    ...rows.map(({ what, rivals: figures, ours, goal }) => [
       what,
       ...figures,
       ours,
@@ -119,6 +141,7 @@ export function cellsOf({ naive, rows }: Comparison): string[][] {
       goal === undefined ? '' : goal.isMet ? 'yes' : 'NO',
     ]),
   ]
+  return rows.some(({ goal }) => goal !== undefined) ? cells : cells.map((row) => row.slice(0, -2))
 }
 
 /** For the terminal. */

@@ -9,7 +9,7 @@ import { pagesOf, readFigures, save } from './pages.ts'
 import { readmeTable } from './readme-table.ts'
 
 const titles = {
-  locks: { title: { en: 'Fair locks', zh: '公平锁' } },
+  locks: { title: { en: 'Fair locks', zh: '公平锁' }, featured: { en: 'wait', zh: '等待' } },
   queues: { title: { en: 'Queues', zh: '队列' } },
 }
 
@@ -18,20 +18,14 @@ const run: Run = {
   machine: { cores: 2, processor: 'Z80', memoryGiB: 8, node: '20.1.0' },
   load: 'idle',
   args: ['--seconds', '5'],
-  summary: { en: 'five seconds', zh: '五秒' },
-  naive: [{ en: 'spinning', zh: '自旋' }],
+  summary: 'five seconds',
+  rivals: ['spinning'],
+  featured: { ours: '1 s', theirs: '9 s', rival: { en: 'spinning', zh: '自旋' } },
   rows: [
-    {
-      what: 'wait',
-      zh: '等待',
-      isMain: true,
-      naive: ['9 s'],
-      ours: '1 s',
-      goal: { text: '≤ 2 s', isMet: true },
-    },
-    { what: '  of', naive: ['10'], ours: '11' },
-    { what: 'lost', zh: '丢失', naive: ['3'], ours: '0', goal: { text: '0', isMet: true } },
-    { what: 'late', zh: '迟到', naive: ['4'], ours: '2', goal: { text: '0', isMet: false } },
+    { what: 'wait', rivals: ['9 s'], ours: '1 s', goal: { text: '≤ 2 s', isMet: true } },
+    { what: '  of', rivals: ['10'], ours: '11' },
+    { what: 'lost', rivals: ['3'], ours: '0', goal: { text: '0', isMet: true } },
+    { what: 'late', rivals: ['4'], ours: '2', goal: { text: '0', isMet: false } },
   ],
   method: ['Ten take turns.'],
 }
@@ -46,61 +40,72 @@ function checkout(readme = `before\n${markers}\nafter\n`) {
   return { folder, read: (file: string) => readFileSync(path.join(folder, file), 'utf8') }
 }
 
-test('the table has the main rows, every missed goal, the date and the machine', () => {
-  expect(readmeTable(titles, { locks: { run } }, 'en').split('\n')).toEqual([
-    '| what | naive | Althing | goal | met |',
-    '| --- | --- | --- | --- | --- |',
-    '| **[Fair locks](docs/headlines.md#fair-locks)**: five seconds (2026-01-02) | *spinning* | | | |',
-    '| wait | 9 s | 1 s | ≤ 2 s | yes |',
-    '| late | 4 | 2 | 0 | **no** |',
-    '| **[Queues](docs/headlines.md#queues)**: not measured yet | | | | |',
+test('the table has the featured figures, the machine, and every headline that misses a goal', () => {
+  expect(
+    readmeTable(titles, { locks: { run: { ...run, rows: [] } }, queues: { run } }, 'en')
+      .split('\n')
+      .slice(2),
+  ).toEqual([
+    '| [Fair locks](docs/headlines.md#fair-locks): wait | 1 s | 9 s | spinning |',
     '',
-    expect.stringMatching(/^Measured on 2 cores, Z80, 8 GiB, Node\.js 20\.1\.0\. /),
+    expect.stringContaining(
+      'on 2 cores, Z80, 8 GiB, Node.js 20.1.0. Althing misses some of its goals in: [Queues](docs/headlines.md#queues). ',
+    ),
   ])
+  expect(readmeTable(titles, {}, 'en')).toContain(': wait | not measured yet | | |')
+})
+
+test('the README features at most six figures', () => {
+  expect(Object.values(headlines).filter(({ featured }) => featured).length).toBeLessThanOrEqual(6)
 })
 
 test('the Chinese table has the same figures', () => {
-  expect(
-    readmeTable(titles, { locks: { run: { ...run, load: 'busy' } } }, 'zh')
-      .split('\n')
-      .slice(2, 5),
-  ).toEqual([
-    '| **[公平锁](docs/headlines.md#fair-locks)**：五秒（2026-01-02，机器繁忙） | *自旋* | | | |',
-    '| 等待 | 9 s | 1 s | ≤ 2 s | 是 |',
-    '| 迟到 | 4 | 2 | 0 | **否** |',
-  ])
+  expect(readmeTable(titles, { locks: { run: { ...run, load: 'busy' } } }, 'zh')).toContain(
+    '| [公平锁](docs/headlines.md#fair-locks)：等待（机器繁忙） | 1 s | 9 s | 自旋 |',
+  )
 })
 
 test('renewing one headline leaves the date and machine of the other', () => {
   const later: Run = { ...run, date: '2026-03-04', machine: { cores: 1 }, load: 'overloaded' }
   const figures = renewed({ locks: { run }, queues: { run } }, 'queues', { run: later })
-  const table = readmeTable(titles, figures, 'en')
-  expect(table).toContain('#fair-locks)**: five seconds (2026-01-02) |')
-  expect(table).toContain('#queues)**: five seconds (2026-03-04, overloaded machine) |')
-  expect(table).toContain('Node.js 20.1.0 (Fair locks). Measured on 1 core (Queues).')
+  const page = pagesOf(checkout().folder, titles, figures)['docs/headlines.md']
+  expect(page).toContain('locks --seconds 5`, on 2026-01-02. The machine was otherwise idle: 2 cores')
+  expect(page).toContain('queues --seconds 5`, on 2026-03-04. The machine was overloaded: 1 core.')
+})
+
+test('tracing is compared with averages on the faults that averages can name', () => {
+  const rows = [
+    { what: 'all', rivals: ['80 %'], ours: '95 %' },
+    { what: '  disk (16)', rivals: ['100 %'], ours: '93.75 %' },
+    { what: '  lock (4)', rivals: ['0 %'], ours: '100 %' },
+  ]
+  const figures = { tracing: { run: { ...run, rivals: ['averages'], rows } } }
+  expect(pagesOf(checkout().folder, headlines, figures)['docs/headlines.md']).toContain(
+    'as well as tracing on the 16 faults that they can name: they identify 16, and tracing 15.',
+  )
 })
 
 test('a failure is shown beside the older figures until a run succeeds', () => {
   const { folder } = checkout()
   const failed = renewed({ locks: { run } }, 'locks', { failedOn: '2026-03-04' })
   const pages = pagesOf(folder, titles, failed)
-  expect(pages['README.md']).toContain(
-    '(2026-01-02); the run of 2026-03-04 failed | *spinning* | | | **failed** |\n| wait | 9 s',
-  )
+  expect(pages['README.md']).toContain('wait (the run of 2026-03-04 failed) | 1 s | 9 s')
   expect(pages['docs/headlines.md']).toContain('**The run of 2026-03-04 failed.**')
   expect(renewed(failed, 'locks', { run })).toEqual({ locks: { run } })
 })
 
 test('saving changes only the text between the markers, and keeps a cell in its column', () => {
   const { folder, read } = checkout()
-  const figures: Figures = { locks: { run: { ...run, summary: { en: "a|b $& $'", zh: '' } } } }
+  const figures: Figures = {
+    locks: { run: { ...run, featured: { ours: "a|b $& $'", theirs: '', rival: { en: '', zh: '' } } } },
+  }
   save(folder, titles, figures)
   const first = read('README.md')
   expect(first).toMatch(
-    /^before\n<!-- headlines: begin.*\n\n\| what [\s\S]*\n\n<!-- headlines: end -->\nafter\n$/,
+    /^before\n<!-- headlines: begin.*\n\n\| benchmark [\s\S]*\n\n<!-- headlines: end -->\nafter\n$/,
   )
   expect(first).toContain("a\\|b $& $'")
-  expect(read('README.zh-CN.md')).toContain('| 项目 |')
+  expect(read('README.zh-CN.md')).toContain('| 基准测试 |')
   expect(readFigures(folder)).toEqual(figures)
   save(folder, titles, readFigures(folder))
   expect(read('README.md')).toBe(first)
@@ -111,9 +116,8 @@ test('the page of figures has every row, the command and the method', () => {
   expect(page).toContain(
     '`npm run headline -- locks --seconds 5`, on 2026-01-02. The machine was otherwise idle',
   )
-  expect(page).toContain(
-    '| … of | 10 | 11 | | |\n| lost | 3 | 0 | 0 | yes |\n| late | 4 | 2 | 0 | **no** |\n\nTen take',
-  )
+  expect(page).toContain('| … of | 10 | 11 | | |\n| lost | 3 | 0 | 0 | yes |\n| late | 4 | 2 | 0 | **no** |')
+  expect(page).toContain('Ten take turns.')
 })
 
 test('a README without markers stays as it is, and the figures are kept', () => {

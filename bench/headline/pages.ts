@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import type { Entry, Figures, Run } from './figures.ts'
-import { cellsOf } from './headline.ts'
+import { cellsOf, type Headline } from './headline.ts'
 import { machineText, markdownTable, readmeTable, type Titles } from './readme-table.ts'
 
 const figuresFile = 'bench/headline/figures.json'
@@ -12,15 +12,13 @@ const introduction = `# Headline figures
 
 <!-- npm run headline writes this page from ${figuresFile} -->
 
-Each comparison runs a naive variant and Althing on the same work. The [README](../README.md#can-i-trust-it) shows the main figures, and every missed goal.
+Each benchmark runs Althing and its rivals on the same workload. Servers and clients share one machine, so compare results only within a table. A command writes every result here, including losses and missed goals.
 
     npm run headline                      # runs all, and writes this page and the README's table
-    npm run headline -- --skip agora      # keeps the figures of a longer run of Agora
-    npm run headline -- cache             # runs one, and only prints it
-    npm run headline -- cache --write     # also renews its figures here
-    npm run headline -- --help            # the options and the length of each
+    npm run headline -- cache --write     # runs one; without --write, it only prints
+    npm run headline -- --help            # options, durations and exit codes
 
-The exit code is 0 if every goal is met, 1 if one is missed or a run fails, and 2 for a wrong option. Use a machine that does nothing else. It counts as busy if other programs use 15 % of its processors just before or after a run, and as overloaded from 90 %.`
+A machine is marked busy if other programs use 15 % of its CPU just before or after a run, and overloaded from 90 %. There are [more benchmarks](../bench/README.md).`
 
 export function readFigures(root: string): Figures {
   const file = path.join(root, figuresFile)
@@ -35,9 +33,9 @@ export function pagesOf(root: string, titles: Titles, figures: Figures): Record<
     if (from < 0 || to < from) throw new Error(`${file} needs the lines ${begin} and ${end}, in this order`)
     return `${text.slice(0, from)}${begin}\n\n${readmeTable(titles, figures, language)}\n\n${text.slice(to)}`
   }
-  const sections = Object.entries(titles).flatMap(([name, { title }]) => [
+  const sections = Object.entries(titles).flatMap(([name, { title, remark }]) => [
     `## ${title.en}`,
-    ...sectionOf(name, figures[name] ?? {}),
+    ...sectionOf(name, figures[name] ?? {}, remark),
   ])
   return {
     'README.md': withTable('README.md', 'en'),
@@ -57,10 +55,18 @@ export function save(root: string, titles: Titles, figures: Figures): void {
   for (const [name, text] of Object.entries(pagesOf(root, titles, figures))) write(name, text)
 }
 
-function sectionOf(name: string, { run, failedOn }: Entry): string[] {
+function sectionOf(name: string, { run, failedOn }: Entry, remark: Headline['remark']): string[] {
   const failure = failedOn === undefined ? [] : [`**The run of ${failedOn} failed.**`]
   if (run === undefined) return [...failure, `There are no figures yet. Run ${commandOf(name, [])}.`]
-  return [...failure, conditionsOf(name, run), tableOf(run), ...run.method]
+  const remarks = remark === undefined ? [] : [remark(run)]
+  return [
+    ...failure,
+    `Workload: ${run.summary}.`,
+    tableOf(run),
+    ...remarks,
+    conditionsOf(name, run),
+    ...run.method,
+  ]
 }
 
 function conditionsOf(name: string, { args, date, machine, load }: Run): string {

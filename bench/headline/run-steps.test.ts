@@ -12,8 +12,8 @@ import { measureApart } from './measure-apart.ts'
 import { runSteps } from './run-steps.ts'
 
 function comparison(share: number): Comparison {
-  const row = { what: 'kept', naive: [], ours: percent(share), goal: atLeast(share, 0.9, percent) }
-  return { summary: { en: '', zh: '' }, naive: [], rows: [row], method: [], json: { share } }
+  const row = { what: 'kept', rivals: [], ours: percent(share), goal: atLeast(share, 0.9, percent) }
+  return { summary: '', rivals: [], rows: [row], method: [], json: { share } }
 }
 
 /** Runs a command whose headlines find these shares; a headline without one fails. */
@@ -88,6 +88,8 @@ test.each([
   ['--trials 5', /--trials/],
   ['tracing --trials 0', /--trials/],
   ['scheduler --seconds soon', /--seconds/],
+  ['scheduler --slots 3,0', /--slots/],
+  ['store --rounds 0', /--rounds/],
   ['tracing --overhead --write', /cannot go with --write/],
 ])('"%s" is refused before anything runs', (args, message) => {
   expect(() => parseCommand(args.split(' '))).toThrow(message)

@@ -1,21 +1,37 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import { buffer } from 'node:stream/consumers'
-import { type NativeReport, runH2load } from './h2load.ts'
+import type { Operation } from '../cluster.ts'
+import { type NativeLoad, type NativeReport, runH2load } from './h2load.ts'
 
-export const grpcHeaders = { 'content-type': 'application/grpc', te: 'trailers' }
+const grpcHeaders = { 'content-type': 'application/grpc', te: 'trailers' }
 
-/** Drives etcd's put with one fixed gRPC request (always the same key) over at most 16 connections. */
-export function putNatively(
+/** Drives one operation of etcd with a fixed gRPC request (always the same key). Rejects if calls fail. */
+export async function driveNatively(
   address: string,
-  options: { readonly clients: number; readonly seconds: number; readonly warmupSeconds: number },
+  operation: Operation,
+  options: Pick<NativeLoad, 'clients' | 'connections' | 'seconds' | 'warmupSeconds'>,
 ): Promise<NativeReport> {
-  return runH2load({
-    url: `http://${address}/etcdserverpb.KV/Put`,
-    headers: grpcHeaders,
-    method: 'POST',
-    body: putFrame(Buffer.from('bench/native'), Buffer.alloc(256, 0x61)),
-    ...options,
-  })
+  const request = await nativeRequest(address, operation, `bench/native/${operation}`)
+  return runH2load({ ...request, ...options })
+}
+
+/** Creates the key, and tries the request once to learn the size of a good reply. */
+export async function nativeRequest(
+  address: string,
+  operation: Operation,
+  name: string,
+): Promise<Pick<NativeLoad, 'url' | 'headers' | 'body' | 'replyBytes'>> {
+  const [key, value] = [Buffer.from(name), Buffer.alloc(256, 0x61)]
+  const calls = {
+    put: ['KV/Put', putFrame(key, value)],
+    get: ['KV/Range', rangeFrame(key)],
+    txn: ['KV/Txn', txnFrame(Buffer.from('bench-absent'), key, value)],
+    lease: ['Lease/LeaseGrant', leaseFrame(3_600)],
+  } as const
+  await callOnce(address, ...calls.put)
+  const [method, body] = calls[operation]
+  const replyBytes = await callOnce(address, method, body)
+  return { url: `http://${address}/etcdserverpb.${method}`, headers: grpcHeaders, body, replyBytes }
 }
 
 /**
@@ -27,25 +43,30 @@ export function putFrame(key: Uint8Array, value: Uint8Array): Buffer {
 }
 
 /** A linearizable read of one key. */
-export function rangeFrame(key: Uint8Array): Buffer {
+function rangeFrame(key: Uint8Array): Buffer {
   return frameOf(field(1, key))
 }
 
 /** If `absentKey` has version 0, which is what a comparison asks by default: put `key` and read it again. */
-export function txnFrame(absentKey: Uint8Array, key: Uint8Array, value: Uint8Array): Buffer {
+function txnFrame(absentKey: Uint8Array, key: Uint8Array, value: Uint8Array): Buffer {
   const versionZero = Buffer.from([4 << 3, 0])
   const compare = Buffer.concat([field(3, absentKey), versionZero])
   const put = field(2, Buffer.concat([field(1, key), field(2, value)]))
   return frameOf(field(1, compare), field(2, put), field(2, field(1, field(1, key))))
 }
 
-/** Makes one call of the service KV, and resolves with the length of its reply. Rejects unless it succeeds. */
-export async function callOnce(address: string, method: string, body: Uint8Array): Promise<number> {
+/** Without an id, so that each request grants a new lease. */
+function leaseFrame(ttlSeconds: number): Buffer {
+  return frameOf(Buffer.from([1 << 3]), varint(ttlSeconds))
+}
+
+/** Makes one call, and resolves with the length of its reply. Rejects unless it succeeds. */
+async function callOnce(address: string, method: string, body: Uint8Array): Promise<number> {
   const session = connect(`http://${address}`)
   // The call fails too.
   session.on('error', () => undefined)
   try {
-    const call = session.request({ ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, ...grpcHeaders })
+    const call = session.request({ ':method': 'POST', ':path': `/etcdserverpb.${method}`, ...grpcHeaders })
     let end: IncomingHttpHeaders = {}
     for (const event of ['response', 'trailers'])
       call.on(event, (fields: IncomingHttpHeaders) => (end = fields))

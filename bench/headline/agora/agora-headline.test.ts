@@ -23,8 +23,8 @@ function compared(args: string, changes = {}) {
 }
 
 test('the summary gives the size and length of the run, and says whether it had faults', () => {
-  expect(compared('--minutes 30 --faults').summary.en).toMatch(/^1,000,000 agents for 30 min, while a node/)
-  expect(compared('--agents 500 --seconds 5').summary.en).toBe('500 agents for 5 s, without faults')
+  expect(compared('--minutes 30 --faults').summary).toMatch(/^1,000,000 agents for 30 min, while a node/)
+  expect(compared('--agents 500 --seconds 5').summary).toBe('500 agents for 5 s, without faults')
 })
 
 test('a lower rate does not lower the goal, and each goal can be missed', () => {

@@ -10,12 +10,9 @@ import {
   count,
   type Goal,
   type Headline,
-  main,
   percent,
   type Row,
-  type RowName,
   rowsOf,
-  type Text,
 } from '../headline.ts'
 
 /** What the rows take from the `setup` of the bench's result. */
@@ -42,24 +39,18 @@ export const agoraHeadline: Headline = {
 /** The goals are those of the whole product, whatever rate was asked for. */
 export function agoraComparison(options: AgoraOptions, { figures, faults }: AgoraResult): Comparison {
   const { agents, rate, seconds, hasFaults, isHttpOnly } = options
-  const length: Text =
-    seconds % 60 === 0
-      ? { en: `${seconds / 60} min`, zh: `${seconds / 60} 分钟` }
-      : { en: `${seconds} s`, zh: `${seconds} 秒` }
+  const length = seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`
   const kills = faults.map(
     ({ name, atSecond, downSeconds }) =>
-      `After ${count(atSecond)} s, ${name} gets SIGKILL; it starts again ${downSeconds} s later.`,
+      `After ${count(atSecond)} s, ${name} gets SIGKILL and restarts ${downSeconds} s later.`,
   )
   return {
-    summary: {
-      en: `${count(agents)} agents for ${length.en}, ${hasFaults ? 'while a node, a worker and a gateway die' : 'without faults'}`,
-      zh: `${count(agents)} 个智能体运行 ${length.zh}，${hasFaults ? '其间一个节点、一个工作进程和一个网关被杀死' : '没有故障'}`,
-    },
-    naive: [],
+    summary: `${count(agents)} agents for ${length}, ${hasFaults ? 'while a node, a worker and a gateway die' : 'without faults'}`,
+    rivals: [],
     rows: [...goalRows(figures), ...detailRows(figures, faults)],
     method: [
-      `Three nodes, two workers, two gateways and two load processes share the machine. The load offers at least ${count(rate)} interactions a second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'most of them on links that carry many agents each'}. After a ramp, ${length.en} are counted. There is no naive variant.`,
-      'An interaction is a request that is answered through a gateway. The load processes count them. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
+      `Three nodes, two workers, two gateways and two load processes share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
+      'An interaction is a request that is answered through a gateway. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
       ...(kills.length === 0 ? [] : [kills.join(' ')]),
     ],
   }
@@ -67,13 +58,13 @@ export function agoraComparison(options: AgoraOptions, { figures, faults }: Agor
 
 const ms = (value: number): string => `${Number.isInteger(value) ? count(value) : formatNumber(value)} ms`
 
-function row(name: string | RowName, figure: string, goal?: Goal): Row {
+function row(name: string, figure: string, goal?: Goal): Row {
   return rowsOf([], figure)(name, String, goal)
 }
 
 function goalRows(figures: RunFigures): Row[] {
   const { rate, latency, whole } = figures
-  const share = (name: RowName, inPercent: number, judge: typeof atLeast, goal: number) =>
+  const share = (name: string, inPercent: number, judge: typeof atLeast, goal: number) =>
     row(
       name,
       percent(inPercent / 100),
@@ -81,30 +72,16 @@ function goalRows(figures: RunFigures): Row[] {
     )
   const { lost = 0, doubled = 0, unanswered = 0 } = whole.audit
   return [
-    row(main('interactions a second', '每秒交互数'), count(Math.floor(rate)), atLeast(rate, 10_000, count)),
-    share({ what: 'share of durable writes', zh: '持久写入的占比' }, figures.writeShare, atLeast, 30),
-    row(main('latency, p99', '延迟（p99）'), ms(latency.p99), below(latency.p99, 100, ms)),
-    share(main('errors', '错误'), figures.errorShare, below, 0.1),
-    share(
-      main('availability: answered within 1 s', '可用性：1 秒内得到回答'),
-      figures.answeredWithinSecond,
-      atLeast,
-      99.9,
-    ),
-    share(
-      { what: 'availability: good seconds', zh: '可用性：正常秒数的占比' },
-      figures.goodSeconds,
-      atLeast,
-      99.9,
-    ),
-    row(
-      {
-        what: 'sampled writes that are lost, doubled or unconfirmed',
-        zh: '抽查的写入中丢失、重复或无法确认的',
-      },
-      count(lost + doubled + unanswered),
-      { text: '0', isMet: whole.isAuditClean },
-    ),
+    row('interactions per second', count(Math.floor(rate)), atLeast(rate, 10_000, count)),
+    share('share of durable writes', figures.writeShare, atLeast, 30),
+    row('latency, p99', ms(latency.p99), below(latency.p99, 100, ms)),
+    share('errors', figures.errorShare, below, 0.1),
+    share('availability: answered within 1 s', figures.answeredWithinSecond, atLeast, 99.9),
+    share('availability: good seconds', figures.goodSeconds, atLeast, 99.9),
+    row('sampled writes lost, duplicated or unconfirmed', count(lost + doubled + unanswered), {
+      text: '0',
+      isMet: whole.isAuditClean,
+    }),
   ]
 }
 
@@ -117,11 +94,11 @@ function detailRows(figures: RunFigures, faults: readonly Fault[]): Row[] {
   return [
     row('latency, median', ms(latency.p50)),
     row('latency, p99.9', ms(latency.p999)),
-    row('interactions for each CPU second', count(figures.perCpuSecond)),
-    ...byKind('CPU time of an interaction', 'µs', cpuMicroseconds),
+    row('interactions per CPU second', count(figures.perCpuSecond)),
+    ...byKind('CPU time per interaction', 'µs', cpuMicroseconds),
     ...byKind('resident memory', 'MiB', residentMebibytes),
     ...faults.flatMap(({ name, cost }) => [
-      row(`after the death of ${name}: failed requests`, count(cost.failed)),
+      row(`after killing ${name}: failed requests`, count(cost.failed)),
       row('  answered after more than 1 s', count(cost.slow)),
       row('  longest wait', ms(cost.latency.max)),
     ]),

@@ -1,5 +1,6 @@
 import { pause } from '../../../src/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
+import { RedisServer } from '../../../test/engines/servers/redis-server.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
 import {
   atLeast,
@@ -7,7 +8,6 @@ import {
   type Comparison,
   count,
   type Headline,
-  main,
   percent,
   rowsOf,
   withoutOptions,
@@ -26,19 +26,19 @@ const world = createNodeWorld({ dataFolder: 'unused' })
 
 export const cacheHeadline: Headline = {
   title: { en: 'Cache', zh: '缓存' },
-  minutes: 1,
+  featured: { en: 'mean read latency under concurrent updates', zh: '并发更新时的平均读延迟' },
+  minutes: 1.3,
   prepare: withoutOptions(measureCaches),
 }
 
-/** The same concurrent updates, once with plain caches and once with a replicated one. */
+/** The same concurrent updates on each kind of cache. */
 async function measureCaches(): Promise<Comparison> {
   const seconds = Math.round((plan.entries * plan.everyMs) / 1_000)
-  process.stderr.write(
-    `${processes} processes, ${seconds} s with plain caches, then ${seconds} s with a replicated one ...\n`,
-  )
+  process.stderr.write(`${processes} processes, ${seconds} s with each of three caches ...\n`)
   const plain = judgeCaches(await measure(openPlain), graceMs)
+  const redis = judgeCaches(await measure(openRedis), graceMs)
   const ours = judgeCaches(await measure(openOurs), graceMs)
-  return comparisonOf(plain, ours)
+  return comparisonOf(plain, redis, ours)
 }
 
 type Members = readonly BenchProcess<MemberCalls>[]
@@ -70,6 +70,12 @@ async function openPlain(members: Members): Promise<() => Promise<void>> {
   return () => source.close()
 }
 
+async function openRedis(members: Members): Promise<() => Promise<void>> {
+  const server = await RedisServer.start({ appendonly: 'no' })
+  await Promise.all(members.map((member, item) => member.ask('openRedis', { item, url: server.url })))
+  return () => server.stop()
+}
+
 async function openOurs(members: Members): Promise<() => Promise<void>> {
   const known: string[] = []
   for (const [item, member] of members.entries()) known.push(await member.ask('joinGroup', { item, known }))
@@ -77,53 +83,42 @@ async function openOurs(members: Members): Promise<() => Promise<void>> {
   return async () => {}
 }
 
-function comparisonOf(plain: CacheVerdict, ours: CacheVerdict): Comparison {
-  const row = rowsOf([plain], ours)
+function comparisonOf(plain: CacheVerdict, redis: CacheVerdict, ours: CacheVerdict): Comparison {
+  const row = rowsOf([plain, redis], ours)
   const of = (some: number, all: number): string => `${count(some)} / ${count(all)}`
   const us = (ms: number): string => `${(1_000 * ms).toFixed(1)} µs`
   const all = (some: number) => ({ text: '100 %', isMet: some === ours.conflicts })
   return {
-    summary: {
-      en: `${processes} processes update the same ${count(plan.entries)} entries`,
-      zh: `${processes} 个进程同时更新 ${count(plan.entries)} 个条目`,
+    summary: `${processes} processes update the same ${count(plan.entries)} entries`,
+    rivals: ['naive invalidation', 'Redis, compare-and-set'],
+    featured: {
+      ours: us(ours.readMsMean),
+      theirs: us(redis.readMsMean),
+      rival: { en: 'Redis, compare-and-set, client-side caching', zh: 'Redis，CAS 加客户端缓存' },
     },
-    naive: [{ en: 'plain caches', zh: '普通缓存' }],
     rows: [
-      row(
-        main('consistent reads', '一致的读取'),
-        (each) => percent(each.consistent),
-        atLeast(ours.consistent, 0.999, percent),
-      ),
-      row(`  without the ${graceMs} ms of grace`, (each) => percent(each.consistentAtOnce)),
+      row('consistent reads', (each) => percent(each.consistent), atLeast(ours.consistent, 0.999, percent)),
+      row(`  without the ${graceMs} ms grace period`, (each) => percent(each.consistentAtOnce)),
       row('reads', (each) => count(each.reads)),
+      row('lost updates', (each) => of(each.updatesLost, each.updates), atMost(ours.updatesLost, 0)),
+      row('conflicts detected', (each) => of(each.conflictsFound, each.conflicts), all(ours.conflictsFound)),
       row(
-        { what: 'updates lost', zh: '丢失的更新' },
-        (each) => of(each.updatesLost, each.updates),
-        atMost(ours.updatesLost, 0),
-      ),
-      row(
-        { what: 'conflicts found', zh: '发现的冲突' },
-        (each) => of(each.conflictsFound, each.conflicts),
-        all(ours.conflictsFound),
-      ),
-      row(
-        main('conflicts settled without loss', '无损解决的冲突'),
+        'conflicts merged without loss',
         (each) => of(each.conflictsSettled, each.conflicts),
         all(ours.conflictsSettled),
       ),
       row(
-        { what: 'time of a read, mean', zh: '一次读取的平均时间' },
+        'read latency, mean',
         (each) => us(each.readMsMean),
-        atMost(ours.readMsMean - plain.readMsMean, 1, (ms) => `+${ms} ms`),
+        atMost(ours.readMsMean - Math.min(plain.readMsMean, redis.readMsMean), 1, (ms) => `+${ms} ms`),
       ),
-      row('time of a read, p99', (each) => us(each.readMsP99)),
+      row('read latency, p99', (each) => us(each.readMsP99)),
     ],
     method,
   }
 }
 
 const method = [
-  `${processes} processes share ${count(plan.entries)} lists. Each adds an item to each list: it reads the list and writes it back, at a random moment of the same ${plan.everyMs} ms. Meanwhile all read the newest lists.`,
-  'They first use plain caches: a copy in each process, one source, and a broadcast that invalidates copies. Then they use a replicated cache that merges. A plain cache loses an update when the next write does not know of it.',
-  `A read is consistent if it has every item whose update ended at least ${graceMs} ms earlier.`,
+  `Every process appends to every list by read-modify-write, within the same ${plan.everyMs} ms, while all read the newest lists. A read is consistent if it has every update that finished at least ${graceMs} ms earlier. No side writes to disk.`,
+  "The naive caches write through to one source and broadcast invalidations. Redis prevents conflicts with a compare-and-set script, and serves reads from client-side caches (`CLIENT TRACKING`). Althing's replicated cache merges concurrent updates.",
 ]

@@ -6,6 +6,7 @@ import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import type { Read, Update } from './cache-judge.ts'
 import { PlainCache } from './plain-cache.ts'
+import { RedisCache } from './redis-cache.ts'
 
 export interface MemberPlan {
   /** Of the machine's steady clock. */
@@ -33,6 +34,7 @@ export interface MemberCalls {
   joinGroup(options: { readonly item: number; readonly known: readonly string[] }): Promise<string>
   openOurs(options: { readonly others: number }): Promise<void>
   openPlain(options: { readonly item: number; readonly source: string }): Promise<void>
+  openRedis(options: { readonly item: number; readonly url: string }): Promise<void>
   run(plan: MemberPlan): Promise<MemberRecord>
   /** What is in the entries, and of which a conflict was reported here. */
   finish(options: { readonly entries: number }): Promise<{ found: number[][]; reported: number[] }>
@@ -43,7 +45,7 @@ const { clock } = world
 const reported = new Set<number>()
 let item = 0
 let members: Membership | undefined
-let cache: Kind | undefined
+let cache: Kind | RedisCache | undefined
 
 answerParent<MemberCalls>({
   joinGroup: async ({ item: own, known }) => {
@@ -73,6 +75,10 @@ answerParent<MemberCalls>({
     item = own
     cache = await PlainCache.open<number[]>(world.network, source)
   },
+  openRedis: async ({ item: own, url }) => {
+    item = own
+    cache = await RedisCache.open(url)
+  },
   run: async (plan) => {
     const [updates, reads] = await Promise.all([updateAll(plan), readAll(plan)])
     return { updates, reads }
@@ -85,7 +91,7 @@ answerParent<MemberCalls>({
   },
 })
 
-function opened(): Kind {
+function opened(): Kind | RedisCache {
   if (cache === undefined) throw new Error('no cache is open')
   return cache
 }
@@ -102,9 +108,12 @@ async function updateAll({ startMs, entries, everyMs }: MemberPlan): Promise<Upd
 
 async function update(entry: number): Promise<Update> {
   const key = String(entry)
-  const before = opened().get(key)
+  const target = opened()
+  if (target instanceof RedisCache)
+    return { entry, item, items: await target.append(key, item), endMs: clock.monotonicMs() }
+  const before = target.get(key)
   const items = [...((before instanceof Promise ? await before : before) ?? []), item]
-  const written = opened().set(key, items)
+  const written = target.set(key, items)
   if (written instanceof Promise) await written
   return { entry, item, items, endMs: clock.monotonicMs() }
 }

@@ -3,9 +3,12 @@ import { fileURLToPath } from 'node:url'
 import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import { eventually, ServerProcess, temporaryFolder } from '../../../test/engines/servers/server-process.ts'
 import { Link } from './link.ts'
+import { httpClient, type RegistryClient } from './registry-client.ts'
 
-/** A registry of services in several processes, with a network between them that can be cut. All speak the same HTTP. */
+/** A registry of services in several processes, with a network between them that can be cut. */
 export interface Registry {
+  readonly name: string
+  readonly client: RegistryClient
   /** Where each process serves HTTP. */
   readonly addresses: readonly string[]
   /** Cuts one process off from the others; resolves to its index. */
@@ -76,9 +79,11 @@ export async function openOurs(): Promise<Registry> {
   })
   await started(nodes, addresses)
   return {
+    name: 'Althing',
+    client: httpClient,
     addresses,
     cut: async () => {
-      const leader = await leaderOf(addresses)
+      const leader = await eventually('a node leads', 10_000, () => leaderOf(addresses))
       links.cut(leader)
       return leader
     },
@@ -112,6 +117,8 @@ export async function openPlain(): Promise<Registry> {
   })
   await started(copies, addresses)
   return {
+    name: 'two asynchronous replicas',
+    client: httpClient,
     addresses,
     cut: async () => {
       links.cut(1)

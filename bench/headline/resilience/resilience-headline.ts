@@ -8,12 +8,10 @@ import {
   type Comparison,
   count,
   type Headline,
-  main,
   percent,
   type Row,
   rowsOf,
   seconds,
-  type Text,
   withoutOptions,
 } from '../headline.ts'
 import { type Condition, Dependency } from './dependency.ts'
@@ -58,7 +56,7 @@ interface Record {
 type Members = readonly BenchProcess<MemberCalls>[]
 
 export const resilienceHeadline: Headline = {
-  title: { en: 'Shared breakers', zh: '共享熔断器' },
+  title: { en: 'Circuit breakers', zh: '共享熔断器' },
   minutes: 1.5,
   prepare: withoutOptions(measureResilience),
 }
@@ -139,27 +137,22 @@ async function step(what: string, forMs: number): Promise<void> {
 
 const row = rowsOf<Kind>(['separate'], 'shared')
 
-function outageRows(
-  name: Text,
-  { startMs, endMs, wasted }: Outage,
-  changes: Record['changes'],
-  isMain: boolean,
-): Row[] {
+function outageRows(name: string, { startMs, endMs, wasted }: Outage, changes: Record['changes']): Row[] {
   const opened = (kind: Kind) => msUntilAll(changes[kind], 'open', startMs, endMs) ?? Infinity
   const back = (kind: Kind) => msUntilAll(changes[kind], 'closed', endMs, endMs + recoveryMs) ?? Infinity
   const calls = (kind: Kind) => wasted.get(`/${kind}`) ?? 0
   return [
     row(
-      { ...main(`${name.en}: until all protect themselves`, `${name.zh}：到全部熔断的时间`), isMain },
+      `${name}: time until all circuits open`,
       (kind) => seconds(opened(kind)),
       below(opened('shared'), opened('separate'), seconds),
     ),
     row(
-      { what: `${name.en}: calls made in vain`, zh: `${name.zh}：无效的调用` },
+      `${name}: wasted calls`,
       (kind) => count(calls(kind)),
       below(calls('shared'), calls('separate'), count),
     ),
-    row('  well again: until all are back', (kind) => seconds(back(kind))),
+    row('  time until all close after recovery', (kind) => seconds(back(kind))),
   ]
 }
 
@@ -168,24 +161,21 @@ function comparisonOf({ outages, changes, allowed, brokenFromMs, brokenToMs }: R
   const over = (kind: Kind) => overshoot(allowed[kind], limitPerSecond)
   const perSecond = (kind: Kind) => (allowed[kind].length * 1_000) / limitMs
   return {
-    summary: {
-      en: `${everyMs.length} processes call a service that fails for ${seconds(outageMs)}`,
-      zh: `${everyMs.length} 个进程调用的服务故障 ${outageMs / 1_000} 秒`,
-    },
-    naive: [{ en: 'each by itself', zh: '各自为政' }],
+    summary: `${everyMs.length} processes call a service that fails for ${seconds(outageMs)}`,
+    rivals: ['per process'],
     rows: [
-      ...outageRows({ en: 'it answers 500', zh: '服务返回 500' }, outages.failing, changes, true),
-      ...outageRows({ en: 'it answers too late', zh: '服务超时' }, outages.slow, changes, false),
+      ...outageRows('HTTP 500', outages.failing, changes),
+      ...outageRows('timeouts', outages.slow, changes),
       row(
-        { what: 'one process is cut off: others that open', zh: '一个进程断网：误熔断的其他进程' },
+        'other circuits that open when one process is partitioned',
         (kind) => count(others(kind)),
         atMost(others('shared'), 0),
       ),
-      row(`calls a second under a limit of ${limitPerSecond}, a first burst included`, (kind) =>
+      row(`calls per second under a rate limit of ${limitPerSecond}, including the initial burst`, (kind) =>
         count(perSecond(kind)),
       ),
       row(
-        { what: 'most calls beyond the limit', zh: '超出限流的最大幅度' },
+        'peak overshoot of the rate limit',
         (kind) => percent(over(kind)),
         atMost(over('shared'), 0.2, percent),
       ),
@@ -195,7 +185,7 @@ function comparisonOf({ outages, changes, allowed, brokenFromMs, brokenToMs }: R
 }
 
 const method = [
-  'Ten real processes on a cluster of three call one HTTP service, three each 10 and 5 times a second, two each 2 and 1 times. Each makes every call twice, at the same time: under a breaker of its own, and under one that all share. Both open after 5 failures in a row, for 2 s at first. Calls time out after 1 s.',
-  `The service answers 500 for ${outageMs / 1_000} s, and later answers too late for as long. A process is back when its breaker closes; a shared one then lets a growing share of the calls through for 2 s. Then the first process alone loses its network for ${brokenMs / 1_000} s. Last, all ask for as many calls as a limit allows, for ${limitMs / 1_000} s.`,
-  'Beyond the limit are calls that one token bucket for all would not have allowed.',
+  'The processes share a three-node cluster, and each makes 1 to 10 HTTP calls per second. Every call is made twice: through a per-process circuit breaker and through a shared one. Both open after 5 consecutive failures, initially for 2 s. Calls time out after 1 s.',
+  `The service returns HTTP 500 for ${outageMs / 1_000} s, and later times out for just as long. After it closes, a shared circuit ramps traffic up over 2 s. Next, one process is partitioned for ${brokenMs / 1_000} s. Finally, all processes saturate a rate limiter for ${limitMs / 1_000} s.`,
+  'Overshoot is measured against a single global token bucket.',
 ]

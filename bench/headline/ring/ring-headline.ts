@@ -4,7 +4,6 @@ import {
   type Comparison,
   count,
   type Headline,
-  main,
   percent,
   rowsOf,
   withoutOptions,
@@ -43,28 +42,18 @@ async function measureRing(): Promise<Comparison> {
   const row = rowsOf([spreadOf(modulo), spreadOf(onRing({ virtualNodes: fewPoints }))], ours)
   const times = (factor: number): string => `${factor.toFixed(2)} ×`
   return {
-    summary: {
-      en: `${count(keys)} keys on ${members} members`,
-      zh: `${count(keys)} 个键分布在 ${members} 个成员上`,
-    },
-    naive: [
-      { en: 'modulo', zh: '取模' },
-      { en: `${fewPoints} points`, zh: `${fewPoints} 个虚拟节点` },
-    ],
+    summary: `${count(keys)} keys on ${members} members`,
+    rivals: ['modulo', `${fewPoints} virtual nodes`],
     rows: [
       row(
-        main('keys that move when one joins', '加入一个成员时移动的键'),
+        'keys moved when a member joins',
         (each) => percent(each.movedShare),
         atMost(ours.movedShare, 1.1 / (members + 1), percent),
       ),
-      row(
-        { what: 'largest share, over the mean', zh: '最大份额与平均值之比' },
-        (each) => times(each.largestShare),
-        atMost(ours.largestShare, 1.1, times),
-      ),
+      row('peak-to-mean load', (each) => times(each.largestShare), atMost(ours.largestShare, 1.1, times)),
     ],
     method: [
-      `The same keys are placed by their hash modulo the number of members, on a ring with ${fewPoints} points for each member, and on Althing's ring with its defaults. Then one more member joins. The figures do not depend on the machine.`,
+      `The same keys are placed by their hash modulo the number of members, on a ring with ${fewPoints} virtual nodes per member, and on Althing's ring with its defaults. Then one more member joins. The figures do not depend on the machine.`,
       "Both goals allow a tenth more than a member's fair share.",
     ],
   }

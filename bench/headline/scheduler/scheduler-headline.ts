@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { wholeNumber } from '../../../src/cli/arguments.ts'
 import { formatNumber } from '../../report.ts'
 import { withWorkers } from '../../worker-pool.ts'
-import { atLeast, atMost, type Comparison, count, type Headline, main, percent, rowsOf } from '../headline.ts'
+import { atLeast, atMost, type Comparison, count, type Headline, percent, rowsOf } from '../headline.ts'
 import { simulateMix } from './simulated-fleet.ts'
 import { type MixFigures, type MixOptions, type Placement, runMix, workerSize } from './task-mix.ts'
 
@@ -25,51 +25,75 @@ function realMix(workers: number, placement: Placement, options: MixOptions): Pr
 }
 
 const workerCounts = { real: 8, simulated: 1_000 }
-const naive = [
-  { en: 'one task a worker', zh: '每进程一个任务' },
-  { en: 'two tasks a worker', zh: '每进程两个任务' },
-] as const satisfies readonly { en: Placement; zh: string }[]
+const slotCandidates = [1, 2, 3, 4, 5, 6, 8]
 
 type Kind = keyof typeof loads
 
 export const schedulerHeadline: Headline = {
   title: { en: 'Scheduler', zh: '调度器' },
-  minutes: 7,
-  options: '--seconds N (120), --simulated (1,000 workers)',
+  featured: { en: 'mixed tasks per second', zh: '每秒完成的混合任务' },
+  minutes: 5,
+  options: '--seconds N (120), --slots N[,N] (the best in a simulated sweep), --simulated (1,000 workers)',
   prepare: (args) => {
-    const options = { seconds: { type: 'string', default: '120' }, simulated: { type: 'boolean' } } as const
+    const options = {
+      seconds: { type: 'string', default: '120' },
+      slots: { type: 'string' },
+      simulated: { type: 'boolean' },
+    } as const
     const { values } = parseArgs({ args: [...args], options })
     const seconds = wholeNumber('--seconds', values.seconds)
-    return () => measureScheduler(values.simulated === true ? 'simulated' : 'real', seconds)
+    const slots = values.slots?.split(',').map((each) => wholeNumber('--slots', each))
+    return () => measureScheduler(values.simulated === true ? 'simulated' : 'real', seconds, slots)
   },
 }
 
+interface Pool extends MixFigures {
+  readonly slots: number
+}
+
+async function sweep(
+  candidates: readonly number[],
+  run: (slots: number) => Promise<MixFigures>,
+): Promise<Pool[]> {
+  const pools: Pool[] = []
+  for (const slots of candidates) pools.push({ slots, ...(await run(slots)) })
+  return pools
+}
+
+function fastest(pools: readonly Pool[]): Pool {
+  return pools.reduce((a, b) => (b.perSecond > a.perSecond ? b : a))
+}
+
 /** Eight real workers, or a thousand simulated ones, under each placement in turn. */
-async function measureScheduler(kind: Kind, seconds: number): Promise<Comparison> {
-  const all = new Map<Placement, MixFigures>()
-  const run = kind === 'real' ? realMix : simulateMix
-  for (const placement of [...naive.map(({ en }) => en), 'Althing' as const]) {
-    process.stderr.write(`${placement} ...\n`)
-    all.set(placement, await run(workerCounts[kind], placement, { seconds, load: loads[kind] }))
+async function measureScheduler(kind: Kind, seconds: number, given?: readonly number[]): Promise<Comparison> {
+  const options = { seconds, load: loads[kind] }
+  const run = (placement: Placement): Promise<MixFigures> => {
+    process.stderr.write(`${placement === 'Althing' ? placement : `${placement} slots`} ...\n`)
+    return (kind === 'real' ? realMix : simulateMix)(workerCounts[kind], placement, options)
   }
-  const workers = count(workerCounts[kind])
+  const simulated = await sweep(slotCandidates, (slots) => simulateMix(workerCounts.real, slots, options))
+  const pools = await sweep(given ?? [fastest(simulated).slots], run)
+  const ours = await run('Althing')
+  const best = fastest(pools)
+  const rate = ({ perSecond }: MixFigures): string => formatNumber(perSecond)
   return {
-    summary: {
-      en: `mixed tasks on ${workers} ${kind} workers for ${seconds} s`,
-      zh: `${workers} 个${kind === 'real' ? '真实' : '模拟'}工作进程运行混合任务 ${seconds} 秒`,
+    summary: `mixed tasks on ${count(workerCounts[kind])} ${kind} workers for ${seconds} s`,
+    rivals: pools.map(({ slots }) => `${slots}-slot workers`),
+    featured: {
+      ours: rate(ours),
+      theirs: rate(best),
+      rival: {
+        en: `fixed concurrency, tuned to ${best.slots} per worker`,
+        zh: `固定并发，调优为每进程 ${best.slots} 个`,
+      },
     },
-    naive,
-    rows: rowsOfMixes(
-      naive.map(({ en }) => all.get(en) as MixFigures),
-      all.get('Althing') as MixFigures,
-    ),
+    rows: rowsOfMixes(pools, ours),
     method: [
-      `${workers} ${kind} workers each have ${workerSize.cpu} cores and ${workerSize.memoryMiB} MiB. Tasks arrive at ${percent(loads[kind])} of their processor time, for ${seconds} s after a warm-up. A quarter of the tasks compute, a quarter fill memory, and half mostly wait.`,
-      'The naive pools run a fixed number of tasks on each worker. Althing places tasks by what they need.',
-      'Utilisation is the processor time of the workers and their tasks, as a share of what they may use. Useful work counts only the work of completed tasks. Tasks that still wait at the end count with their wait so far.',
-      `The goals are ${goals.wait} times the wait and ${goals.throughput} times the throughput of the better naive pool.`,
+      `Each worker has ${workerSize.cpu} cores and ${workerSize.memoryMiB} MiB, and the offered load is ${percent(loads[kind])} of their CPU. A quarter of the tasks are CPU-bound, a quarter memory-bound and half I/O-bound. Althing places tasks by their declared resource requests.`,
+      `The rival has a fixed number of slots per worker${given === undefined ? ': the best in a simulated sweep' : ''}. In the simulator, ${slotCandidates.join(' / ')} slots complete ${simulated.map(rate).join(' / ')} tasks per second. A worker that runs out of memory kills a task, which is retried.`,
+      `Utilisation is all CPU time as a share of the quota; useful work counts only completed tasks. Tasks still queued at the end count with their wait so far. The goals are ${goals.wait} times the wait and ${goals.throughput} times the throughput of the best rival.`,
     ],
-    json: Object.fromEntries(all),
+    json: { pools, Althing: ours },
   }
 }
 
@@ -80,18 +104,14 @@ function rowsOfMixes(pools: readonly MixFigures[], ours: MixFigures): Comparison
   const rateLeast = goals.throughput * Math.max(...pools.map(({ perSecond }) => perSecond))
   return [
     row(
-      main('utilisation', '利用率'),
+      'utilisation',
       (each) => percent(each.utilisation),
       atLeast(ours.utilisation, goals.utilisation, percent),
     ),
     row('useful work', (each) => percent(each.useful)),
+    row('mean queue wait', (each) => wait(each.waitSeconds), atMost(ours.waitSeconds, waitMost, wait)),
     row(
-      main('mean wait', '平均等待时间'),
-      (each) => wait(each.waitSeconds),
-      atMost(ours.waitSeconds, waitMost, wait),
-    ),
-    row(
-      main('tasks a second', '每秒完成的任务'),
+      'tasks per second',
       (each) => formatNumber(each.perSecond),
       atLeast(ours.perSecond, rateLeast, formatNumber),
     ),

@@ -18,20 +18,15 @@ const index = { work: { cpuMs: 300, waitMs: 2_000, memoryMiB: 256 }, needs: { cp
 const download = { work: { cpuMs: 50, waitMs: 4_000, memoryMiB: 0 }, needs: { cpu: 0.01, memory: '48MiB' } }
 const mix = [encode, index, download, download]
 
-/** A pool with a fixed concurrency, which knows nothing of what tasks need. */
-const slots = (count: number) => (): TaskOptions => ({
-  cpu: workerSize.cpu / count,
-  memory: `${workerSize.memoryMiB / count}MiB`,
+/** A number is a pool with so many slots per worker, which knows nothing of what tasks need. */
+export type Placement = number | 'Althing'
+
+/** Rounded down, so that all slots fit. A task may use what the others leave. */
+const slotOf = (slots: number): TaskOptions => ({
+  cpu: Math.floor((1_000 * workerSize.cpu) / slots) / 1_000,
+  memory: `${Math.floor(workerSize.memoryMiB / slots)}MiB`,
   memoryMax: `${workerSize.memoryMiB}MiB`,
 })
-
-export const placements = {
-  'one task a worker': slots(1),
-  'two tasks a worker': slots(2),
-  Althing: (needs: TaskOptions) => needs,
-}
-
-export type Placement = keyof typeof placements
 
 export interface Fleet {
   readonly world: World
@@ -76,7 +71,8 @@ export async function runMix(
     if (kinds.length === 0) kinds = [...mix]
     const [{ work, needs } = encode] = kinds.splice(random.integer(0, kinds.length - 1), 1)
     const task = { atMs, work }
-    const options = { ...placements[placement](needs), attempts: 1_000, id: String(tasks.push(task) - 1) }
+    const request = placement === 'Althing' ? needs : slotOf(placement)
+    const options = { ...request, attempts: 1_000, id: String(tasks.push(task) - 1) }
     // What has not ended when the time is up is rejected with `closed`.
     compute.run<number>('work', work, options).then(
       (startMs) => Object.assign(task, { startMs, endMs: world.clock.wallMs() }),

@@ -14,8 +14,9 @@ import { temporaryFolder } from '../../../test/engines/servers/server-process.ts
 import { agoraScript, Child } from '../../../test/processes/support/child.ts'
 import { ourCluster } from '../../our-cluster.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
-import { atLeast, type Comparison, type Headline, main, percent, rowsOf, seconds } from '../headline.ts'
+import { atLeast, type Comparison, type Headline, percent, rowsOf, seconds } from '../headline.ts'
 import { Link } from '../partition/link.ts'
+import { averagesRemark } from './averages-remark.ts'
 import type { Window } from './request-times.ts'
 import type { TracedGatewayCalls } from './traced-gateway.ts'
 import {
@@ -71,6 +72,7 @@ interface Planted extends Fault {
 export const tracingHeadline: Headline = {
   title: { en: 'Tracing', zh: '追踪' },
   minutes: 8,
+  remark: averagesRemark,
   argsInAll: ['--trials', '150'],
   options: '--trials N (200; 150 in a run of all), --seed N (1), --overhead (only what tracing costs)',
   prepare: (args) => {
@@ -347,35 +349,29 @@ function comparisonOf({ trials, traces }: Run): Comparison {
       : row(`  ${causes[cause]} (${own.length})`, (way) => percent(share(own, way)))
   })
   return {
-    summary: {
-      en: `${trials.length} random faults in Agora, one at a time`,
-      zh: `在 Agora 中逐个制造 ${trials.length} 个随机故障`,
-    },
-    naive: [
-      { en: 'logs', zh: '日志' },
-      { en: 'averages', zh: '平均值' },
-    ],
+    summary: `${trials.length} random faults in Agora, one at a time`,
+    rivals: ['logs', 'averages'],
     rows: [
       row(
-        main('the fault and its place are named', '指出故障及其位置'),
+        'root cause identified',
         (way) => percent(share(trials, way)),
         atLeast(share(trials, 'isRight'), 0.98, percent),
       ),
       ...byCause,
-      row(main('complete paths', '完整的路径'), onlyOurs(percent(complete)), {
+      row('complete traces', onlyOurs(percent(complete)), {
         text: '100 %',
         isMet: complete === 1,
       }),
       row('  of', onlyOurs(traces.length.toLocaleString('en-US'))),
-      row('from the fault to the answer, median', onlyOurs(wait(0.5))),
-      row('from the fault to the answer, p95', onlyOurs(wait(0.95))),
+      row('time to diagnosis, median', onlyOurs(wait(0.5))),
+      row('time to diagnosis, p95', onlyOurs(wait(0.95))),
     ],
     method,
   }
 }
 
 const method = [
-  `Agora's three workers serve ${agents} agents through a gateway, from a cluster of three nodes: real processes, traced as by \`npm start\`. Its posts take a lock, and its timelines ask a service that sends no traces. One random fault at a time is planted for ${times.faultMs / 1_000} s: a slow worker, disk or query, a lossy link, a lock held too long, or a blocked event loop.`,
-  `Althing's answer is the first cause that the report shows for the slowest route. It must name the kind of the fault and its place: the worker, the lock with its holder, the service, or both ends of the link.`,
-  `Averages are those of each worker's requests (timed there and at the gateway), of its event loop, and of a disk, beside a calm time. Logs list requests over 100 ms. Both cover the same time as the report. Neither times single steps, so neither can name a lock or a query.`,
+  `Agora's three workers serve ${agents} agents through a gateway, from a cluster of three nodes: real processes, traced as by \`npm start\`. Its posts take a lock, and its timelines ask a service that sends no traces. One random fault at a time is injected for ${times.faultMs / 1_000} s: a slow worker, disk or query, a lossy link, a lock held too long, or a blocked event loop.`,
+  `Althing's answer is the first cause that the report shows for the slowest route. It must name the type of fault and its location: the worker, the lock with its holder, the service, or both ends of the link.`,
+  `The averages compare each worker's request latency (locally and at the gateway), event-loop delay and disk latency with a baseline. Logs list requests over 100 ms. Both cover the same window as the report. Neither has spans, so neither can name a lock or a query.`,
 ]

@@ -32,8 +32,8 @@ export async function measureOverhead(): Promise<Comparison> {
     ] as const)
       rows.push(...rowsOfLoad(name, await inTurns(program, load)))
     return {
-      summary: { en: 'processor time with tracing off and on', zh: '关闭和开启追踪时的处理器时间' },
-      naive: [{ en: 'tracing off', zh: '关闭追踪' }],
+      summary: 'processor time with tracing off and on',
+      rivals: ['tracing off'],
       rows,
       method: [
         `Processor time of one program, with tracing off and on in turns. Medians of ${rounds} rounds.`,
@@ -80,7 +80,7 @@ function rowsOfLoad(name: string, found: readonly Round[]): Row[] {
   const more = spreadOf(found.map((round) => round.on / round.off - 1)).median
   const micros = (value: number): string => `${value.toFixed(0)} µs`
   return [
-    { what: name, naive: [micros(off)], ours: micros(on) },
-    { what: '  more', naive: [''], ours: percent(more), goal: atMost(more, 0.03, percent) },
+    { what: name, rivals: [micros(off)], ours: micros(on) },
+    { what: '  more', rivals: [''], ours: percent(more), goal: atMost(more, 0.03, percent) },
   ]
 }

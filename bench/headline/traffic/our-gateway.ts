@@ -1,5 +1,6 @@
 import { startGatewayServer } from '../../../src/node/gateway-server.ts'
 import { answerParent } from '../../scale/bench-process.ts'
+import { timeouts } from './gateways.ts'
 
 export interface GatewayCalls {
   /** Resolves to its address. */
@@ -12,8 +13,7 @@ answerParent<GatewayCalls>({
       url,
       service: 'shop',
       listen: '127.0.0.1:0',
-      hangAfter: '2s',
-      hedgeAfter: '1s',
+      ...timeouts,
     })
     return gateway.address
   },

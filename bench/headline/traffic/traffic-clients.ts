@@ -44,7 +44,18 @@ answerParent<ClientsCalls>({
   },
 })
 
-const headersOf = (client: number): Record<string, string> => ({ 'x-user-id': `client-${client}` })
+/** The last cookie that each client was given. */
+const cookies = new Map<number, string>()
+
+function keepCookie(client: number, setCookie: readonly string[] = []): void {
+  const cookie = setCookie[0]?.split(';')[0]
+  if (cookie !== undefined) cookies.set(client, cookie)
+}
+
+function headersOf(client: number): Record<string, string> {
+  const cookie = cookies.get(client)
+  return { 'x-user-id': `client-${client}`, ...(cookie && { cookie }) }
+}
 
 async function request({ gateway, deadlineMs }: ClientsPlan, client: number): Promise<Call> {
   const startMs = clock.monotonicMs()
@@ -58,6 +69,7 @@ async function request({ gateway, deadlineMs }: ClientsPlan, client: number): Pr
     const reply = await send().catch((error) =>
       nameOf(error) === 'UND_ERR_SOCKET' ? send() : Promise.reject(error),
     )
+    keepCookie(client, reply.headers.getSetCookie())
     await reply.arrayBuffer()
     const worker = reply.headers.get('x-worker')
     return ended(reply.ok && worker !== null ? { worker } : { failure: `status ${reply.status}` })
@@ -82,6 +94,7 @@ function webSocket({ gateway, deadlineMs }: ClientsPlan, client: number): Promis
       else resolve({ ...call, endMs, worker, isBroken: !isClosing })
     }
     const deadline = setTimeout(() => end('no answer in time'), deadlineMs)
+    socket.on('upgrade', (reply) => keepCookie(client, reply.headers['set-cookie']))
     socket.on('open', () => socket.send('who are you?'))
     socket.on('message', (data) => {
       clearTimeout(deadline)

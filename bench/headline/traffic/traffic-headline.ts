@@ -10,12 +10,13 @@ import {
   type Comparison,
   count,
   type Headline,
-  main,
   percent,
   rowsOf,
   withoutOptions,
 } from '../headline.ts'
-import { type GatewayKind, ourGateway, plainGateway } from './gateways.ts'
+import { type GatewayKind, ourGateway, timeouts } from './gateways.ts'
+import { haproxy } from './haproxy.ts'
+import { nginx } from './nginx.ts'
 import type { ClientsCalls } from './traffic-clients.ts'
 import { judgeTraffic, type TrafficVerdict } from './traffic-judge.ts'
 import { Workers } from './workers.ts'
@@ -50,26 +51,24 @@ const world = createNodeWorld({ dataFolder: 'unused' })
 
 export const trafficHeadline: Headline = {
   title: { en: 'Gateway', zh: '网关' },
-  minutes: 2,
+  featured: { en: 'session affinity while workers fail', zh: '工作进程故障时的会话保持率' },
+  minutes: 2.5,
   prepare: withoutOptions(measureTraffic),
 }
 
-/** The same troubles of the same workers under the same load, behind each gateway in turn. */
+type Verdict = TrafficVerdict & Pick<GatewayKind, 'name'>
+
+/** The same faults under the same load, behind each gateway in turn. */
 async function measureTraffic(): Promise<Comparison> {
-  const cluster = await ourCluster.start()
-  try {
-    const { addresses } = await cluster.target()
-    const url = `althing://${addresses.join(',')}`
-    const plain = await measure(plainGateway, url)
-    const ours = await measure(ourGateway, url)
-    return comparisonOf(plain, ours)
-  } finally {
-    await cluster.stop()
-  }
+  const rivals: Verdict[] = []
+  for (const kind of [nginx(), haproxy()]) rivals.push(await measure(kind))
+  return comparisonOf(rivals, await measure(ourGateway))
 }
 
-async function measure(kind: GatewayKind, url: string): Promise<TrafficVerdict> {
-  process.stderr.write(`${kind.name}, ${runMs / 1_000} s ...\n`)
+async function measure(kind: GatewayKind): Promise<Verdict> {
+  process.stderr.write(`${kind.name.en}, ${runMs / 1_000} s ...\n`)
+  const cluster = await ourCluster.start()
+  const url = `althing://${(await cluster.target()).addresses.join(',')}`
   const althing = await open(url)
   const workers = new Workers(world, url)
   const clients = new BenchProcess<ClientsCalls>(new URL('./traffic-clients.js', import.meta.url))
@@ -80,12 +79,12 @@ async function measure(kind: GatewayKind, url: string): Promise<TrafficVerdict> 
     const running = clients.ask('run', { ...load, gateway: gateway.address, runMs })
     await Promise.all([running, play(workers)])
     await gateway.close()
-    return judgeTraffic({ calls: await running, ends: workers.ends })
+    return { name: kind.name, ...judgeTraffic({ calls: await running, ends: workers.ends }) }
   } finally {
     clients.kill()
     workers.close()
-    await noneLeft(althing)
     await althing.close()
+    await cluster.stop()
   }
 }
 
@@ -106,52 +105,39 @@ async function allHealthy(althing: Althing, workers: number): Promise<void> {
     throw new Error('the workers did not become healthy within 60 s')
 }
 
-/** The next run begins without the workers of this one. */
-async function noneLeft(althing: Althing): Promise<void> {
-  const areGone = async (): Promise<boolean> => (await althing.discovery.instances('shop')).length === 0
-  await pollUntil(world, areGone, { everyMs: 100, timeoutMs: 60_000 })
-}
-
-function comparisonOf(plain: TrafficVerdict, ours: TrafficVerdict): Comparison {
-  const row = rowsOf([plain], ours)
+function comparisonOf(rivals: readonly Verdict[], ours: Verdict): Comparison {
+  const row = rowsOf(rivals, ours)
+  const best = rivals.reduce((a, b) => (b.kept > a.kept ? b : a))
   const ms = (value: number): string => `${formatNumber(value)} ms`
   const opened = ({ webSockets, webSocketsFailed }: TrafficVerdict): number =>
     1 - webSocketsFailed / webSockets
   return {
-    summary: { en: 'six workers come, go, crash and hang', zh: '六个工作进程加入、退出、崩溃和挂起' },
-    naive: [{ en: plainGateway.name, zh: 'nginx，轮询' }],
+    summary: `${load.clients} clients call six workers, while three join, two leave, two crash, one hangs and one slows down`,
+    rivals: rivals.map(({ name }) => name.en),
+    featured: { ours: percent(ours.kept), theirs: percent(best.kept), rival: best.name },
     rows: [
-      row(
-        main("requests that stay on their session's worker", '留在会话所属工作进程的请求'),
-        ({ kept }) => percent(kept),
-        atLeast(ours.kept, 0.99, percent),
-      ),
-      row('  counting workers that ended', ({ keptRaw }) => percent(keptRaw)),
-      row(
-        main('WebSockets that succeed', '成功的 WebSocket'),
-        (each) => percent(opened(each)),
-        atLeast(opened(ours), 0.999, percent),
-      ),
+      row('session affinity', ({ kept }) => percent(kept), atLeast(ours.kept, 0.99, percent)),
+      row('  including forced moves', ({ keptRaw }) => percent(keptRaw)),
+      row('successful WebSockets', (each) => percent(opened(each)), atLeast(opened(ours), 0.999, percent)),
       row('  of', ({ webSockets }) => count(webSockets)),
-      row('  broke off later', ({ webSocketsBroken }) => count(webSocketsBroken)),
+      row('  dropped later', ({ webSocketsBroken }) => count(webSocketsBroken)),
       row('failed requests', ({ requestsFailed }) => count(requestsFailed)),
       row('  of', ({ requests }) => count(requests)),
-      row('time of a request, median', ({ msMedian }) => ms(msMedian)),
-      row('time of a request, p99', ({ msP99 }) => ms(msP99)),
+      row('latency, median', ({ msMedian }) => ms(msMedian)),
+      row('latency, p99', ({ msP99 }) => ms(msP99)),
     ],
-    method: [...method, ...failuresOf('nginx', plain), ...failuresOf('Althing', ours)],
+    method: [...method, ...[...rivals, ours].flatMap(failuresOf)],
   }
 }
 
-function failuresOf(name: string, { failures }: TrafficVerdict): string[] {
+function failuresOf({ name, failures }: Verdict): string[] {
   if (failures.size === 0) return []
   return [
-    `Failures with ${name}: ${[...failures].map(([failure, times]) => `${times} × ${failure}`).join(', ')}.`,
+    `Failures with ${name.en}: ${[...failures].map(([failure, times]) => `${times} × ${failure}`).join(', ')}.`,
   ]
 }
 
 const method = [
-  `Six workers (real processes) serve ${load.clients} clients. Meanwhile three join, two leave, two are killed, one hangs and one is slow. Our gateway has the options hangAfter (2 s) and hedgeAfter (1 s), nginx its defaults.`,
-  `A request or WebSocket stayed when the worker of the client's call before answered it. Calls whose worker had ended or was told to leave are not counted; the row below counts them as moves.`,
-  `A WebSocket succeeded when it opened and its first message was answered within ${load.deadlineMs / 1_000} s. A request failed without a 2xx reply within that time.`,
+  `All gateways get the same health-checked list of workers: nginx by graceful reload, HAProxy through its runtime API. Each tries another worker after ${timeouts.hedgeAfter} for a request and ${timeouts.hangAfter} for a WebSocket handshake. The rivals retry, while Althing hedges.`,
+  `Session affinity is the share of calls served by the same worker as the client's previous call. A move is forced if that worker has left or crashed. A call fails without a successful reply within ${load.deadlineMs / 1_000} s.`,
 ]
