@@ -1,5 +1,6 @@
 import { detached } from '../base/async-context.ts'
 import { backoffMs } from '../base/backoff.ts'
+import { Batcher } from '../base/batcher.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { AlthingError, asAlthingError, refusal, withOutcome } from '../contracts/errors.ts'
 import { isStoreFull } from '../contracts/store-reserve.ts'
@@ -54,13 +55,19 @@ const backoff = { minMs: 1, maxMs: 50 }
 export class Committer {
   readonly #parts: CommitterParts
   readonly #cache: PathCache = new Map()
-  readonly #queue: Waiting[] = []
-  #waitingBytes = 0
-  #flights = 0
-  #isDue = false
+  readonly #queue: Batcher<Waiting>
 
   constructor(parts: CommitterParts) {
     this.#parts = parts
+    this.#queue = new Batcher({
+      lanes: flightsMax,
+      bytesMax: parts.packBytesMax,
+      bytesOf: ({ bytes }) => bytes?.length ?? 0,
+      // Some comparisons go to the directories, so no more than this would fit.
+      countMax: () => Math.max(1, limitsOf(parts.store.capabilities).txnOperationsMax - 8),
+      defer: (start) => parts.world.timers.immediate(start),
+      run: (waiting) => detached(() => this.#fly(this.#take(waiting))),
+    })
   }
 
   /** What `look` makes of the store at one moment. It may write to its draft: nothing of that is kept. `also` is read at the same moment. */
@@ -90,16 +97,14 @@ export class Committer {
   /** Rejects with what the change throws. Any other failure says by its `outcome` whether the change may have happened. */
   async submit<T>(submission: Submission<T>, signal: AbortSignal): Promise<T> {
     const length = submission.bytes?.length ?? 0
-    if (this.#queue.length >= waitingMax || this.#waitingBytes + length > waitingBytesMax)
+    if (this.#queue.length >= waitingMax || this.#queue.bytes + length > waitingBytesMax)
       throw refusal(
         'overloaded',
         'too many changes of files wait in this program; await some before you start more',
       )
     const waiting: Waiting = { ...submission, done: createDeferred(), signal, isTaken: false }
     if (signal.aborted) throw this.#ended(waiting)
-    this.#queue.push(waiting)
-    this.#waitingBytes += length
-    this.#schedule()
+    this.#queue.add(waiting)
     // Closing ends every flight, so most calls need no listener of their own.
     if (signal === this.#parts.closing) return (await waiting.done.promise) as T
     return (await untilAborted(waiting.done.promise, signal, () => this.#ended(waiting))) as T
@@ -112,29 +117,8 @@ export class Committer {
       : new AlthingError('aborted', 'the call was aborted by its signal', { outcome })
   }
 
-  #schedule(): void {
-    if (this.#isDue || this.#queue.length === 0) return
-    this.#isDue = true
-    this.#parts.world.timers.immediate(() => {
-      this.#isDue = false
-      while (this.#flights < flightsMax && this.#queue.length > 0)
-        void detached(() => this.#fly(this.#take()))
-    })
-  }
-
-  #take(): Waiting[] {
-    const { store, packBytesMax } = this.#parts
-    // Some comparisons go to the directories, so no more than this would fit.
-    const countMax = Math.max(1, limitsOf(store.capabilities).txnOperationsMax - 8)
-    let [count, bytes] = [0, 0]
-    for (const each of this.#queue) {
-      const length = each.bytes?.length ?? 0
-      if (count === countMax || (count > 0 && bytes + length > packBytesMax)) break
-      count++
-      bytes += length
-    }
-    this.#waitingBytes -= bytes
-    return this.#queue.splice(0, count).filter((each) => {
+  #take(waiting: readonly Waiting[]): Waiting[] {
+    return waiting.filter((each) => {
       each.isTaken = !each.signal.aborted
       if (!each.isTaken) each.done.reject(this.#ended(each))
       return each.isTaken
@@ -144,7 +128,6 @@ export class Committer {
   async #fly(waiting: Waiting[]): Promise<void> {
     if (waiting.length === 0) return
     const flight: Flight = { waiting, packsStored: 0, isInDoubt: false }
-    this.#flights++
     try {
       const batch = await this.#commit(flight)
       const committed = slotsUsed(flight, batch).some((length) => length > 0) ? flight.pack?.blob : undefined
@@ -168,8 +151,6 @@ export class Committer {
         else each.done.reject(told)
       }
     }
-    this.#flights--
-    this.#schedule()
   }
 
   async #commit(flight: Flight): Promise<Batch> {
@@ -200,12 +181,8 @@ export class Committer {
   }
 
   #putBack(waiting: readonly Waiting[]): void {
-    for (const each of waiting) {
-      each.isTaken = false
-      this.#waitingBytes += each.bytes?.length ?? 0
-    }
-    this.#queue.unshift(...waiting)
-    this.#schedule()
+    for (const each of waiting) each.isTaken = false
+    this.#queue.putBack(waiting)
   }
 
   /** A pack is stored once, unless a later attempt accepts a file that an earlier one refused. */
