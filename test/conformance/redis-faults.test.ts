@@ -100,7 +100,7 @@ test.skipIf(redisUnavailable() !== undefined)(
     const server = await RedisServer.start()
     onTestFinished(() => server.stop())
     const store = await openRedisStore(world, { url: server.url })
-  onTestFinished(() => store.close())
+    onTestFinished(() => store.close())
     await using queues = new QueueService({ store, world })
     const queue = queues.open<string>('mails')
     const add = () => queue.add('x'.repeat(100_000))

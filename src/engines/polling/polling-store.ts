@@ -134,12 +134,12 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
         return { ok: true, type: 'txn', reply: await this.#txn(mutation, options) }
       case 'grantLease': {
         const { ttlMs } = mutation
-        const lease = this.#commands.numberOf(await this.#write(mutation, options))
+        const lease = await this.#write(mutation, options, (reply) => this.#commands.numberOf(reply))
         this.#upkeep.endsIn(ttlMs)
         return { ok: true, type: 'grantLease', lease, ttlMs }
       }
       case 'revokeLease': {
-        const revision = this.#commands.numberOf(await this.#write(mutation, options))
+        const revision = await this.#write(mutation, options, (reply) => this.#commands.numberOf(reply))
         this.#line.see(revision)
         return { ok: true, type: 'revokeLease', revision }
       }
@@ -162,14 +162,18 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     const sent: TxnMutation = { ...txn, then: [...txn.then], else: [...txn.else] }
     const reply = isReadOnly(sent)
       ? await this.#calls.repeat(options, (attempt) => this.#commands.readTxn(sent, attempt))
-      : this.#commands.txnReplyOf(await this.#write(sent, options), sent)
+      : await this.#write(sent, options, (reply) => this.#commands.txnReplyOf(reply, sent))
     this.#line.see(reply.revision)
     return reply
   }
 
-  async #write(mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>, options: CallOptions) {
+  async #write<T>(
+    mutation: Exclude<StoreMutation, { type: 'compact' | 'closeSession' }>,
+    options: CallOptions,
+    read: (reply: Reply) => T,
+  ): Promise<T> {
     try {
-      return await this.#writes.submit(this.#commands.commandOf(mutation), options)
+      return read(await this.#writes.submit(this.#commands.commandOf(mutation), options))
     } catch (error) {
       // The next refusal tries again.
       if (isStoreFull(error)) this.#dropHistory().catch(() => {})

@@ -28,6 +28,8 @@ const leasesPerSweep = 500
 const purgedPerStep = 1_000
 /** For which what was compacted stays readable to watches that are up to date. */
 const graceMs = 10_000
+/** On a full server, room matters more than sparing slow watchers a resync. */
+const graceWhenFullMs = 500
 
 /** Runs one script, once. Rejects with an `AlthingError`. */
 export type RunScript = (attempt: Attempt, script: Script, args: readonly RedisArgument[]) => Promise<unknown>
@@ -64,6 +66,8 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly #changes: ChangesReader
   readonly #ranges: RangeReader
   readonly #inspect: () => Promise<void>
+  /** A write was refused, and the history has not been purged since. */
+  #isFull = false
 
   constructor({ calls, place, inspect = () => Promise.resolve() }: RedisCommandsOptions) {
     this.writes = writeBatches(place, calls.world.random)
@@ -86,6 +90,8 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   }
 
   txnReplyOf(reply: unknown, txn: TxnMutation): TxnReply {
+    const [head] = reply as readonly unknown[]
+    if (typeof head !== 'number' && String(head) === 'no-space') this.#isFull = true
     return txnReplyOf(accepted(reply) as RawTxnReply, txn)
   }
 
@@ -138,7 +144,9 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   /** Where all is cleared, the server's settings are looked at too. */
   async shortenHistory({ keepRevisions, keepMs }: HistoryBounds, attempt: Attempt): Promise<boolean> {
     await this.#run(attempt, scripts.mark, [String(keepRevisions), String(keepMs)])
-    const purged = await this.#run(attempt, scripts.purge, [String(purgedPerStep), String(graceMs)])
+    const waitMs = this.#isFull ? graceWhenFullMs : graceMs
+    const purged = await this.#run(attempt, scripts.purge, [String(purgedPerStep), String(waitMs)])
+    this.#isFull &&= purged === 1
     if (purged !== 1) await this.#inspect()
     return purged === 1
   }

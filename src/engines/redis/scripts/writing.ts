@@ -166,7 +166,7 @@ local function lookForRoom()
   hasWritten = not isFull
 end
 
--- The reserve lies above maxmemory. Its minimum is doubled, since scripts and buffers count too. A user who may not call INFO has none.
+-- The reserve lies above maxmemory. A user who may not call INFO has none.
 local function hasRoom(share)
   if not isFull then return true end
   if share == 0 then return false end
@@ -174,7 +174,7 @@ local function hasRoom(share)
   if type(info) ~= 'string' then return false end
   local function figure(name) return tonumber(string.match(info, '\n' .. name .. ':(%d+)')) or 0 end
   local used, max = figure('used_memory') - figure('mem_not_counted_for_evict'), figure('maxmemory')
-  if max == 0 or used > max + share * math.max(${2 * reserveSize.bytesMin}, max * ${reserveSize.share}) then return false end
+  if max == 0 or used > max + share * math.max(${reserveSize.bytesMin}, max * ${reserveSize.share}) then return false end
   -- A deletion is let in, and counts as the first write.
   call('HDEL', SESSION, 'touched')
   return true
