@@ -2,6 +2,7 @@ import type { BlockData } from '../contracts/block-data.ts'
 import { recordIn } from '../coordination/key-operations.ts'
 
 export const actorInventory: BlockData = {
+  toFree: 'set the parts of unused actors to undefined',
   keys: [
     { prefix: '/althing/actors/', lifetime: 'durable' },
     { prefix: '/althing/actors/*/live/', lifetime: 'process' },

@@ -2,6 +2,7 @@ import type { BlockData } from '../contracts/block-data.ts'
 import { recordIn } from '../coordination/key-operations.ts'
 
 export const cacheInventory: BlockData = {
+  toFree: 'althing caches clear NAME',
   keys: [
     { prefix: '/althing/caches/changes', lifetime: 'durable' },
     { prefix: '/althing/caches/entries/', lifetime: 'expiring', decode: recordIn },

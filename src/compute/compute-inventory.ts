@@ -2,6 +2,7 @@ import type { BlockData } from '../contracts/block-data.ts'
 import { recordIn } from '../coordination/key-operations.ts'
 
 export const computeInventory: BlockData = {
+  toFree: 'start a worker, or run althing compute cancel ID; results go after keepFor',
   keys: [
     { prefix: '/althing/compute/', lifetime: 'durable' },
     { prefix: '/althing/compute/live/', lifetime: 'durable', decode: recordIn },

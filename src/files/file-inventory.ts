@@ -3,6 +3,7 @@ import { fileBlobsPrefix } from '../contracts/file-marks.ts'
 import { decodeCounter } from './quotas.ts'
 
 export const fileInventory: BlockData = {
+  toFree: 'althing files rm PATH, then althing files collect',
   keys: [
     { prefix: '/althing/files/', lifetime: 'durable' },
     { prefix: '/althing/files/l/', lifetime: 'process' },

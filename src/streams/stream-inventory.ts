@@ -2,6 +2,7 @@ import type { BlockData } from '../contracts/block-data.ts'
 import { recordIn } from '../coordination/key-operations.ts'
 
 export const streamInventory: BlockData = {
+  toFree: 'althing streams remove NAME, or althing streams remove-savepoint NAME',
   keys: [
     { prefix: '/althing/streams/', lifetime: 'durable' },
     { prefix: '/althing/streams/jobs/', lifetime: 'durable', decode: recordIn },

@@ -3,6 +3,7 @@ import { recordIn } from '../coordination/key-operations.ts'
 import { movedSaga } from './sagas/move-saga.ts'
 
 export const transactionInventory: BlockData = {
+  toFree: 'run their services, or althing transactions cancel NAME ID; ended ones go after keepFor',
   keys: [
     { prefix: '/althing/transactions/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/transactions/idempotency/running/', lifetime: 'process' },

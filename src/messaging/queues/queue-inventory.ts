@@ -8,6 +8,8 @@ const byCreation = { by: 'createRevision', mayTie: () => true } as const
 const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(value).after === undefined
 
 export const queueInventory: BlockData = {
+  toFree:
+    'start a worker, or run althing queues purge NAME --state dead (or waiting); with BullMQ, call queue.clean()',
   keys: [
     { prefix: '/althing/queues/', lifetime: 'durable' },
     { prefix: '/althing/queues/*/workers/', lifetime: 'process' },

@@ -1,6 +1,7 @@
 import type { BlockData } from '../../contracts/block-data.ts'
 
 export const sessionInventory: BlockData = {
+  toFree: 'end sessions, or wait until they expire',
   keys: [
     { prefix: '/althing/sessions/', lifetime: 'expiring' },
     { prefix: '/althing/sessions/owners/', lifetime: 'process' },
