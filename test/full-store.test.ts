@@ -50,7 +50,7 @@ const accounts = ({ actors }: Althing) =>
   })
 
 const order = ({ transactions }: Althing, undone: string[] = []) =>
-  transactions.saga('order', async (saga, _: null) => {
+  transactions.saga('order', async (saga, _input: null) => {
     await saga.step('reserve', () => 1, { compensate: () => void undone.push(saga.id) })
     await saga.waitFor('approval')
     return await saga.step('charge', () => 'paid')
@@ -184,7 +184,8 @@ const workers: Record<string, (app: Althing, work: () => void) => Promise<unknow
     return queue.add(1).then((job) => job.result())
   },
   task: ({ compute }, work) => compute.work({ tasks: { work } }).then(() => compute.run('work', 1)),
-  saga: ({ transactions }, work) => transactions.saga('s', (saga, _: null) => saga.step('a', work)).run(null),
+  saga: ({ transactions }, work) =>
+    transactions.saga('s', (saga, _input: null) => saga.step('a', work)).run(null),
   async 'cron run'({ cron, world }, run) {
     await cron.schedule({ name: 'c', schedule: '0 3 1 6 *', run })
     await cron.runNow('c')
