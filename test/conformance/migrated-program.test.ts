@@ -2,6 +2,7 @@
 import { createNodeWorld } from 'althing/world'
 import { afterAll, beforeAll, test } from 'vitest'
 import { setUps, withServers } from '../compatibility/outside-servers.ts'
+import { pause } from '../processes/support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { migrate } from '../random-program/migrate.ts'
 import { type Results, runProgram } from '../random-program/random-program.ts'
@@ -9,13 +10,14 @@ import { simulateProgram } from '../random-program/simulated-site.ts'
 
 const seed = 1
 let undisturbed: Results
+let started = 0
 
 beforeAll(async () => {
   undisturbed = await simulateProgram(seed)
 })
 afterAll(removeScratchFolders)
 
-// They run together because each waits some minutes for data to expire.
+// Each waits some minutes for data to expire, so they overlap. They start apart, to share the processor.
 for (const [engine, setUp] of Object.entries(setUps))
   for (const direction of ['to', 'from'])
     test.concurrent(`a program has the same results when it migrates ${direction} ${engine}`, async ({
@@ -23,6 +25,7 @@ for (const [engine, setUp] of Object.entries(setUps))
       expect,
     }) => {
       for (const { missing } of Object.values(setUp)) if (missing !== undefined) skip(missing)
+      await pause(20_000 * started++)
       await withServers(setUp, async ({ store, log = store }, options) => {
         const world = createNodeWorld({
           dataFolder: scratchFolder('program'),

@@ -96,9 +96,20 @@ export const actors: BlockUse = async ({ althing, ran, grows, until }) => {
   }
 }
 
-export const resilience: BlockUse = ({ althing }) => {
+export const resilience: BlockUse = ({ althing, until }) => {
   const limit = althing.resilience.limit('exports', { calls: 1, every: '100d', shared: true, aloneShare: 0 })
-  return { steps: { take: async (name, n) => (await limit.take(`${name}${n % 3}`)).waitMs === 0 } }
+  const isAllowed = async (n: number) => (await limit.take(`${n}`)).waitMs === 0
+  const spent = (name: string) => althing.atomics.value<number[]>(`spent-${name}`)
+  return {
+    steps: {
+      async spend(name, n) {
+        // The limit refuses while the store is slow.
+        await until(() => isAllowed(n))
+        await spent(name).update((all = []) => [...all, n])
+      },
+    },
+    read: async (name) => Promise.all(((await spent(name).get()) ?? []).map(isAllowed)),
+  }
 }
 
 /** Calls store nothing of their own. They read the instances of discovery, and this service has none. */
@@ -107,9 +118,6 @@ export const calls: BlockUse = ({ althing }) => ({
   read: () =>
     althing.calls
       .to('nobody')
-      .call('GET /', { timeout: '1s' })
-      .then(
-        () => 'answered',
-        () => 'refused',
-      ),
+      .call('GET /')
+      .catch(({ code }) => code),
 })
