@@ -1,7 +1,7 @@
 import { reject } from 'althing/transactions'
 import { type BlockUse, done, ttl } from './block-use.ts'
 
-export const transactions: BlockUse = ({ althing, ran, until }) => {
+export const transactions: BlockUse = async ({ althing, ran, until }) => {
   const order = althing.transactions.saga('order', async (saga, n: number) => {
     await saga.step('reserve', () => ran(`reserve ${n}`), { compensate: () => ran(`release ${n}`) })
     if (!(await saga.waitFor<boolean>('approval')))
@@ -14,6 +14,8 @@ export const transactions: BlockUse = ({ althing, ran, until }) => {
   })
   const sale = althing.transactions.coordinator('sale', { stock }, { protocol: '2pc' })
   const pay = (key: string, n: number) => althing.transactions.once('pay', { key, keepFor: ttl }, () => n)
+  // The first call starts the sweep of expired answers.
+  await pay('first', 0)
   return {
     steps: {
       async start(id, n) {
