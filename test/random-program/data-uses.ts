@@ -4,7 +4,8 @@ import { type Actions, type Application, type BlockUse, done, ttl } from './bloc
 function keysIn(keys: TypedStore, grows: Application['grows']): Actions {
   return {
     steps: {
-      put: async (name, n) => grows(name, await keys.put(`keys/${name}/${n % 8}`, n)),
+      // Writes to different shards may share a revision, so each key counts alone.
+      put: async (name, n) => grows(`${name}/${n % 8}`, await keys.put(`keys/${name}/${n % 8}`, n)),
       update: (name, n) => done(keys.update(`keys/${name}/sum`, (sum) => Number(sum ?? 0) + n)),
       delete: (name, n) => keys.delete(`keys/${name}/${n % 8}`),
     },
