@@ -33,5 +33,5 @@ export async function clientBedOn<Client>(
 /** Restarts the server under open logs, which the suite's own restart does not. Closes the bed. */
 export async function killInMiddleOfAppends(bed: TestBed, capabilities: LogCapabilities): Promise<void> {
   await using logs = await logBedOn(bed)
-  await LogScene.play(logs, capabilities, (scene) => storedOnceThrough(scene, async () => bed.restart?.()))
+  await new LogScene(logs, capabilities).play((scene) => storedOnceThrough(scene, async () => bed.restart?.()))
 }
