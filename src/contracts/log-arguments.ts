@@ -137,5 +137,3 @@ export function checkOneOf(field: string, value: string, allowed: readonly strin
 function lacking(what: string): Error {
   return refusal('missing-guarantee', `this engine cannot ${what}`)
 }
-
-export { wholeNumber as checkWhole }

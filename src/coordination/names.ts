@@ -58,5 +58,3 @@ export function checkedName(field: string, name: string): string {
     keySegment(field, name)
   return name
 }
-
-export { wholeNumber } from '../contracts/whole-number.ts'

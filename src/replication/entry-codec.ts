@@ -67,5 +67,3 @@ export function readUint53(source: Buffer, offset: number): number {
 function malformed(reason: string): AlthingError {
   return new AlthingError('corrupt', `the bytes of a log entry do not have their form: ${reason}`)
 }
-
-export { asBuffer } from '../base/bytes.ts'

@@ -1,7 +1,7 @@
 import { prefixRange } from '../../base/bytes.ts'
 import { invalidArgument, refusal } from '../../contracts/errors.ts'
 import { writeTxn } from '../../contracts/fenced-txn.ts'
-import { checkOneOf, checkWhole } from '../../contracts/log-arguments.ts'
+import { checkOneOf } from '../../contracts/log-arguments.ts'
 import {
   type CallOptions,
   type Compare,
@@ -11,6 +11,7 @@ import {
   type Store,
   type WriteOptions,
 } from '../../contracts/store.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import type { World } from '../../contracts/world.ts'
 import { writtenAt } from '../../coordination/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../coordination/names.ts'
@@ -199,7 +200,7 @@ export class QueueOverview {
     change: Change,
     { id, contains, limit = Infinity, dryRun = false, signal, fence }: Selection,
   ): Promise<readonly string[]> {
-    if (limit !== Infinity) checkWhole('limit', limit, 0)
+    if (limit !== Infinity) wholeNumber('limit', limit, 0)
     const keys = new QueueKeys(queue)
     const finder = this.#finder(queue)
     const changed: string[] = []

@@ -2,7 +2,8 @@ import type { Duration } from '../../base/duration.ts'
 import { durationArgument } from '../../contracts/duration-argument.ts'
 import { invalidArgument } from '../../contracts/errors.ts'
 import { assertKnownOptions } from '../../contracts/known-options.ts'
-import { checkOneOf, checkWhole } from '../../contracts/log-arguments.ts'
+import { checkOneOf } from '../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../contracts/whole-number.ts'
 import { type FaultKind, faultKinds } from './faults.ts'
 
 /** `'durable'`: the server syncs each write and has no replica that lags. `'lossy'`: a failover loses the last second. */
@@ -57,7 +58,7 @@ export function planOf(options: SimulateOptions, environment: NodeJS.ProcessEnv)
   assertKnownOptions(servers, ['redis', 'nats', 'postgres'])
   for (const [engine, setUp = 'lossy'] of Object.entries(servers))
     checkOneOf(`servers.${engine}`, setUp, ['durable', 'lossy'])
-  checkWhole('threads', threads, 1, 256)
+  wholeNumber('threads', threads, 1, 256)
   const settings = {
     kinds: faultKinds.filter((kind) => faults.includes(kind)),
     faultsForMs: durationArgument('faultsFor', faultsFor),
@@ -69,11 +70,11 @@ export function planOf(options: SimulateOptions, environment: NodeJS.ProcessEnv)
 
 function seedsOf(field: string, seeds: number | readonly number[]): readonly number[] {
   if (typeof seeds !== 'object') {
-    checkWhole(field, seeds, 1, seedsMax)
+    wholeNumber(field, seeds, 1, seedsMax)
     return Array.from({ length: seeds }, (_, i) => i + 1)
   }
   if (!(seeds.length > 0)) throw invalidArgument(field, seeds, 'a count, or a list of at least one seed')
-  for (const seed of seeds) checkWhole(field, seed, 0)
+  for (const seed of seeds) wholeNumber(field, seed, 0)
   return seeds
 }
 

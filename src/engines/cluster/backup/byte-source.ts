@@ -1,4 +1,4 @@
-import { asBuffer } from '../../../replication/entry-codec.ts'
+import { asBuffer } from '../../../base/bytes.ts'
 
 /** Bytes taken in lengths of the taker's choice from a stream that comes in lengths of its own. */
 export class ByteSource {

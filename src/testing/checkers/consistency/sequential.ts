@@ -1,4 +1,4 @@
-import { checkWhole } from '../../../contracts/log-arguments.ts'
+import { wholeNumber } from '../../../contracts/whole-number.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult, type Verdict } from '../verdict.ts'
 import { type SessionOptions, traceAccesses } from './accesses.ts'
@@ -24,7 +24,7 @@ export function checkSequentialConsistency(
   options: SequentialOptions = {},
 ): SequentialResult {
   const { stepsMax = 1_000_000 } = options
-  checkWhole('stepsMax', stepsMax, 1)
+  wholeNumber('stepsMax', stepsMax, 1)
   const findings = new FindingsCollector()
   const order = new Precedence(traceAccesses(operations, findings, options))
   const contradiction = order.close() ?? infer(order)
