@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
 import { type Althing, open } from 'althing'
-import { ProcessGroup } from '../src/node/compute/process-group.ts'
+import { ProcessGroup } from '../src/blocks/compute/adapters/process-group.ts'
 import { command, killAllChildren } from '../test/processes/support/child.ts'
 import { NodeCluster } from '../test/processes/support/node-cluster.ts'
 

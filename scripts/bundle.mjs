@@ -150,7 +150,7 @@ const { output } = await graph.write({
 await graph.close()
 
 // A worker starts this again and again: it gets a file with only what it needs.
-const executor = 'src/node/compute/executor-main'
+const executor = 'src/blocks/compute/adapters/executor-main'
 await build({
   input: inTree(`${executor}.ts`),
   platform: 'node',

@@ -15,9 +15,9 @@ if (!existsSync(join(folder, 'lib/test/_setup.js')) || !existsSync(mocha)) {
   process.exit(2)
 }
 await prepareOrExit()
-const { freePorts } = await import('../dist/src/node/free-ports.js')
-const { startNodeServer } = await import('../dist/src/node/node-server.js')
-const { etcdVersion } = await import('../dist/src/node/front-doors/etcd/maintenance-service.js')
+const { freePorts } = await import('../dist/src/server/free-ports.js')
+const { startNodeServer } = await import('../dist/src/server/node-server.js')
+const { etcdVersion } = await import('../dist/src/compat/etcd/maintenance-service.js')
 
 // The suite trusts only its own authority.
 const doorTls = {

@@ -1,7 +1,7 @@
 /** Althing: distributed-systems building blocks, each guarantee stated and proven. Start with {@link open}. */
-export type { Duration } from './base/duration.ts'
-export * from './contracts/blobs.ts'
-export type * from './contracts/block-admin.ts'
+export type { Duration } from './core/base/duration.ts'
+export * from './core/contracts/blobs.ts'
+export type * from './core/contracts/block-admin.ts'
 export {
   AlthingError,
   type AlthingErrorOptions,
@@ -11,18 +11,18 @@ export {
   errorFromJson,
   isAlthingError,
   type Outcome,
-} from './contracts/errors.ts'
-export { count, type FigureLabels } from './contracts/figures.ts'
-export type * from './contracts/store.ts'
-export { type AttributeValue, annotate } from './contracts/tracing.ts'
-export { Althing, type OpenOptions, open, openBlobs } from './node/althing.ts'
-export { type ShutdownOptions, shutdown, type Stop } from './node/shutdown/shutdown.ts'
-export type { ShutdownReport } from './node/shutdown/shutdown-steps.ts'
-export type { BlobPlace } from './node/paired-blobs.ts'
-export type { LogPlace } from './node/paired-log.ts'
-export type { TraceOptions } from './node/observe/traces/program-tracer.ts'
-export { baggage, type SpanDetails, trace } from './observe/tracing/trace.ts'
-export { bytesCodec, type Codec, jsonCodec, plainCodec, textCodec } from './store/codecs.ts'
+} from './core/contracts/errors.ts'
+export { count, type FigureLabels } from './core/contracts/figures.ts'
+export type * from './core/contracts/store.ts'
+export { type AttributeValue, annotate } from './core/contracts/tracing.ts'
+export { Althing, type OpenOptions, open, openBlobs } from './blocks/althing.ts'
+export { type ShutdownOptions, shutdown, type Stop } from './frameworks/shutdown/shutdown.ts'
+export type { ShutdownReport } from './frameworks/shutdown/shutdown-steps.ts'
+export type { BlobPlace } from './blocks/files/adapters/paired-blobs.ts'
+export type { LogPlace } from './blocks/topics/adapters/paired-log.ts'
+export type { TraceOptions } from './blocks/telemetry/adapters/program-tracer.ts'
+export { baggage, type SpanDetails, trace } from './blocks/telemetry/tracing/trace.ts'
+export { bytesCodec, type Codec, jsonCodec, plainCodec, textCodec } from './core/store/codecs.ts'
 export {
   type Change,
   type Condition,
@@ -34,4 +34,4 @@ export {
   Transaction,
   TypedStore,
   type WatchOptions,
-} from './store/typed-store.ts'
+} from './core/store/typed-store.ts'

@@ -3,8 +3,8 @@ import { channel } from 'node:diagnostics_channel'
 import { type Althing, isAlthingError, open } from 'althing'
 import type { Flow } from 'althing/streams'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { BlockName } from '../src/blocks.ts'
-import { auditWrites } from '../src/inventory/declared-writes.test-support.ts'
+import type { BlockName } from '../src/blocks/list.ts'
+import { auditWrites } from '../src/server/inventory/declared-writes.test-support.ts'
 
 type Call = { readonly signal?: AbortSignal }
 

@@ -5,7 +5,7 @@ import {
   errorCodes,
   errorFromJson,
   isAlthingError,
-} from '../src/contracts/errors.ts'
+} from '../src/core/contracts/errors.ts'
 import { readText } from './architecture/source-tree.ts'
 
 const codes = Object.keys(errorCodes) as ErrorCode[]

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { AlthingError } from '../src/contracts/errors.ts'
+import { AlthingError } from '../src/core/contracts/errors.ts'
 import { closeTargets, openTargets } from './fuzz/all-targets.ts'
 import { FuzzRun } from './fuzz/fuzz-run.ts'
 import { codecTarget, type FuzzTarget } from './fuzz/fuzz-target.ts'

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
-import { blockMetrics } from '../src/observe/block-metrics.ts'
-import { memberMetrics, processMetrics, upkeepMetrics } from '../src/observe/cluster-metrics.ts'
-import { serviceMetrics } from '../src/observe/gateway-metrics.ts'
+import { blockMetrics } from '../src/server/metrics/block-metrics.ts'
+import { memberMetrics, processMetrics, upkeepMetrics } from '../src/server/metrics/cluster-metrics.ts'
+import { serviceMetrics } from '../src/blocks/gateway/server/gateway-metrics.ts'
 import { filesBelow, isTest, readText } from './architecture/source-tree.ts'
 
 const found = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, name = '']) => name)
 
 describe('metrics', () => {
-  // `src/observe/node-metrics.test.ts` shows that the page lists every metric.
+  // `src/server/metrics/node-metrics.test.ts` shows that the page lists every metric.
   const pages = readText('docs/blocks/metrics.md') + readText('docs/blocks/block-metrics.md')
   const listed = found(pages, /(?:^\||`,) `althing_([^`]+)/gm)
 
@@ -47,7 +47,7 @@ describe('spans', () => {
 
   test('of blocks are named althing.BLOCK.METHOD, by the name under which programs get the block', () => {
     const blocks = found(sources.join('\n'), /^ +super\(\s*'([^']+)',\s*\w*[rR]equirements/gm)
-    const known = found(readText('src/blocks.ts'), /^ {2}(\w+):/gm)
+    const known = found(readText('src/blocks/list.ts'), /^ {2}(\w+):/gm)
     expect(blocks).toContain('queues')
     expect(blocks.filter((block) => !known.includes(block))).toEqual([])
   })

@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import type { ProcessStatus } from '../../src/node/supervisor.ts'
+import type { ProcessStatus } from '../../src/server/supervisor.ts'
 
 interface Stat {
   readonly parent: number

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { formatTable } from '../../src/base/format-table.ts'
+import { formatTable } from '../../src/core/base/format-table.ts'
 import type { AreaResult } from '../report.ts'
 import { rounded } from '../statistics.ts'
 

@@ -4,7 +4,10 @@ import {
   raftCost,
   ringCost,
 } from '../../src/testing/machines/election-costs.ts'
-import { electorAlgorithms, type ElectorAlgorithm } from '../../src/coordination/electors/elector-types.ts'
+import {
+  electorAlgorithms,
+  type ElectorAlgorithm,
+} from '../../src/blocks/elections/electors/elector-types.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { type Failover, leaderFailover } from '../elections/elector-failover.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'

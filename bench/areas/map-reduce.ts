@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { formatBytes } from '../../src/contracts/byte-size.ts'
+import { formatBytes } from '../../src/core/contracts/byte-size.ts'
 import { cores, Runs } from '../map-reduce/runs.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { rounded } from '../statistics.ts'

@@ -1,5 +1,5 @@
 import { loadavg } from 'node:os'
-import { membersMin } from '../../src/engines/cluster/cluster-protocol.ts'
+import { membersMin } from '../../src/cluster/node/cluster-protocol.ts'
 import { type ConsensusProtocol, consensusProtocols } from '../../src/protocols/consensus.ts'
 import type { Contender } from '../cluster.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'

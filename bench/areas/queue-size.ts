@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { open } from 'althing'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { formatTable } from '../../src/base/format-table.ts'
+import { formatTable } from '../../src/core/base/format-table.ts'
 import type { AreaResult } from '../report.ts'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { rounded } from '../statistics.ts'

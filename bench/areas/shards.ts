@@ -1,6 +1,6 @@
 import { availableParallelism, loadavg } from 'node:os'
 import { redisUnavailable } from '../../test/engines/servers/redis-server.ts'
-import { replications } from '../../src/contracts/shards.ts'
+import { replications } from '../../src/core/contracts/shards.ts'
 import type { LoadTarget } from '../cluster.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { ClosedLoopRequest } from '../load/load.ts'

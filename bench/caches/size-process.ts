@@ -1,5 +1,5 @@
 import { LRUCache } from 'lru-cache'
-import { createMemoryCache } from '../../src/cache/memory/memory-cache.ts'
+import { createMemoryCache } from '../../src/blocks/cache/memory/memory-cache.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 
 /** Fills a cache, and prints what an entry costs. Run with `--expose-gc`. */

@@ -1,10 +1,14 @@
-import type { Store } from '../../src/contracts/store.ts'
-import { pause } from '../../src/contracts/waiting.ts'
-import type { World } from '../../src/contracts/world.ts'
-import { ElectionService } from '../../src/coordination/election/election.ts'
-import type { ElectedTerm, Elector, ElectorAlgorithm } from '../../src/coordination/electors/elector-types.ts'
-import { openElector } from '../../src/coordination/electors/open-elector.ts'
-import { openClusterNode } from '../../src/engines/cluster/cluster-node.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import { pause } from '../../src/core/contracts/waiting.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import { ElectionService } from '../../src/blocks/elections/election.ts'
+import type {
+  ElectedTerm,
+  Elector,
+  ElectorAlgorithm,
+} from '../../src/blocks/elections/electors/elector-types.ts'
+import { openElector } from '../../src/blocks/elections/electors/open-elector.ts'
+import { openClusterNode } from '../../src/cluster/node/cluster-node.ts'
 import { openClusterStore } from '../../src/engines/cluster/cluster-store.ts'
 import { Simulation } from '../../src/testing/world/simulation.ts'
 

@@ -1,4 +1,4 @@
-import { createDeferred } from '../../src/base/deferred.ts'
+import { createDeferred } from '../../src/core/base/deferred.ts'
 import { openNatsStream } from '../topics/nats-stream.ts'
 import { openOurTopic } from '../topics/our-topic.ts'
 import { openRedisStream } from '../topics/redis-stream.ts'

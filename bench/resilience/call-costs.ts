@@ -9,8 +9,8 @@ import {
   TimeoutStrategy,
   wrap,
 } from 'cockatiel'
-import type { PolicyRules } from '../../src/resilience/policy-rules.ts'
-import { Policy } from '../../src/resilience/policy.ts'
+import type { PolicyRules } from '../../src/blocks/resilience/policy-rules.ts'
+import { Policy } from '../../src/blocks/resilience/policy.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 
 export type Call = () => Promise<unknown>

@@ -1,8 +1,8 @@
-import { pause } from '../../src/contracts/waiting.ts'
-import type { World } from '../../src/contracts/world.ts'
-import { withinScope } from '../../src/resilience/call-scope.ts'
-import { Policy } from '../../src/resilience/policy.ts'
-import type { PolicyRules } from '../../src/resilience/policy-rules.ts'
+import { pause } from '../../src/core/contracts/waiting.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import { withinScope } from '../../src/core/block/call-scope.ts'
+import { Policy } from '../../src/blocks/resilience/policy.ts'
+import type { PolicyRules } from '../../src/blocks/resilience/policy-rules.ts'
 import { Simulation } from '../../src/testing/world/simulation.ts'
 
 export interface StormRules {

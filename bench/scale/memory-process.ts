@@ -1,6 +1,6 @@
-import { decodeCommand, encodeCommand } from '../../src/models/store/codec.ts'
-import { StoreModel } from '../../src/models/store/store-model.ts'
-import type { StoreCommand } from '../../src/models/store/types.ts'
+import { decodeCommand, encodeCommand } from '../../src/core/model/codec.ts'
+import { StoreModel } from '../../src/core/model/store-model.ts'
+import type { StoreCommand } from '../../src/core/model/types.ts'
 
 /** Fills a store with keys of 32 bytes, and prints what each costs. Run with `--expose-gc`. */
 const keys = Number(process.argv[2])

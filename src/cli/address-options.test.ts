@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { AlthingError } from '../contracts/errors.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
 import { namingOptions } from './address-options.ts'
 
 test('an address that cannot be listened on is told with its option, and other failures as they are', async () => {

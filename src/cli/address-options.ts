@@ -1,4 +1,4 @@
-import { AlthingError, isAlthingError } from '../contracts/errors.ts'
+import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 
 /** Starts what listens. When it cannot listen on an address, the failure names the option that the address came from. `addresses`: by option. */
 export async function namingOptions<T>(

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander'
-import { formatDurationMs } from '../base/duration.ts'
-import { durationArgument } from '../contracts/duration-argument.ts'
-import { invalidArgument } from '../contracts/errors.ts'
+import { formatDurationMs } from '../core/base/duration.ts'
+import { durationArgument } from '../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 
 /** The number that a text is, or NaN. `Number` takes an empty text, as a variable without a value gives it, for 0. */
 export function numberIn(text: string): number {

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { statusProblems } from '../node/diagnosis/member-answer.ts'
-import { answer, silent } from '../node/diagnosis/member-answer.test-support.ts'
+import { statusProblems } from '../server/diagnosis/member-answer.ts'
+import { answer, silent } from '../server/diagnosis/member-answer.test-support.ts'
 import { formatCreated } from './cluster/group-command.ts'
-import { formatDocument, formatHistory } from '../coordination/config/format-config.ts'
+import { formatDocument, formatHistory } from '../blocks/config/format-config.ts'
 import { formatItems, formatTxn, formatValue, formatWatchBatch } from './store/format-items.ts'
-import { formatLocks } from '../coordination/locks/format-locks.ts'
+import { formatLocks } from '../blocks/locks/format-locks.ts'
 import { formatStatus } from './cluster/format-status.ts'
-import { formatTable } from '../base/format-table.ts'
+import { formatTable } from '../core/base/format-table.ts'
 
 const revisions = { createRevision: 3, modRevision: 5, version: 2, lease: 0 }
 

@@ -1,7 +1,7 @@
-import { withDefaults } from '../base/with-defaults.ts'
-import type { World } from '../contracts/world.ts'
-import { NodeClient, type NodeClientOptions } from '../engines/cluster/node-client.ts'
-import { credentialsOf } from '../node/client-security.ts'
+import { withDefaults } from '../core/base/with-defaults.ts'
+import type { World } from '../core/contracts/world.ts'
+import { NodeClient, type NodeClientOptions } from '../cluster/client/node-client.ts'
+import { credentialsOf } from '../engines/open/client-security.ts'
 
 /** A connection to one node, showing what the environment says of who calls. */
 export function openNode(

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
-import { storeLimits } from '../contracts/store.ts'
-import type { Operation } from '../coordination/operation.ts'
-import { declaredOperations } from '../declared-operations.ts'
-import { checkedDocument } from '../coordination/checked-document.ts'
-import { kindOf, typedText } from '../node/typed-text.ts'
+import { storeLimits } from '../core/contracts/store.ts'
+import type { Operation } from '../core/block/operation.ts'
+import { declaredOperations } from '../server/declared-operations.ts'
+import { checkedDocument } from '../core/block/checked-document.ts'
+import { kindOf, typedText } from '../server/typed-text.ts'
 import { runOperation } from './command-desk.ts'
 import { readTextInput } from './read-input.ts'
 import { type TargetOptions, withTargetOptions } from './target.ts'
@@ -21,21 +21,21 @@ interface Extension {
 const extensions: Readonly<Record<string, Extension>> = {
   compute: {
     load: async () => [
-      (await import('./compute/work-command.ts')).registerWorkCommand,
-      (await import('./compute/map-reduce-command.ts')).registerMapReduceCommand,
+      (await import('../blocks/compute/cli/work-command.ts')).registerWorkCommand,
+      (await import('../blocks/compute/cli/map-reduce-command.ts')).registerMapReduceCommand,
     ],
   },
   files: {
     alias: 'fs',
     isWhole: true,
-    load: async () => [(await import('./files/file-commands.ts')).registerFileCommands],
+    load: async () => [(await import('../blocks/files/cli/file-commands.ts')).registerFileCommands],
   },
   transactions: { alias: 'tx' },
   queues: {
     alias: 'queue',
     load: async () => [
-      (await import('./messaging/queue-import-command.ts')).registerQueueImportCommand,
-      (await import('./messaging/queue-bridge-command.ts')).registerQueueBridgeCommand,
+      (await import('../compat/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
+      (await import('../compat/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
     ],
   },
 }

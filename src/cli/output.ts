@@ -1,5 +1,5 @@
-import { exactJson } from '../base/exact-json.ts'
-import { visibleJson } from '../base/visible-text.ts'
+import { exactJson } from '../core/base/exact-json.ts'
+import { visibleJson } from '../core/base/visible-text.ts'
 
 /** Writes a result: `json` as one line of JSON when that was asked for, else `text`. Waits while the reader is slow. */
 export async function print(asJson: boolean | undefined, json: unknown, text: string): Promise<void> {

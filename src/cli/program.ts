@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { version } from '../node/version.ts'
+import { version } from '../world/version.ts'
 import { usageFailure } from './report.ts'
 import { checkTypedValues } from './typed-values.ts'
 
@@ -16,26 +16,27 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   member: async () => (await import('./cluster/member-command.ts')).registerMemberCommand,
   group: async () => (await import('./cluster/group-command.ts')).registerGroupCommand,
   access: async () => (await import('./access/access-command.ts')).registerAccessCommand,
-  gateway: async () => (await import('./traffic/gateway-command.ts')).registerGatewayCommand,
-  sidecar: async () => (await import('./traffic/sidecar-command.ts')).registerSidecarCommand,
-  s3: async () => (await import('./files/s3-command.ts')).registerS3Command,
+  gateway: async () => (await import('../blocks/gateway/cli/gateway-command.ts')).registerGatewayCommand,
+  sidecar: async () => (await import('../blocks/gateway/cli/sidecar-command.ts')).registerSidecarCommand,
+  s3: async () => (await import('../compat/s3/cli/s3-command.ts')).registerS3Command,
   status: async () => (await import('./cluster/status-command.ts')).registerStatusCommand,
   get: async () => (await import('./store/get-command.ts')).registerGetCommand,
   put: async () => (await import('./store/put-command.ts')).registerPutCommand,
   del: async () => (await import('./store/del-command.ts')).registerDelCommand,
   watch: async () => (await import('./store/watch-command.ts')).registerWatchCommand,
   txn: async () => (await import('./store/txn-command.ts')).registerTxnCommand,
-  lock: async () => (await import('./coordination/lock-command.ts')).registerLockCommand,
-  locks: async () => (await import('./coordination/locks-command.ts')).registerLocksCommand,
-  semaphores: async () => (await import('./coordination/locks-command.ts')).registerSemaphoresCommand,
-  config: async () => (await import('./coordination/config-command.ts')).registerConfigCommand,
+  lock: async () => (await import('../blocks/locks/cli/lock-command.ts')).registerLockCommand,
+  locks: async () => (await import('../blocks/locks/cli/locks-command.ts')).registerLocksCommand,
+  semaphores: async () => (await import('../blocks/locks/cli/locks-command.ts')).registerSemaphoresCommand,
+  config: async () => (await import('../blocks/config/cli/config-command.ts')).registerConfigCommand,
   doctor: async () => (await import('./cluster/doctor-command.ts')).registerDoctorCommand,
-  traces: async () => (await import('./cluster/traces-command.ts')).registerTracesCommand,
-  trace: async () => (await import('./cluster/traces-command.ts')).registerTraceCommand,
-  latency: async () => (await import('./cluster/traces-command.ts')).registerLatencyCommand,
-  'service-map': async () => (await import('./cluster/traces-command.ts')).registerServiceMapCommand,
-  logs: async () => (await import('./cluster/traces-command.ts')).registerLogsCommand,
-  figures: async () => (await import('./cluster/traces-command.ts')).registerFiguresCommand,
+  traces: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerTracesCommand,
+  trace: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerTraceCommand,
+  latency: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerLatencyCommand,
+  'service-map': async () =>
+    (await import('../blocks/telemetry/cli/traces-command.ts')).registerServiceMapCommand,
+  logs: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerLogsCommand,
+  figures: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerFiguresCommand,
   quota: async () => (await import('./store/quota-command.ts')).registerQuotaCommand,
   backup: async () => (await import('./store/backup-command.ts')).registerBackupCommand,
   restore: async () => (await import('./store/restore-command.ts')).registerRestoreCommand,
@@ -46,9 +47,9 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   check: async () => (await import('./simulator/check.ts')).registerCheckCommand,
   sim: async () => (await import('./simulator/sim-command.ts')).registerSimCommand,
   lab: async () => (await import('./simulator/lab-command.ts')).registerLabCommand,
-  services: async () => (await import('./coordination/services-command.ts')).registerServicesCommand,
-  service: async () => (await import('./coordination/service-command.ts')).registerServiceCommand,
-  id: async () => (await import('./coordination/id-command.ts')).registerIdCommand,
+  services: async () => (await import('../blocks/discovery/cli/services-command.ts')).registerServicesCommand,
+  service: async () => (await import('../blocks/discovery/cli/service-command.ts')).registerServiceCommand,
+  id: async () => (await import('../blocks/ids/cli/id-command.ts')).registerIdCommand,
 }
 
 /** Of the groups in `althing --help`. */

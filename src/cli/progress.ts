@@ -1,7 +1,7 @@
-import type { Timers } from '../contracts/world.ts'
+import type { Timers } from '../core/contracts/world.ts'
 import yoctoSpinner from 'yocto-spinner'
-import { visibleText } from '../base/visible-text.ts'
-import { textLines } from '../base/text-lines.ts'
+import { visibleText } from '../core/base/visible-text.ts'
+import { textLines } from '../core/base/text-lines.ts'
 
 /** Shows that something goes on while it takes longer than a moment. Silent with `--json` and where nobody looks. */
 export async function withProgress<T>(

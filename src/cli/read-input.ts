@@ -1,5 +1,5 @@
-import { jsonMistake } from '../base/json-mistake.ts'
-import { AlthingError, invalidArgument } from '../contracts/errors.ts'
+import { jsonMistake } from '../core/base/json-mistake.ts'
+import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import { readInputFile, textOf, tooLarge } from '../world/input-file.ts'
 
 /** Names under which a shell or a program hands over standard input: where that is a socket, it cannot be opened by them. */

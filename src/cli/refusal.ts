@@ -1,4 +1,4 @@
-import { type AlthingError, isAlthingError } from '../contracts/errors.ts'
+import { type AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 
 /** The node is there, and does not take the caller for one that may ask. */
 export function isRefusal(error: unknown): error is AlthingError {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { AlthingError } from '../contracts/errors.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
 import { failureText, usageFailure } from './report.ts'
 
 describe('wrong usage', () => {

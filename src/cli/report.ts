@@ -1,7 +1,7 @@
-import { visibleJson } from '../base/visible-text.ts'
-import { AlthingError, asAlthingError } from '../contracts/errors.ts'
+import { visibleJson } from '../core/base/visible-text.ts'
+import { AlthingError, asAlthingError } from '../core/contracts/errors.ts'
 import { fileReason } from '../world/system-errors.ts'
-import { textLines } from '../base/text-lines.ts'
+import { textLines } from '../core/base/text-lines.ts'
 
 /** Writes a failure to stderr (one JSON object with `--json`), and returns the exit code: 2 for wrong usage, 1 for all else. */
 export function reportFailure(error: unknown, asJson: boolean): number {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 import { expandHome } from '../world/home-folder.ts'
 
 /** Kinds of values, as the help names them, that may be empty. A variable of a script without a value means something else everywhere: `--limit ""` is not 0, nor `--data ""` this folder. */

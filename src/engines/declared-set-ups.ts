@@ -1,5 +1,5 @@
-import type { StoreCapabilities } from '../contracts/store.ts'
-import { clusterCapabilities } from './cluster/cluster-capabilities.ts'
+import type { StoreCapabilities } from '../core/contracts/store.ts'
+import { clusterCapabilities } from '../cluster/client/cluster-capabilities.ts'
 import { etcdCapabilitiesOf } from './etcd/etcd-capabilities.ts'
 import { localCapabilities } from './local/local-capabilities.ts'
 import { natsCapabilities, protocolBytes } from './nats/nats-capabilities.ts'

@@ -1,14 +1,14 @@
 /** The engines, for programs that put them together by themselves; `open` of the main entry does it by URL. */
-export { ClusterNode, openClusterNode } from './cluster/cluster-node.ts'
-export type { ClusterNodeOptions } from './cluster/cluster-node-options.ts'
+export { ClusterNode, openClusterNode } from '../cluster/node/cluster-node.ts'
+export type { ClusterNodeOptions } from '../cluster/node/cluster-node-options.ts'
 export { type ClusterStore, type ClusterStoreOptions, openClusterStore } from './cluster/cluster-store.ts'
-export { NodeClient } from './cluster/node-client.ts'
-export type { GroupStatus, MemberStatus, NodeStatus } from './cluster/node-status.ts'
+export { NodeClient } from '../cluster/client/node-client.ts'
+export type { GroupStatus, MemberStatus, NodeStatus } from '../cluster/node/node-status.ts'
 export type { EtcdUser } from './etcd/authentication.ts'
 export type { EtcdTls } from './etcd/endpoints.ts'
 export { type EtcdStore, type EtcdStoreOptions, openEtcdStore } from './etcd/etcd-store.ts'
-export type { KafkaLogOptions } from './kafka/kafka-options.ts'
-export { openKafkaLog } from './kafka/open-kafka-log.ts'
+export type { KafkaLogOptions } from '../blocks/topics/adapters/kafka/kafka-options.ts'
+export { openKafkaLog } from '../blocks/topics/adapters/kafka/open-kafka-log.ts'
 export { LocalStore, type LocalStoreOptions, openLocalStore } from './local/local-store.ts'
 export {
   migratePostgres,

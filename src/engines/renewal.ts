@@ -1,9 +1,9 @@
-import type { RenewalSource, RenewalThreadData } from '../contracts/store.ts'
-import type { Channel, World } from '../contracts/world.ts'
-import { LoopWatch } from '../protocols/lease/loop-watch.ts'
-import type { RenewalNotice, RenewalRequest } from '../protocols/lease/renewal-messages.ts'
-import { type LeaseStore, RenewalRunner } from '../protocols/lease/renewal-runner.ts'
-import { SharedSlots } from '../protocols/lease/shared-slots.ts'
+import type { RenewalSource, RenewalThreadData } from '../core/contracts/store.ts'
+import type { Channel, World } from '../core/contracts/world.ts'
+import { LoopWatch } from '../core/leases/renewal/loop-watch.ts'
+import type { RenewalNotice, RenewalRequest } from '../core/leases/renewal/renewal-messages.ts'
+import { type LeaseStore, RenewalRunner } from '../core/leases/renewal/renewal-runner.ts'
+import { SharedSlots } from '../core/leases/renewal/shared-slots.ts'
 
 const aliveIntervalMs = 250
 

@@ -1,6 +1,6 @@
-import { type AlthingError, withOutcome } from '../contracts/errors.ts'
-import { retry } from '../contracts/waiting.ts'
-import type { World } from '../contracts/world.ts'
+import { type AlthingError, withOutcome } from '../core/contracts/errors.ts'
+import { retry } from '../core/contracts/waiting.ts'
+import type { World } from '../core/contracts/world.ts'
 import { translatedError } from './translated-error.ts'
 
 const backoff = { minMs: 20, maxMs: 500 }

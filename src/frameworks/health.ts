@@ -1,10 +1,10 @@
-import { assertKnownOptions } from '../contracts/known-options.ts'
-import { detached } from '../base/async-context.ts'
-import { errorText } from '../base/error-text.ts'
-import { isAlthingError } from '../contracts/errors.ts'
-import type { Store } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
-import type { ResilienceService } from '../resilience/resilience-service.ts'
+import { assertKnownOptions } from '../core/contracts/known-options.ts'
+import { detached } from '../core/base/async-context.ts'
+import { errorText } from '../core/base/error-text.ts'
+import { isAlthingError } from '../core/contracts/errors.ts'
+import type { Store } from '../core/contracts/store.ts'
+import type { World } from '../core/contracts/world.ts'
+import type { ResilienceService } from '../blocks/resilience/resilience-service.ts'
 import { type RequestStep, textReply, type Visit, type WebReply } from './visit.ts'
 
 export interface HealthRules<Native> {

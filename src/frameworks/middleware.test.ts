@@ -3,9 +3,9 @@ import express from 'express'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { open } from 'althing'
 import { waitFor } from '../../test/levels/wait-for.ts'
-import { createMiddleware } from '../express/index.ts'
-import type { Althing } from '../node/althing.ts'
-import { currentScope } from '../resilience/call-scope.ts'
+import { createMiddleware } from './express/index.ts'
+import type { Althing } from '../blocks/althing.ts'
+import { currentScope } from '../core/block/call-scope.ts'
 import {
   type CommonOptions,
   frameworks,

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { replaceResponse } from '../cache/http/response-capture.ts'
+import { replaceResponse } from '../blocks/cache/http/response-capture.ts'
 import { replyEarly } from './early-reply.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebRequest } from './visit.ts'

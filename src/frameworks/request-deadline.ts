@@ -1,9 +1,9 @@
-import type { Duration } from '../base/duration.ts'
-import { durationArgument } from '../contracts/duration-argument.ts'
-import { wholeNumber } from '../contracts/whole-number.ts'
-import type { World } from '../contracts/world.ts'
-import { currentScope } from '../resilience/call-scope.ts'
-import { limitsInHeaders } from '../resilience/scope-headers.ts'
+import type { Duration } from '../core/base/duration.ts'
+import { durationArgument } from '../core/contracts/duration-argument.ts'
+import { wholeNumber } from '../core/contracts/whole-number.ts'
+import type { World } from '../core/contracts/world.ts'
+import { currentScope } from '../core/block/call-scope.ts'
+import { limitsInHeaders } from '../blocks/resilience/scope-headers.ts'
 import { type RequestStep, tooLate, type Visit, type WebReply } from './visit.ts'
 
 export interface DeadlineRules {

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { open } from 'althing'
-import type { TraceContext } from '../contracts/trace-context.ts'
-import { currentTrace } from '../contracts/tracing.ts'
-import type { Althing } from '../node/althing.ts'
-import type { Span } from '../observe/tracing/span.ts'
-import { Tracer } from '../observe/tracing/tracer.ts'
+import type { TraceContext } from '../core/contracts/trace-context.ts'
+import { currentTrace } from '../core/contracts/tracing.ts'
+import type { Althing } from '../blocks/althing.ts'
+import type { Span } from '../blocks/telemetry/tracing/span.ts'
+import { Tracer } from '../blocks/telemetry/tracing/tracer.ts'
 import { frameworks, type Routes, type WebServer } from './web-servers.test-support.ts'
 
 let althing: Althing

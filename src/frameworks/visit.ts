@@ -1,11 +1,11 @@
-import { LazySignal } from '../base/lazy-signal.ts'
-import { AlthingError, refusal } from '../contracts/errors.ts'
-import type { HttpHeaders } from '../contracts/http.ts'
-import { beginServed, endHttp } from '../contracts/http-tracing.ts'
-import { currentOperation, type Operation } from '../contracts/tracing.ts'
-import type { Timer, World } from '../contracts/world.ts'
-import { type CallScope, withinScope } from '../resilience/call-scope.ts'
-import { type TraceContext, traceContextIn } from '../contracts/trace-context.ts'
+import { LazySignal } from '../core/base/lazy-signal.ts'
+import { AlthingError, refusal } from '../core/contracts/errors.ts'
+import type { HttpHeaders } from '../core/contracts/http.ts'
+import { beginServed, endHttp } from '../core/contracts/http-tracing.ts'
+import { currentOperation, type Operation } from '../core/contracts/tracing.ts'
+import type { Timer, World } from '../core/contracts/world.ts'
+import { type CallScope, withinScope } from '../core/block/call-scope.ts'
+import { type TraceContext, traceContextIn } from '../core/contracts/trace-context.ts'
 
 /** A request as every framework has it. */
 export interface WebRequest {

@@ -11,10 +11,10 @@ import {
   createIdempotency,
   createMiddleware as forExpress,
   type IdempotencyOptions,
-} from '../express/index.ts'
-import { createMiddleware as forFastify } from '../fastify/index.ts'
-import { createIdempotency as honoIdempotency, createMiddleware as forHono } from '../hono/index.ts'
-import { AlthingModule, createIdempotency as nestIdempotency } from '../nest/index.ts'
+} from './express/index.ts'
+import { createMiddleware as forFastify } from './fastify/index.ts'
+import { createIdempotency as honoIdempotency, createMiddleware as forHono } from './hono/index.ts'
+import { AlthingModule, createIdempotency as nestIdempotency } from './nest/index.ts'
 import type { Drainable, MiddlewareOptions } from './request-guard.ts'
 
 /** What the servers of the tests answer, as JSON. */

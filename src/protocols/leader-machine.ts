@@ -1,4 +1,4 @@
-import { assert, unreachable } from '../base/assert.ts'
+import { assert, unreachable } from '../core/base/assert.ts'
 import type { MachineEvent } from './machine.ts'
 import type { Core } from './raft/core.ts'
 import { type ForwardedReads, type ReadingMember, refuseReadIndex } from './raft/read-index.ts'

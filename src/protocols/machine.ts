@@ -1,5 +1,5 @@
 /**
- * What the shell of a group (`src/replication`) asks of the protocol that it runs. The vocabulary is raft's, with a few words more; the rules of order are those of
+ * What the shell of a group (`src/cluster/replication`) asks of the protocol that it runs. The vocabulary is raft's, with a few words more; the rules of order are those of
  * {@link RaftEffect}. A machine uses the words that it needs. One that orders nothing across its copies uses the log as its own journal (`persist`, then `apply`).
  *
  * A machine that orders its copies promises, of the entries in `apply`:
@@ -8,7 +8,7 @@
  *   An empty entry of that term may take its place, but only after `stateChanged` has ended the lead.
  * - A leader that applies an entry of its own term has applied all that earlier terms will ever commit.
  */
-import type { Random } from '../contracts/world.ts'
+import type { Random } from '../core/contracts/world.ts'
 import type { ConsensusProtocol } from './consensus.ts'
 import type { Keyring } from './keyring.ts'
 import type {

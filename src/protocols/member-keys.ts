@@ -8,7 +8,7 @@ import {
   sign,
   verify,
 } from 'node:crypto'
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 import type { Keyring } from './keyring.ts'
 import type { NodeId } from './raft/types.ts'
 

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { ServerTls } from '../contracts/http.ts'
+import type { ServerTls } from '../core/contracts/http.ts'
 
 /** Certificates are made by `openssl`; where it is not installed, tests that need them do not run, and say so. */
 export const hasOpenssl = spawnSync('openssl', ['version']).status === 0

@@ -1,4 +1,4 @@
-import type { Clock } from '../contracts/world.ts'
+import type { Clock } from '../core/contracts/world.ts'
 
 /** `process.hrtime` has one origin for all threads; `performance.now` has one for each. */
 export class NodeClock implements Clock {

@@ -1,6 +1,6 @@
 import { createHash, hkdfSync } from 'node:crypto'
-import { invalidArgument } from '../contracts/errors.ts'
-import { secretBytesMin, secretsIn } from '../contracts/secret-text.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
+import { secretBytesMin, secretsIn } from '../core/contracts/secret-text.ts'
 
 /** What a key opens: the connections between nodes, or those of clients. */
 export type KeyRole = 'node' | 'client'

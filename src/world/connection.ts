@@ -1,14 +1,14 @@
 import type net from 'node:net'
-import { formatAddress } from '../contracts/address.ts'
-import { AlthingError } from '../contracts/errors.ts'
+import { formatAddress } from '../core/contracts/address.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
 import {
   type Connection,
   type ConnectionHandler,
   type ConnectionIdentity,
   type Logger,
   maxFrameBytes,
-} from '../contracts/world.ts'
-import { assert } from '../base/assert.ts'
+} from '../core/contracts/world.ts'
+import { assert } from '../core/base/assert.ts'
 import { encodeFrameHeader, FrameDecoder, frameHeaderBytes, preface } from './framing.ts'
 
 /** How long the other side has for its preface. */

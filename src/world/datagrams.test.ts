@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import { type DatagramSocket, maxDatagramBytes } from '../contracts/world.ts'
+import { type DatagramSocket, maxDatagramBytes } from '../core/contracts/world.ts'
 import { NodeDatagrams } from './datagrams.ts'
 
 const datagrams = new NodeDatagrams({ log: () => {} })

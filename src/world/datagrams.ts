@@ -1,14 +1,14 @@
 import type dgram from 'node:dgram'
 import { isIPv6 } from 'node:net'
-import { formatAddress, parseAddress } from '../contracts/address.ts'
-import { refusal } from '../contracts/errors.ts'
+import { formatAddress, parseAddress } from '../core/contracts/address.ts'
+import { refusal } from '../core/contracts/errors.ts'
 import {
   type Datagrams,
   type DatagramSocket,
   datagramQueueBytesMax,
   type Logger,
   maxDatagramBytes,
-} from '../contracts/world.ts'
+} from '../core/contracts/world.ts'
 import { listenFailure } from './system-errors.ts'
 
 /** UDP. */

@@ -1,8 +1,8 @@
 import * as fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { open } from 'node:fs/promises'
-import { AlthingError } from '../contracts/errors.ts'
-import type { DiskFile } from '../contracts/world.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
+import type { DiskFile } from '../core/contracts/world.ts'
 import { fileReason } from './system-errors.ts'
 
 /** macOS's O_DSYNC does not flush the drive's own cache; its fdatasync (F_FULLFSYNC) does. */

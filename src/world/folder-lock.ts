@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import net from 'node:net'
 import path from 'node:path'
-import { errorText } from '../base/error-text.ts'
-import { AlthingError, refusal } from '../contracts/errors.ts'
+import { errorText } from '../core/base/error-text.ts'
+import { AlthingError, refusal } from '../core/contracts/errors.ts'
 
 /**
  * Sole possession of a folder, held by the operating system: a listening unix socket in the folder, which stops answering when its process dies, however it

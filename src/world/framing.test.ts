@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { maxFrameBytes } from '../contracts/world.ts'
+import { maxFrameBytes } from '../core/contracts/world.ts'
 import { joinFrames } from './connection.ts'
 import { FrameDecoder, preface, speaksTls } from './framing.ts'
 

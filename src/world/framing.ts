@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { maxFrameBytes } from '../contracts/world.ts'
+import { maxFrameBytes } from '../core/contracts/world.ts'
 
 /**
  * What travels over a connection: once, in each direction, eight bytes that say "Althing, version 1"; then frames.

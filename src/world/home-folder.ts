@@ -1,6 +1,6 @@
 import { homedir } from 'node:os'
 import { isAbsolute } from 'node:path'
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 
 /**
  * A path as people write it: `~` at its start is their home folder. A shell replaces it only where a word begins, so not in `--data=~/x`, and nothing replaces it in a variable of a service

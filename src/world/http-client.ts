@@ -1,8 +1,8 @@
 import type { Agent } from 'undici'
-import { LinkedSignal } from '../base/any-signal.ts'
-import { errorText } from '../base/error-text.ts'
-import { AlthingError } from '../contracts/errors.ts'
-import type { HttpAnswer, HttpCall, HttpClient } from '../contracts/http-client.ts'
+import { LinkedSignal } from '../core/base/any-signal.ts'
+import { errorText } from '../core/base/error-text.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
+import type { HttpAnswer, HttpCall, HttpClient } from '../core/contracts/http-client.ts'
 
 /** Shorter than most servers keep an idle connection (5 s in Node.js): a request that meets the close of its connection is lost. */
 const idleMs = 4_000

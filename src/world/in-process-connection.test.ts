@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import type { Connection } from '../contracts/world.ts'
+import type { Connection } from '../core/contracts/world.ts'
 import { InProcessLine } from './in-process-connection.ts'
 
 function connected(line = new InProcessLine('127.0.0.1:1')) {

@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import type { Connection, ConnectionHandler, ConnectionIdentity } from '../contracts/world.ts'
+import type { Connection, ConnectionHandler, ConnectionIdentity } from '../core/contracts/world.ts'
 
 /** See {@link ConnectionHandler.drained}. */
 const drainedAfterBytes = 64 * 1024

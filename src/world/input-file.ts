@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync, statSync } from 'node:fs'
-import { decodeText } from '../base/decode-text.ts'
-import { AlthingError, refusal } from '../contracts/errors.ts'
+import { decodeText } from '../core/base/decode-text.ts'
+import { AlthingError, refusal } from '../core/contracts/errors.ts'
 import { expandHome } from './home-folder.ts'
 import { fileReason } from './system-errors.ts'
 

@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module'
 import type pino from 'pino'
-import { visibleJson } from '../base/visible-text.ts'
-import { currentTrace } from '../contracts/tracing.ts'
-import type { Logger, LogLevel } from '../contracts/world.ts'
+import { visibleJson } from '../core/base/visible-text.ts'
+import { currentTrace } from '../core/contracts/tracing.ts'
+import type { Logger, LogLevel } from '../core/contracts/world.ts'
 
 const ranks: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 

@@ -1,5 +1,5 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
-import type { LoopDelay, LoopDelayMeter } from '../contracts/vitals.ts'
+import type { LoopDelay, LoopDelayMeter } from '../core/contracts/vitals.ts'
 
 const nanosPerMs = 1_000_000
 

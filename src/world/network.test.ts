@@ -1,6 +1,6 @@
 import net from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import type { Connection, Listener, Logger } from '../contracts/world.ts'
+import type { Connection, Listener, Logger } from '../core/contracts/world.ts'
 import { joinFrames, prefaceMsMax } from './connection.ts'
 import { preface } from './framing.ts'
 import { handshakesMax, NodeNetwork } from './network.ts'

@@ -1,7 +1,7 @@
 import net from 'node:net'
 import type tls from 'node:tls'
-import { formatAddress, parseAddress } from '../contracts/address.ts'
-import { AlthingError, isAlthingError } from '../contracts/errors.ts'
+import { formatAddress, parseAddress } from '../core/contracts/address.ts'
+import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 import type {
   Connection,
   ConnectionIdentity,
@@ -9,7 +9,7 @@ import type {
   Listener,
   Logger,
   Network,
-} from '../contracts/world.ts'
+} from '../core/contracts/world.ts'
 import { NodeConnection } from './connection.ts'
 import { speaksTls } from './framing.ts'
 import { dialReason, listenFailure } from './system-errors.ts'

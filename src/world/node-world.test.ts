@@ -6,7 +6,7 @@ import path from 'node:path'
 import ts from 'typescript-5'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Entry } from '../protocols/raft/types.ts'
-import { openLoneGroup } from '../replication/storage/lone-group.test-support.ts'
+import { openLoneGroup } from '../cluster/storage/lone-group.test-support.ts'
 import { createNodeWorld } from './node-world.ts'
 
 const source = path.resolve(import.meta.dirname, '..')

@@ -1,4 +1,4 @@
-import type { Logger, World } from '../contracts/world.ts'
+import type { Logger, World } from '../core/contracts/world.ts'
 import { NodeClock } from './clock.ts'
 import { NodeDatagrams } from './datagrams.ts'
 import { NodeDisk } from './disk.ts'

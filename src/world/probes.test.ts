@@ -1,7 +1,7 @@
 import http from 'node:http'
 import type { AddressInfo, Server } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { probeTextBytesMax } from '../contracts/world.ts'
+import { probeTextBytesMax } from '../core/contracts/world.ts'
 import { NodeProbes } from './probes.ts'
 
 const probes = new NodeProbes()

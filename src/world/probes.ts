@@ -1,7 +1,7 @@
 import net from 'node:net'
 import type { Readable } from 'node:stream'
-import { parseAddress } from '../contracts/address.ts'
-import { AlthingError, invalidArgument } from '../contracts/errors.ts'
+import { parseAddress } from '../core/contracts/address.ts'
+import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import {
   type CommandResult,
   type HttpProbe,
@@ -9,7 +9,7 @@ import {
   type ProbeOptions,
   type Probes,
   probeTextBytesMax,
-} from '../contracts/world.ts'
+} from '../core/contracts/world.ts'
 import { spawnReason } from './spawn-reason.ts'
 
 export class NodeProbes implements Probes {

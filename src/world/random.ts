@@ -1,6 +1,6 @@
 import { randomBytes, randomFillSync } from 'node:crypto'
-import { assert } from '../base/assert.ts'
-import type { Random } from '../contracts/world.ts'
+import { assert } from '../core/base/assert.ts'
+import type { Random } from '../core/contracts/world.ts'
 
 /** Numbers from the operating system's generator, fetched in blocks. */
 export class NodeRandom implements Random {

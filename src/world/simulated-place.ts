@@ -1,6 +1,6 @@
-import type { HttpClient } from '../contracts/http-client.ts'
-import type { Store } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
+import type { HttpClient } from '../core/contracts/http-client.ts'
+import type { Store } from '../core/contracts/store.ts'
+import type { World } from '../core/contracts/world.ts'
 
 /** The simulated process that calls `open`, while `simulate` runs. */
 export interface SimulatedPlace {

@@ -1,4 +1,4 @@
-import { AlthingError } from '../contracts/errors.ts'
+import { AlthingError } from '../core/contracts/errors.ts'
 import { tlsReason } from './tls-reasons.ts'
 
 /** What a code of the system means for a folder or a file, and what to do. */

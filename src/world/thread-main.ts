@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { assert } from '../base/assert.ts'
-import type { ThreadEntry } from '../contracts/world.ts'
+import { assert } from '../core/base/assert.ts'
+import type { ThreadEntry } from '../core/contracts/world.ts'
 import { createNodeWorld } from './node-world.ts'
 import { MessageChannel, type ThreadStart } from './threads.ts'
 

@@ -1,5 +1,5 @@
 import { type MessagePort, Worker } from 'node:worker_threads'
-import type { Channel, Thread, ThreadEntry, Threads } from '../contracts/world.ts'
+import type { Channel, Thread, ThreadEntry, Threads } from '../core/contracts/world.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** What `thread-main` is given. */

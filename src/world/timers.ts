@@ -1,5 +1,5 @@
-import { type AsyncContext, captureContext } from '../base/async-context.ts'
-import type { Clock, Timer, Timers } from '../contracts/world.ts'
+import { type AsyncContext, captureContext } from '../core/base/async-context.ts'
+import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
 
 /** Node.js takes a longer delay for 1 ms. */
 const nativeDelayMsMax = 2 ** 31 - 1

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../contracts/errors.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 
 /** How the connections of a world are secured. Structured-cloneable: threads get the same. */
 export type TlsOptions = CertificateTls | SecretTls

@@ -3,7 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import tls from 'node:tls'
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
-import type { Connection, ConnectionIdentity, ConnectOptions, Listener, Logger } from '../contracts/world.ts'
+import type {
+  Connection,
+  ConnectionIdentity,
+  ConnectOptions,
+  Listener,
+  Logger,
+} from '../core/contracts/world.ts'
 import { hasOpenssl, TestAuthority } from './certificates.test-support.ts'
 import { clientSecretOf } from './cluster-secret.ts'
 import { NodeNetwork } from './network.ts'

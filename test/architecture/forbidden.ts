@@ -33,18 +33,18 @@ const modules: Readonly<Record<string, string>> = {
   'node:dgram': 'world.datagrams',
   'node:dns': 'world.network',
   'node:dns/promises': 'world.network',
-  'node:http': 'world.network, or a part of src/node',
-  'node:http2': 'world.network, or a part of src/node',
-  'node:https': 'world.network, or a part of src/node',
+  'node:http': 'world.network, or a part of src/server',
+  'node:http2': 'world.network, or a part of src/server',
+  'node:https': 'world.network, or a part of src/server',
   'node:timers': 'world.timers',
   'node:timers/promises': 'world.timers',
   'node:perf_hooks': 'world.clock',
   'node:worker_threads': 'world.threads',
-  'node:child_process': 'a part of src/node or src/cli',
+  'node:child_process': 'a part of src/server or src/cli',
   'node:cluster': 'world.threads',
   'node:os': 'an option that the composition root fills',
-  undici: 'a part of src/node or src/cli',
-  ws: 'a part of src/node or src/cli',
+  undici: 'a part of src/server or src/cli',
+  ws: 'a part of src/server or src/cli',
   pino: 'world.logger',
 }
 
@@ -73,10 +73,10 @@ const pureNames: Readonly<Record<string, readonly string[]>> = {
  * engine alone, whose own time and randomness are the world's all the same.
  */
 const engineLibraries: Readonly<Record<string, string>> = {
-  '@aws-sdk/client-s3': 'src/engines/s3/',
+  '@aws-sdk/client-s3': 'src/blocks/files/adapters/s3/',
   '@grpc/grpc-js': 'src/engines/etcd/',
   pg: 'src/engines/postgres/',
-  amqplib: 'src/messaging/bridges/',
+  amqplib: 'src/compat/rabbitmq/',
 }
 
 /** Processes start and end here: they may open HTTP servers, child processes and files, but time and randomness are the world's all the same. */

@@ -57,7 +57,7 @@ describe('the rules themselves', () => {
   })
 
   test("only the console's lab runs the engine of the lab", () => {
-    const [engine, other] = ['testing/lab/run-lab.ts', 'node/version.ts']
+    const [engine, other] = ['testing/lab/run-lab.ts', 'world/version.ts']
     const from = (view: string, target: string) =>
       consoleViolations([
         source(`console/src/views/${view}/a.ts`, `import { a } from '../../../../src/${target}'`),
@@ -71,7 +71,7 @@ describe('the rules themselves', () => {
     const from = (keyword: string) =>
       source(
         'console/src/members.ts',
-        `${keyword} { NodeStatus } from '../../src/engines/cluster/node-status.ts'`,
+        `${keyword} { NodeStatus } from '../../src/cluster/node/node-status.ts'`,
       )
     expect(consoleViolations([from('import type')])).toEqual([])
     expect(consoleViolations([from('import')])).toHaveLength(1)

@@ -1,6 +1,6 @@
 import { describe, test } from 'vitest'
-import { withBlocks } from '../../src/engines/cluster/blobs/block-cluster.test-support.ts'
-import { sleep } from '../../src/engines/cluster/growing-cluster.test-support.ts'
+import { withBlocks } from '../../src/blocks/files/server/block-cluster.test-support.ts'
+import { sleep } from '../../src/cluster/node/growing-cluster.test-support.ts'
 import { blobConformance } from '../../src/testing/conformance/blob-conformance.ts'
 
 const cases = blobConformance({

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { Store } from '../../src/contracts/store.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
 import { openEtcdStore } from '../../src/engines/etcd/etcd-store.ts'
 import { differentialRun } from '../../src/testing/conformance/differential/differential-run.ts'
 import { etcdUnavailable } from '../engines/servers/etcd-servers.ts'

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import type { Operation, TxnReply, WatchBatch } from '../../src/contracts/store.ts'
+import type { Operation, TxnReply, WatchBatch } from '../../src/core/contracts/store.ts'
 import { type EtcdStore, openEtcdStore } from '../../src/engines/etcd/etcd-store.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'

@@ -1,4 +1,4 @@
-import type { LogCapabilities } from '../../src/contracts/log.ts'
+import type { LogCapabilities } from '../../src/core/contracts/log.ts'
 import { openClusterBed } from './beds/cluster-bed.ts'
 import { openLocalBed } from './beds/local-bed.ts'
 import { logBedOn } from './beds/log-bed.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { kafkaCapabilities, openKafkaLog } from '../../src/engines/kafka/open-kafka-log.ts'
-import { open } from '../../src/node/althing.ts'
+import { kafkaCapabilities, openKafkaLog } from '../../src/blocks/topics/adapters/kafka/open-kafka-log.ts'
+import { open } from '../../src/blocks/althing.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { describeLogConformance, describeUntested } from './register.ts'

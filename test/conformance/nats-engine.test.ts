@@ -10,7 +10,7 @@ import {
   type NatsStoreOptions,
   openNatsStore,
 } from '../../src/engines/nats/open-nats-store.ts'
-import { open } from '../../src/node/althing.ts'
+import { open } from '../../src/blocks/althing.ts'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'

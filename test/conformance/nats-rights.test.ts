@@ -2,7 +2,7 @@ import { jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import type { AlthingError } from '../../src/contracts/errors.ts'
+import type { AlthingError } from '../../src/core/contracts/errors.ts'
 import {
   type NatsStore,
   type NatsStoreOptions,

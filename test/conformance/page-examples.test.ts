@@ -1,6 +1,6 @@
 // The programs on the pages of the engines and of errors, on real servers.
 import { expect, test } from 'vitest'
-import { openClusterNode } from '../../src/engines/cluster/cluster-node.ts'
+import { openClusterNode } from '../../src/cluster/node/cluster-node.ts'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'

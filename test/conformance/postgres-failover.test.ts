@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { openPostgresStore } from '../../src/engines/postgres/open-postgres-store.ts'
-import { open } from '../../src/node/althing.ts'
+import { open } from '../../src/blocks/althing.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'

@@ -1,4 +1,4 @@
-import { shardedCapabilities } from '../../src/shards/sharded-store.ts'
+import { shardedCapabilities } from '../../src/blocks/shards/adapters/sharded-store.ts'
 import { openClusterBed } from './beds/cluster-bed.ts'
 import { describeConformance } from './register.ts'
 

@@ -1,7 +1,7 @@
 // `npm run differential`: gives random commands to the engines at some URLs and to the store model, and compares all that they answer.
 import { performance } from 'node:perf_hooks'
 import { parseArgs } from 'node:util'
-import { type Althing, open } from '../../src/node/althing.ts'
+import { type Althing, open } from '../../src/blocks/althing.ts'
 import { differentialRun } from '../../src/testing/conformance/differential/differential-run.ts'
 
 const usage = `npm run differential -- [URL ...] [OPTIONS]

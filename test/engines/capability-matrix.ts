@@ -1,6 +1,6 @@
-import { limitsOf, type StoreCapabilities } from '../../src/contracts/store.ts'
-import { missingGuarantees } from '../../src/coordination/guarantees.ts'
-import { blocks } from '../../src/blocks.ts'
+import { limitsOf, type StoreCapabilities } from '../../src/core/contracts/store.ts'
+import { missingGuarantees } from '../../src/core/block/guarantees.ts'
+import { blocks } from '../../src/blocks/list.ts'
 import { type DeclaredSetUp, declaredSetUps } from '../../src/engines/declared-set-ups.ts'
 
 const recipes = Object.values(blocks).map(({ needs }) => needs)

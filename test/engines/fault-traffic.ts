@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import { isAlthingError } from '../../src/contracts/errors.ts'
-import type { CallOptions, LeaseId, Store, TxnReply, WatchBatch } from '../../src/contracts/store.ts'
+import { isAlthingError } from '../../src/core/contracts/errors.ts'
+import type { CallOptions, LeaseId, Store, TxnReply, WatchBatch } from '../../src/core/contracts/store.ts'
 import { waitTimeoutMs } from '../levels/level.ts'
 import { eventually } from './servers/server-process.ts'
 import { slack } from './slack.ts'

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import { isAlthingError } from '../../src/contracts/errors.ts'
-import type { Operation, Store, WatchBatch } from '../../src/contracts/store.ts'
+import { isAlthingError } from '../../src/core/contracts/errors.ts'
+import type { Operation, Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import { slack } from './slack.ts'
 import type { TcpProxy } from './servers/tcp-proxy.ts'
 

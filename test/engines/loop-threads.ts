@@ -1,4 +1,4 @@
-import type { Channel, Thread, ThreadEntry, Threads, World } from '../../src/contracts/world.ts'
+import type { Channel, Thread, ThreadEntry, Threads, World } from '../../src/core/contracts/world.ts'
 
 type Handler = (message: unknown) => void
 

@@ -1,6 +1,6 @@
 import { expect } from 'vitest'
-import type { Store } from '../../src/contracts/store.ts'
-import type { Althing } from '../../src/node/althing.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { Althing } from '../../src/blocks/althing.ts'
 import { readText } from '../architecture/source-tree.ts'
 
 const modules: Readonly<Record<string, () => Promise<unknown>>> = {

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import type { Store } from '../../src/contracts/store.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
 import { expectTruth, Follower, putNumber, within, Writer } from './fault-traffic.ts'
 import { expectFullWritesToBeRefused, expectUnreadWatchToBeBounded } from './full-stream.ts'
 import { TcpProxy } from './servers/tcp-proxy.ts'

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type ErrorCode, isAlthingError } from '../../src/contracts/errors.ts'
+import { type ErrorCode, isAlthingError } from '../../src/core/contracts/errors.ts'
 
 export const areas = ['wire', 'log', 'snapshot', 'http', 'text'] as const
 export type Area = (typeof areas)[number]

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../src/contracts/errors.ts'
-import type { Disk, DiskFile } from '../../src/contracts/world.ts'
+import { AlthingError } from '../../src/core/contracts/errors.ts'
+import type { Disk, DiskFile } from '../../src/core/contracts/world.ts'
 
 /** Files by their paths. */
 export type DiskImage = ReadonlyMap<string, Buffer>

@@ -28,10 +28,10 @@ const statics = new Set(
 /** Unit tests share their workers. These cannot: they mock a module, change or count on a global, or measure the heap. */
 const isolated = new Set([
   'src/cli/typed-input.test.ts',
-  'src/node/observe/kept-memory.test.ts',
-  'src/observe/peer-reports.test.ts',
-  'src/observe/tracing/open-telemetry.test.ts',
-  'src/resilience/policy.test.ts',
+  'src/blocks/telemetry/server/kept-memory.test.ts',
+  'src/blocks/telemetry/peer-reports.test.ts',
+  'src/blocks/telemetry/tracing/open-telemetry.test.ts',
+  'src/blocks/resilience/policy.test.ts',
   'test/fuzz.test.ts',
 ])
 

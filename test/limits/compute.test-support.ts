@@ -1,7 +1,7 @@
 import type { Althing } from 'althing'
 import type { Saga, SqlDatabase } from 'althing/transactions'
 import { expect } from 'vitest'
-import { fileSplits } from '../../src/compute/map-reduce/job-input.ts'
+import { fileSplits } from '../../src/blocks/compute/map-reduce/job-input.ts'
 import { clientIn, inMemory, simulated } from './fixtures.test-support.ts'
 import {
   atOnce,

@@ -5,12 +5,12 @@ import { type Althing, count, open } from 'althing'
 import dnsPacket from 'dns-packet'
 import { expect } from 'vitest'
 import { methods } from '../../src/engines/etcd/messages.ts'
-import { authMethods } from '../../src/node/front-doors/etcd/admin-messages.ts'
-import { WireClient as EtcdClient } from '../../src/node/front-doors/etcd/wire-client.test-support.ts'
-import { WireClient as ZooKeeperClient } from '../../src/node/front-doors/zookeeper/wire-client.test-support.ts'
-import { type HttpTestBed, openHttpTestBed } from '../../src/node/http/http-test-bed.test-support.ts'
-import { DoorBed, rootPassword } from '../../src/node/front-doors/door-bed.test-support.ts'
-import { GatewayTestBed } from '../../src/traffic/gateway-test-bed.test-support.ts'
+import { authMethods } from '../../src/compat/etcd/admin-messages.ts'
+import { WireClient as EtcdClient } from '../../src/compat/etcd/wire-client.test-support.ts'
+import { WireClient as ZooKeeperClient } from '../../src/compat/zookeeper/wire-client.test-support.ts'
+import { type HttpTestBed, openHttpTestBed } from '../../src/server/http/http-test-bed.test-support.ts'
+import { DoorBed, rootPassword } from '../../src/compat/endpoints/door-bed.test-support.ts'
+import { GatewayTestBed } from '../../src/blocks/gateway/gateway-test-bed.test-support.ts'
 import { hasOpenssl, testTls } from '../../src/world/certificates.test-support.ts'
 import { ask, bodyOf, dial, holding, httpGet } from './fixtures.test-support.ts'
 import {
@@ -346,7 +346,7 @@ const zooKeeper = table(zooKeeperNode, [
 
 const s3Endpoint: Fixture<string> = async (use) => {
   // The AWS client takes long to load, and only a costly row needs it.
-  const { startEndpoint } = await import('../../src/node/s3/s3-endpoint.test-support.ts')
+  const { startEndpoint } = await import('../../src/compat/s3/s3-endpoint.test-support.ts')
   const bed = await startEndpoint()
   await use(bed.origin).finally(() => bed.close())
 }

@@ -13,7 +13,7 @@ import { createKeyHash, HashRing } from 'althing/traffic'
 import { clientSecretOf } from 'althing/world'
 import { WebSocket } from 'ws'
 import { checkNatsOptions } from '../../src/engines/nats/nats-options.ts'
-import { parseS3Url } from '../../src/engines/s3/s3-options.ts'
+import { parseS3Url } from '../../src/blocks/files/adapters/s3/s3-options.ts'
 import { nothing, pass, simulated } from './fixtures.test-support.ts'
 import {
   inTurn,

@@ -1,7 +1,7 @@
 import type { Mutation } from './mutation.ts'
 
-const stage = { file: 'actors/hosting/stage.ts', recipe: 'actors' } as const
-const writer = { file: 'actors/hosting/writer.ts', recipe: 'actors' } as const
+const stage = { file: 'blocks/actors/hosting/stage.ts', recipe: 'actors' } as const
+const writer = { file: 'blocks/actors/hosting/writer.ts', recipe: 'actors' } as const
 
 export const actorMutations: readonly Mutation[] = [
   {
@@ -38,7 +38,7 @@ export const actorMutations: readonly Mutation[] = [
   },
   {
     name: 'actor-serves-before-it-has-the-receipts',
-    file: 'actors/hosting/tenure.ts',
+    file: 'blocks/actors/hosting/tenure.ts',
     find: 'if (partition.early === undefined || (!request.isRepeat && request.key === undefined))',
     replace: 'if (partition.isOpen)',
     source: 'repeats arrive as soon as a new owner is listed',

@@ -1,11 +1,11 @@
 import type { Mutation } from './mutation.ts'
 
-const test = 'engines/cluster/blobs/cluster-blobs.test.ts'
+const test = 'blocks/files/adapters/cluster/cluster-blobs.test.ts'
 
 export const blockMutations: readonly Mutation[] = [
   {
     name: 'block-acknowledged-before-its-sync',
-    file: 'engines/cluster/blobs/piece-files.ts',
+    file: 'blocks/files/server/piece-files.ts',
     find: '      await file.sync()\n',
     replace: '',
     source: 'a rename is durable, so the content is taken to be',
@@ -13,7 +13,7 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     name: 'files-of-an-open-write-collected',
-    file: 'engines/cluster/blobs/piece-upkeep.ts',
+    file: 'blocks/files/server/piece-upkeep.ts',
     find: 'blobKeys.open(contentOf(file.block))',
     replace: 'contentOf(file.block)',
     source: 'a block is on disk before its record lists it',
@@ -21,7 +21,7 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     name: 'chunk-read-without-its-checksum',
-    file: 'engines/blobs/checked-chunks.ts',
+    file: 'blocks/files/adapters/checked-chunks.ts',
     find: 'buffer.readUInt32LE(at) !== sumOf(seed, number, chunk)',
     replace: 'sumOf(seed, number, chunk) < 0',
     source: 'the disk is trusted',
@@ -29,7 +29,7 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     name: 'member-leaves-before-its-blocks',
-    file: 'engines/cluster/cluster-duties.ts',
+    file: 'cluster/node/cluster-duties.ts',
     find: 'this.blocks.keeper.needs(id, answering)',
     replace: 'false',
     source: 'decommissioning that counts on the other copies',
@@ -37,7 +37,7 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     name: 'status-puts-off-the-keepers-round',
-    file: 'engines/cluster/blobs/block-keeper.ts',
+    file: 'blocks/files/server/block-keeper.ts',
     find: '    const last = this.#survey\n',
     replace:
       '    const last = this.#survey\n    this.#planAtMs = this.#options.world.clock.monotonicMs() + planEveryMs\n',
@@ -46,10 +46,10 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     name: 'every-node-counts-the-clusters-blocks',
-    file: 'engines/cluster/blobs/block-keeper.ts',
+    file: 'blocks/files/server/block-keeper.ts',
     find: 'return this.#survey && this.#statusOf(this.#survey)',
     replace: 'return this.#statusOf(this.#plan())',
     source: 'a gauge of the cluster on every node, so that sums are wrong',
-    test: 'node/observe/blob-metrics.test.ts',
+    test: 'blocks/telemetry/server/blob-metrics.test.ts',
   },
 ]

@@ -1,12 +1,12 @@
 import type { Mutation } from './mutation.ts'
 
-const test = 'engines/cluster/cluster-protocol.test.ts'
+const test = 'cluster/node/cluster-protocol.test.ts'
 
 /** Of a cluster on another protocol than raft. The first two show that the simulation of the store sees mistakes there, with fewer invariants. */
 export const clusterProtocolMutations: readonly Mutation[] = [
   {
     name: 'cluster-on-paxos-log-not-synced',
-    file: 'replication/wal/open-segment.ts',
+    file: 'cluster/wal/open-segment.ts',
     find: 'await this.#file.writeDurably(this.#offset, [record])',
     replace: 'await this.#file.write(this.#offset, [record])',
     source: 'Jepsen on NATS 2.12.1: lazy fsync',
@@ -15,7 +15,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   },
   {
     name: 'cluster-on-zab-damage-cut-as-torn',
-    file: 'replication/wal/segment-scan.ts',
+    file: 'cluster/wal/segment-scan.ts',
     find: "return corrupt('the record fails its checksum, and is not the last')",
     replace: "return { kind: 'torn' }",
     source: 'NATS issue 7549; Alagappan et al., FAST 2018',
@@ -24,7 +24,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   },
   {
     name: 'cluster-of-two-protocols',
-    file: 'engines/cluster/membership/admission.ts',
+    file: 'cluster/members/admission.ts',
     find: 'if (protocol !== own.name) {',
     replace: 'if (false) {',
     source: 'a founder with a wrong flag must be told, and its folder must not be noted',
@@ -32,7 +32,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   },
   {
     name: 'cluster-ended-by-one-liar',
-    file: 'engines/cluster/cluster-node.ts',
+    file: 'cluster/node/cluster-node.ts',
     find: 'if (this.#refusers.size > liars) this.#leave(error)',
     replace: 'this.#leave(error)',
     source: 'where f members may lie, only f + 1 are believed',

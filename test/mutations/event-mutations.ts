@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 export const eventMutations: readonly Mutation[] = [
   {
     name: 'append-checks-its-version-only-by-a-read',
-    file: 'messaging/events/streams.ts',
+    file: 'blocks/topics/events/streams.ts',
     find: 'compare: [writtenAt(headKey, head.revision)],',
     replace: '',
     source: 'two commands that loaded the same version must not both be stored',
@@ -12,7 +12,7 @@ export const eventMutations: readonly Mutation[] = [
   },
   {
     name: 'projection-trusts-its-offset',
-    file: 'messaging/events/projection.ts',
+    file: 'blocks/topics/events/projection.ts',
     find: 'if (event.version <= position) continue',
     replace: '',
     source: 'events that are read again after a crash are applied twice (marten#3059)',
@@ -21,15 +21,15 @@ export const eventMutations: readonly Mutation[] = [
   },
   {
     name: 'feed-forgets-deletes-after-a-compaction',
-    file: 'messaging/feeds/feed-term.ts',
+    file: 'blocks/topics/feeds/feed-term.ts',
     find: 'for (const key of published.keys()) changes.push({ key, revision: content.revision })',
     replace: '',
     source: 'a new snapshot does not show what was deleted meanwhile (debezium#7811)',
-    test: 'messaging/feeds/feeds.test.ts',
+    test: 'blocks/topics/feeds/feeds.test.ts',
   },
   {
     name: 'feed-saves-its-position-only-when-idle',
-    file: 'messaging/feeds/feed-term.ts',
+    file: 'blocks/topics/feeds/feed-term.ts',
     find: 'tx.put(key, saved)',
     replace: 'if (changes.length === 0) tx.put(key, saved)',
     source: 'a position that is not saved with its messages makes the next runner publish them again',

@@ -7,7 +7,7 @@ const sessions = ['read-your-writes', 'monotonic-reads', 'monotonic-writes', 'wr
 export const shardMutations: readonly Mutation[] = [
   {
     name: 'shard-prepares-past-a-lock',
-    file: 'models/shard/shard-model.ts',
+    file: 'blocks/shards/model/shard-model.ts',
     find: "if (this.prepared.block(footprint)) throw hindered('locked')",
     replace: '',
     source: 'two-phase locking: a prepared transaction holds its keys',
@@ -16,7 +16,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-reads-past-a-lock',
-    file: 'engines/cluster/shards/shard-reads.ts',
+    file: 'blocks/shards/server/shard-reads.ts',
     find: "request.freshness === 'any' || !model().prepared.block(footprint)",
     replace: 'true',
     source: 'a prepared transaction may be decided, and seen on another shard',
@@ -25,7 +25,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-forgets-its-decision',
-    file: 'models/shard/shard-model.ts',
+    file: 'blocks/shards/model/shard-model.ts',
     find: 'if (others.length > 0) this.decisions.set(id, { id, revision, succeeded, others })',
     replace: '',
     source: 'two-phase commit: the client dies between the decision and the last shard',
@@ -34,7 +34,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-handed-over-without-last-changes',
-    file: 'engines/cluster/shards/transfer-keys.ts',
+    file: 'blocks/shards/server/transfer-keys.ts',
     find: 'while (!standsStill && this.#revision < revision) await this.#catchUp()',
     replace: '',
     source: 'the source takes writes until the handover',
@@ -43,7 +43,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-session-without-floor',
-    file: 'shards/shard-txns.ts',
+    file: 'blocks/shards/adapters/shard-txns.ts',
     find: 'floor: marks.floorAt(shard)',
     replace: 'floor: 0',
     source: 'Terry et al., session guarantees',
@@ -52,7 +52,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-causal-read-by-its-own-floor',
-    file: 'shards/shard-txns.ts',
+    file: 'blocks/shards/adapters/shard-txns.ts',
     find: "freshness: 'floor-or-newest', floor: marks.time",
     replace: "freshness: 'floor-or-newest', floor: marks.floorAt(shard)",
     source: 'a cause may lie in another shard than its effect',
@@ -61,7 +61,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-staleness-not-bounded',
-    file: 'engines/cluster/shards/copy-freshness.ts',
+    file: 'blocks/shards/server/copy-freshness.ts',
     find: 'if (nowMs - this.#freshAtMs > boundMs) return false',
     replace: '',
     source: 'a copy that has not heard from the others may be behind by any time',
@@ -70,7 +70,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-minority-does-not-refuse',
-    file: 'engines/cluster/shards/shard-reads.ts',
+    file: 'blocks/shards/server/shard-reads.ts',
     find: "settings()?.onPartition === 'refuse' && !group.standing().hasQuorum",
     replace: 'false',
     source: 'the partition policy refuse',
@@ -79,7 +79,7 @@ export const shardMutations: readonly Mutation[] = [
   },
   {
     name: 'shard-watch-ahead-of-a-prepared-transaction',
-    file: 'models/shard/shard-model.ts',
+    file: 'blocks/shards/model/shard-model.ts',
     find: 'Math.min(this.clock, this.prepared.settledRevision(range))',
     replace: 'this.clock',
     source: 'a transaction across shards may commit below the newest revision of a shard',

@@ -5,7 +5,7 @@ const wrongResults = { expected: ['stream-results'], recipe: 'streams' } as cons
 export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-commits-without-its-token',
-    file: 'streams/running/instance.ts',
+    file: 'blocks/streams/running/instance.ts',
     find: 'writtenAt(keys.owner(id), token), ',
     replace: '',
     source: 'a former owner that wakes up commits what its successor has done too',
@@ -14,7 +14,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-follows-its-fastest-sender',
-    file: 'streams/running/inputs.ts',
+    file: 'blocks/streams/running/inputs.ts',
     find: 'Math.min(...this.#watermarksMs)',
     replace: 'Math.max(...this.#watermarksMs)',
     source: 'a watermark is the minimum over all inputs (Akidau and others, MillWheel)',
@@ -22,7 +22,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-forgets-its-source-watermark',
-    file: 'streams/running/inputs.ts',
+    file: 'blocks/streams/running/inputs.ts',
     find: 'this.#watermarkMs = saved.watermarksMs[0] ?? 0',
     replace: 'this.#watermarkMs = 0',
     source: 'a watermark that is not in the checkpoint makes other events late after a restart',
@@ -30,7 +30,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-removes-runs-before-the-commit',
-    file: 'streams/running/instance.ts',
+    file: 'blocks/streams/running/instance.ts',
     find: 'const { frontier } = state',
     replace: 'const { frontier } = state; await committed()',
     source: 'when the commit fails, the last checkpoint names files that are gone',
@@ -39,7 +39,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-keeps-merged-runs',
-    file: 'streams/state/run-stack.ts',
+    file: 'blocks/streams/state/run-stack.ts',
     find: 'this.#obsolete.push(...runs)',
     replace: '',
     source: 'incremental checkpoints that never free their files fill the disk',
@@ -48,7 +48,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-drops-a-tombstone-above-older-runs',
-    file: 'streams/state/run-stack.ts',
+    file: 'blocks/streams/state/run-stack.ts',
     find: 'const isBottom = runs.at(-1) === this.#runs.at(-1)',
     replace: 'const isBottom = true',
     source: 'deleted state comes back from a run that was not merged',
@@ -56,7 +56,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-publishes-outside-its-commit',
-    file: 'streams/running/instance.ts',
+    file: 'blocks/streams/running/instance.ts',
     find: 'const revision = await topics.commit({\n      appends: await this.#appendAhead(appends),',
     replace:
       'await topics.commit({ appends, compare: [], then: [] }); const revision = await topics.commit({ appends: [],',
@@ -65,7 +65,7 @@ export const streamMutations: readonly Mutation[] = [
   },
   {
     name: 'stream-savepoint-leaves-events-on-the-way',
-    file: 'streams/jobs/savepoints.ts',
+    file: 'blocks/streams/jobs/savepoints.ts',
     find: 'now === before && isAtRest(view)',
     replace: 'instancesOf(job.stages).every((id) => view.checkpointOf(id) !== undefined)',
     source: 'a snapshot must include the channels, or wait until they are empty (Chandy and Lamport)',

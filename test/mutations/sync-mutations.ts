@@ -23,7 +23,7 @@ export const syncMutations: readonly Mutation[] = [
   },
   {
     name: 'sync-view-without-compare',
-    file: 'engines/cluster/groups/group-registry.ts',
+    file: 'cluster/groups/group-registry.ts',
     find: 'return this.#update(fields, (group) => ({ ...group, sync }))',
     replace:
       "return this.#rewrite([requiredWhole(fields, 'id')], (group) => ({ ...group, sync })).then(() => null)",

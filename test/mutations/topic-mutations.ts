@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 export const topicMutations: readonly Mutation[] = [
   {
     name: 'snapshot-before-its-segments',
-    file: 'engines/log/partition-host.ts',
+    file: 'blocks/topics/server/log/partition-host.ts',
     find: 'await this.#segments.sync()\n    yield* snapshot',
     replace: 'yield* snapshot',
     source: 'the log is cut at a snapshot, so the batches that it stands for must be on the disk first',
@@ -12,7 +12,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'snapshot-without-its-batches',
-    file: 'engines/log/partition-host.ts',
+    file: 'blocks/topics/server/log/partition-host.ts',
     find: 'prepare: (from) => this.#fetch(from),',
     replace: '',
     source: 'a follower that takes a snapshot must fetch the batches before it',
@@ -21,23 +21,23 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'fetched-batches-not-synced',
-    file: 'engines/log/partition-host.ts',
+    file: 'blocks/topics/server/log/partition-host.ts',
     find: '    await segments.sync()\n',
     replace: '',
     source: "a snapshot from the leader stands for batches on the follower's own disk",
-    test: 'engines/cluster/topics/topics.test.ts',
+    test: 'blocks/topics/server/topics.test.ts',
   },
   {
     name: 'new-leader-serves-no-fetch',
-    file: 'engines/log/partition-host.ts',
+    file: 'blocks/topics/server/log/partition-host.ts',
     find: "this.group.role !== 'leader' || segments.base",
     replace: '!this.group.isLeaderReady || segments.base',
     source: 'a new leader may need the follower that fetches to commit its first entry',
-    test: 'engines/cluster/topics/topics.test.ts',
+    test: 'blocks/topics/server/topics.test.ts',
   },
   {
     name: 'repeated-append-stored-again',
-    file: 'models/log/partition-model.ts',
+    file: 'blocks/topics/model/partition-model.ts',
     find: 'if (epoch === last.epoch && sequence === last.sequence) return { ok: true, offset: last.offset }',
     replace: '',
     source: 'a retry after a lost answer must be stored once',
@@ -46,7 +46,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'snapshot-without-producers',
-    file: 'models/log/partition-model.ts',
+    file: 'blocks/topics/model/partition-model.ts',
     find: 'producers: [...this.#producers],',
     replace: 'producers: [],',
     source: 'a retry must be recognised after a restart too',
@@ -55,7 +55,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'aborted-batches-shown',
-    file: 'engines/log/partition-readers.ts',
+    file: 'blocks/topics/server/log/partition-readers.ts',
     find: 'if (model.isAborted(frame.offset)) continue',
     replace: '',
     source: 'readers must pass over an aborted transaction',
@@ -64,7 +64,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'open-transactions-shown',
-    file: 'engines/log/partition-readers.ts',
+    file: 'blocks/topics/server/log/partition-readers.ts',
     find: 'const { stable } = model',
     replace: 'const stable = model.highWatermark',
     source: 'readers must wait at the first open transaction',
@@ -73,7 +73,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'aborted-record-replaces-its-key',
-    file: 'engines/log/compaction.ts',
+    file: 'blocks/topics/server/log/compaction.ts',
     find: 'if (!model.isAborted(frame.offset)) readBatch(',
     replace: 'readBatch(',
     source: 'compaction must not drop a value for a newer one that was aborted',
@@ -82,15 +82,15 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'commit-without-the-owners-token',
-    file: 'messaging/topics/group-offset.ts',
+    file: 'blocks/topics/group-offset.ts',
     find: 'compare: [...this.#guard(), ...compare]',
     replace: 'compare: [this.#guard()[1], ...compare]',
     source: 'a consumer that stalled must not commit to a partition that has gone to another',
-    test: 'messaging/topics/transactions.test.ts',
+    test: 'blocks/topics/transactions.test.ts',
   },
   {
     name: 'commit-without-any-fence',
-    file: 'messaging/topics/group-offset.ts',
+    file: 'blocks/topics/group-offset.ts',
     find: 'compare: [...this.#guard(), ...compare]',
     replace: 'compare',
     source: 'a commit that was on its way when the partition moved must not count',
@@ -99,7 +99,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'marker-before-the-decision',
-    file: 'messaging/topics/transaction-writer.ts',
+    file: 'blocks/topics/transaction-writer.ts',
     find: 'let reply: TxnReply\n',
     replace: "await this.#mark(decision, 'commit')\n    let reply: TxnReply\n",
     source: 'messages of a transaction must not be readable before the store has decided',
@@ -108,7 +108,7 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'reader-aborts-what-was-decided',
-    file: 'messaging/topics/open-transactions.ts',
+    file: 'blocks/topics/open-transactions.ts',
     find: "const outcome = isCommitted ? 'commit' : 'abort'",
     replace: "const outcome = 'abort'",
     source: 'a writer may die between its decision and its markers',
@@ -117,15 +117,15 @@ export const topicMutations: readonly Mutation[] = [
   },
   {
     name: 'unanswered-commit-taken-for-failed',
-    file: 'messaging/topics/transaction-writer.ts',
+    file: 'blocks/topics/transaction-writer.ts',
     find: 'isRefused ? undefined : await this.#settle(error)',
     replace: 'undefined',
     source: 'a commit whose answer was lost may have happened',
-    test: 'messaging/topics/transactions.test.ts',
+    test: 'blocks/topics/transactions.test.ts',
   },
   {
     name: 'commit-passes-the-message-at-work',
-    file: 'messaging/topics/owned-partition.ts',
+    file: 'blocks/topics/owned-partition.ts',
     find: 'this.#finished < this.#handed ? this.#finished : this.#reader.position',
     replace: 'this.#reader.position',
     source: 'an automatic commit must cover only what is finished',

@@ -1,11 +1,11 @@
 import type { Mutation } from './mutation.ts'
 
-const test = 'node/front-doors/zookeeper/znodes-faults.test.ts'
+const test = 'compat/zookeeper/znodes-faults.test.ts'
 
 export const znodeMutations: readonly Mutation[] = [
   {
     name: 'znode-number-from-a-stale-counter',
-    file: 'coordination/tree/tree-transaction.ts',
+    file: 'blocks/tree/tree-transaction.ts',
     find: "else txn.compare.push({ target: 'value', key, op: '=', value: before.value })",
     replace: '',
     source: 'two doors give out the same number',
@@ -13,7 +13,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-deleted-over-a-new-child',
-    file: 'coordination/tree/tree-transaction.ts',
+    file: 'blocks/tree/tree-transaction.ts',
     find: 'if (isDeleted || draft.isNew) compare.push(unchanged(counterKey(path), read.counter))',
     replace: '',
     source: 'a child that came after the read is left without its parent',
@@ -21,7 +21,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-set-at-a-stale-version',
-    file: 'coordination/tree/tree-transaction.ts',
+    file: 'blocks/tree/tree-transaction.ts',
     find: 'if (draft.isPinned || (isDeleted',
     replace: 'if ((isDeleted',
     source: 'a version that was checked on the own copy only loses an update',
@@ -29,7 +29,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-set-under-a-stale-acl',
-    file: 'coordination/tree/tree-transaction.ts',
+    file: 'blocks/tree/tree-transaction.ts',
     find: "compare.push(unchanged(noteKey(path, 'facts'), read.facts))",
     replace: '',
     source: 'a door that is behind lets a caller in whom the ACL has shut out',
@@ -37,7 +37,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-refused-by-a-stale-copy',
-    file: 'node/front-doors/zookeeper/znodes-writer.ts',
+    file: 'compat/zookeeper/znodes-writer.ts',
     find: 'let isFresh = false',
     replace: 'let isFresh = true',
     source: 'NoNode for a node whose creation was acknowledged at another door',
@@ -45,7 +45,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-without-its-session',
-    file: 'node/front-doors/zookeeper/znodes-steps.ts',
+    file: 'compat/zookeeper/znodes-steps.ts',
     find: "lease: kind === 'ephemeral' ? caller.session : 0",
     replace: 'lease: 0',
     source: 'a node that outlives its session holds a lock for ever',
@@ -53,7 +53,7 @@ export const znodeMutations: readonly Mutation[] = [
   },
   {
     name: 'znode-numbers-without-turns',
-    file: 'node/front-doors/zookeeper/znodes-writer.ts',
+    file: 'compat/zookeeper/znodes-writer.ts',
     find: 'if (contended === undefined) return',
     replace: 'if (contended === undefined || this.#forecasts.size >= 0) return',
     source: 'the door at the leader always wins, and the others starve',

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { textFromBytes } from '../../src/base/bytes.ts'
+import { textFromBytes } from '../../src/core/base/bytes.ts'
 import { open, textCodec, TypedStore } from 'althing'
 import { checkLinearizability, versionedKvModel } from 'althing/testing/checkers'
 import { formatHistory, HistoryRecorder } from 'althing/testing/history'

@@ -5,7 +5,7 @@ import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync, wri
 import { join, relative } from 'node:path'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { markOffset, recordsOffset } from '../../src/replication/wal/segment-header.ts'
+import { markOffset, recordsOffset } from '../../src/cluster/wal/segment-header.ts'
 import { killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { type ClusterMember, clusterName, NodeCluster, world } from './support/node-cluster.ts'

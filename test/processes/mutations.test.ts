@@ -20,7 +20,7 @@ const hunter = new Hunter(copy, { seedsMax: 1, level: 'ci' })
 /** Changes a text that nobody reads. */
 const harmless: Mutation = {
   name: 'harmless',
-  file: 'access/login-guard.ts',
+  file: 'cluster/access/login-guard.ts',
   find: 'too many failed sign-ins from this address: wait',
   replace: 'wait: too many failed sign-ins from this address',
   source: 'nobody',
@@ -65,7 +65,7 @@ describe('a mistake that is not found', () => {
   test('is what a change without effect is, for the simulator and for the tests', async () => {
     const simulated = await hunter.hunt({ ...harmless, expected: ['access-is-refused'] })
     expect([simulated.seeds, verdictOf(simulated), isFound(simulated)]).toEqual([1, 'NOT FOUND', false])
-    const tested = await hunter.hunt({ ...harmless, test: 'access/login-guard.test.ts' })
+    const tested = await hunter.hunt({ ...harmless, test: 'cluster/access/login-guard.test.ts' })
     expect([tested.failedTests, verdictOf(tested), isFound(tested)]).toEqual([0, 'NOT FOUND', false])
   })
 
@@ -86,8 +86,10 @@ describe('a mistake that is not found', () => {
   })
 
   test('is not what a mistake is that could not be planted: that is an error', async () => {
-    expect(() => mutated(harmless, 'another source')).toThrow('occurs 0 times in src/access/login-guard.ts')
-    const syntax = { ...harmless, replace: "'", test: 'access/login-guard.test.ts' }
+    expect(() => mutated(harmless, 'another source')).toThrow(
+      'occurs 0 times in src/cluster/access/login-guard.ts',
+    )
+    const syntax = { ...harmless, replace: "'", test: 'cluster/access/login-guard.test.ts' }
     await expect(hunter.hunt(syntax)).rejects.toThrow('harmless: the tests gave no answer')
     const { code, output } = await runMutations('--only', 'no-such-mistake')
     expect(output).toContain('no mistake is chosen by --only no-such-mistake')

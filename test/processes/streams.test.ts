@@ -1,13 +1,13 @@
 import { readdirSync } from 'node:fs'
 import { open } from 'althing'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { allBranches, checkStreamResults, closingMs } from '../../src/testing/invariants/stream-results.ts'
+import { allBranches, checkStreamResults, closingMs } from '../../src/blocks/streams/sim/stream-results.ts'
 import {
   clickTopics,
   publishClicks,
   publishClosing,
   readHistory,
-} from '../../src/testing/recipe-simulation/click-job.ts'
+} from '../../src/blocks/streams/sim/click-job.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, Hopeless, pause } from './support/eventually.ts'
 import { NodeCluster, world } from './support/node-cluster.ts'

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 import { Migration, type MigrationOptions } from 'althing/migration'
-import type { World } from '../../src/contracts/world.ts'
+import type { World } from '../../src/core/contracts/world.ts'
 
 interface Move extends Pick<MigrationOptions, 'withoutTopics' | 'withoutBlobs'> {
   /** The migration follows the changes of this work. */

@@ -1,4 +1,4 @@
-import type { Network, Timer, Timers, World } from '../../src/contracts/world.ts'
+import type { Network, Timer, Timers, World } from '../../src/core/contracts/world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'
 
 /** The world of one of several programs of this process, which can die alone: nothing that it has set happens any more. */

@@ -1,6 +1,6 @@
-import type { Store } from '../../src/contracts/store.ts'
-import type { Network, World } from '../../src/contracts/world.ts'
-import type { Guarantee } from '../../src/coordination/guarantees.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { Network, World } from '../../src/core/contracts/world.ts'
+import type { Guarantee } from '../../src/core/block/guarantees.ts'
 
 /** The way of one process to a store: what becomes of it concerns no other process. */
 export interface Link {

@@ -1,5 +1,5 @@
-import type { Store } from '../../src/contracts/store.ts'
-import type { World } from '../../src/contracts/world.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { World } from '../../src/core/contracts/world.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import type { Link } from './place.ts'
 

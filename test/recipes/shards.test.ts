@@ -1,5 +1,5 @@
-import { simulate } from '../../src/coordination/test-bed.test-support.ts'
-import { openShardedStore } from '../../src/shards/open-sharded-store.ts'
+import { simulate } from '../../src/core/block/test-bed.test-support.ts'
+import { openShardedStore } from '../../src/blocks/shards/adapters/open-sharded-store.ts'
 import { describeRecipesOn } from './describe-recipes.ts'
 
 const shards = { name: 'recipes', count: 5, replicas: 1 }

@@ -1,7 +1,7 @@
-import { isAlthingError } from '../../src/contracts/errors.ts'
-import type { CallOptions, LeaseGrant, Store } from '../../src/contracts/store.ts'
-import type { Clock, Timers, World } from '../../src/contracts/world.ts'
-import { overriding } from '../../src/coordination/test-bed.test-support.ts'
+import { isAlthingError } from '../../src/core/contracts/errors.ts'
+import type { CallOptions, LeaseGrant, Store } from '../../src/core/contracts/store.ts'
+import type { Clock, Timers, World } from '../../src/core/contracts/world.ts'
+import { overriding } from '../../src/core/block/test-bed.test-support.ts'
 
 /** For a call that names no time of its own. */
 const timeoutMs = 10_000

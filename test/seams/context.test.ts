@@ -3,14 +3,14 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { detached } from '../../src/base/async-context.ts'
+import { detached } from '../../src/core/base/async-context.ts'
 import {
   currentOperation,
   operationsChannel,
   type TracedOperation,
   traceOperation,
-} from '../../src/contracts/tracing.ts'
-import { currentScope, withinScope } from '../../src/resilience/call-scope.ts'
+} from '../../src/core/contracts/tracing.ts'
+import { currentScope, withinScope } from '../../src/core/block/call-scope.ts'
 import { NodeTimers } from '../../src/world/timers.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { callbacks, openWith } from './callbacks.ts'
@@ -87,7 +87,7 @@ test('detached work leaves nothing behind for the next', () => {
 })
 
 test('detached work has nothing of a request that imported the library', async () => {
-  const path = '../../src/base/async-context.ts?in-a-request'
+  const path = '../../src/core/base/async-context.ts?in-a-request'
   const copy = (await user.run('ines', () => import(path))) as { detached: typeof detached }
   expect(copy.detached(() => user.getStore())).toBeUndefined()
 })

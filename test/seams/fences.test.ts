@@ -1,9 +1,9 @@
 // Every write takes a fence, and whatever takes a transaction takes the typed one.
 import { type Althing, open, type Transaction, type WriteOptions } from 'althing'
 import { expect, test } from 'vitest'
-import type { TaskContext } from '../../src/compute/workers/perform.ts'
-import { TypedStore } from '../../src/store/typed-store.ts'
-import { overriding } from '../../src/coordination/test-bed.test-support.ts'
+import type { TaskContext } from '../../src/blocks/compute/workers/perform.ts'
+import { TypedStore } from '../../src/core/store/typed-store.ts'
+import { overriding } from '../../src/core/block/test-bed.test-support.ts'
 
 const inMemory = () => open('memory:', { accept: ['durable'] })
 const stale = { code: 'stale-token', outcome: 'none' }

@@ -4,12 +4,12 @@ import { BloomFilter } from 'althing/cache'
 import { createKeyHash, HashRing, Rendezvous } from 'althing/traffic'
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { ActorService } from '../../src/actors/actor-service.ts'
-import { keyOfArguments } from '../../src/cache/cache-keys.ts'
-import type { TaskContext } from '../../src/compute/workers/perform.ts'
-import { fromRabbit, toRabbit } from '../../src/messaging/bridges/rabbit-message.ts'
+import { ActorService } from '../../src/blocks/actors/actor-service.ts'
+import { keyOfArguments } from '../../src/blocks/cache/cache-keys.ts'
+import type { TaskContext } from '../../src/blocks/compute/workers/perform.ts'
+import { fromRabbit, toRabbit } from '../../src/compat/rabbitmq/rabbit-message.ts'
 import { createChordHash } from '../../src/protocols/chord/identifiers.ts'
-import { StoreChanges } from '../../src/transactions/commit/store-ledger.ts'
+import { StoreChanges } from '../../src/blocks/transactions/commit/store-ledger.ts'
 
 let althing: Althing
 let count = 0

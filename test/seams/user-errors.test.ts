@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createHttpCache } from '../../src/cache/http/http-cache.ts'
-import { retryAfter } from '../../src/messaging/queues/job-errors.ts'
+import { createHttpCache } from '../../src/blocks/cache/http/http-cache.ts'
+import { retryAfter } from '../../src/blocks/queues/job-errors.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { callbacks, openWith } from './callbacks.ts'
 

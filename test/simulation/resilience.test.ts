@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { LeaseKeeper } from '../../src/coordination/leases/lease-keeper.ts'
-import { type App, simulate, sleep } from '../../src/coordination/test-bed.test-support.ts'
-import { checkLimitOvershoot } from '../../src/testing/invariants/limit-overshoot.ts'
-import { BreakerKeys, isOpenIn } from '../../src/resilience/cluster/breaker-agreement.ts'
-import { ResilienceService } from '../../src/resilience/resilience-service.ts'
-import { chunkLifeShare } from '../../src/resilience/cluster/shared-limit.ts'
+import { LeaseKeeper } from '../../src/core/leases/lease-keeper.ts'
+import { type App, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
+import { checkLimitOvershoot } from '../../src/blocks/resilience/sim/limit-overshoot.ts'
+import { BreakerKeys, isOpenIn } from '../../src/blocks/resilience/cluster/breaker-agreement.ts'
+import { ResilienceService } from '../../src/blocks/resilience/resilience-service.ts'
+import { chunkLifeShare } from '../../src/blocks/resilience/cluster/shared-limit.ts'
 
 const machines = 8
 const perMachine = 25

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { Replication } from '../../src/contracts/shards.ts'
-import { measureScaling } from '../../src/testing/shard-simulation/scaling.ts'
-import { simulateShards } from '../../src/testing/shard-simulation/simulate-shards.ts'
+import type { Replication } from '../../src/core/contracts/shards.ts'
+import { measureScaling } from '../../src/blocks/shards/sim/scaling.ts'
+import { simulateShards } from '../../src/blocks/shards/sim/simulate-shards.ts'
 import { faultClasses } from '../../src/testing/world/fault-classes.ts'
 
 /** One short seed of each here; `althing sim shards --seeds 1..1000` runs many. */

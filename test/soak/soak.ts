@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { textFromBytes } from '../../src/base/bytes.ts'
+import { textFromBytes } from '../../src/core/base/bytes.ts'
 import { SeededRandom } from 'althing/testing/world'
 import { eventually, pause } from '../processes/support/eventually.ts'
 import { NodeCluster, world } from '../processes/support/node-cluster.ts'

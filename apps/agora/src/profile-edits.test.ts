@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { sleep } from '../../../src/engines/cluster/growing-cluster.test-support.ts'
-import { Althing } from '../../../src/node/althing.ts'
-import { withShards } from '../../../src/shards/sharded-cluster.test-support.ts'
+import { sleep } from '../../../src/cluster/node/growing-cluster.test-support.ts'
+import { Althing } from '../../../src/blocks/althing.ts'
+import { withShards } from '../../../src/blocks/shards/sharded-cluster.test-support.ts'
 import { ProfileEdits } from './profile-edits.ts'
 
 test('an author sees their edit on a worker whose nearest copy is behind', async () => {

@@ -1,4 +1,4 @@
-import { pause } from '../../../src/contracts/waiting.ts'
+import { pause } from '../../../src/core/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { RedisServer } from '../../../test/engines/servers/redis-server.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'

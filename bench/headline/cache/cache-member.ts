@@ -1,7 +1,10 @@
-import { type ReplicatedCache, openReplicatedCache } from '../../../src/cache/replicated/replicated-cache.ts'
-import { pause, pollUntil } from '../../../src/contracts/waiting.ts'
-import { Membership } from '../../../src/membership/membership.ts'
-import { openDatagramTransport } from '../../../src/membership/membership-transport.ts'
+import {
+  type ReplicatedCache,
+  openReplicatedCache,
+} from '../../../src/blocks/cache/replicated/replicated-cache.ts'
+import { pause, pollUntil } from '../../../src/core/contracts/waiting.ts'
+import { Membership } from '../../../src/blocks/membership/membership.ts'
+import { openDatagramTransport } from '../../../src/blocks/membership/membership-transport.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import type { Read, Update } from './cache-judge.ts'

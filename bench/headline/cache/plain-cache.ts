@@ -1,6 +1,6 @@
-import { createDeferred, type Deferred } from '../../../src/base/deferred.ts'
-import { jsonBytes, objectFromBytes } from '../../../src/base/json-bytes.ts'
-import type { Connection, Listener, Network } from '../../../src/contracts/world.ts'
+import { createDeferred, type Deferred } from '../../../src/core/base/deferred.ts'
+import { jsonBytes, objectFromBytes } from '../../../src/core/base/json-bytes.ts'
+import type { Connection, Listener, Network } from '../../../src/core/contracts/world.ts'
 
 interface Message {
   readonly ask: 'get' | 'put' | 'gone'

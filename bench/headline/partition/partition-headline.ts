@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { pause } from '../../../src/contracts/waiting.ts'
+import { pause } from '../../../src/core/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import {
   atLeast,

@@ -1,4 +1,4 @@
-import { pause, pollUntil } from '../../../src/contracts/waiting.ts'
+import { pause, pollUntil } from '../../../src/core/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { ourCluster } from '../../our-cluster.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'

@@ -1,12 +1,12 @@
 // The real store, scheduler and workers in the simulator. Only processors and memory are modelled.
-import { ComputeService } from '../../../src/compute/compute-service.ts'
-import { jsonBytes } from '../../../src/base/json-bytes.ts'
-import { type Account, Limits } from '../../../src/compute/workers/limits.ts'
-import type { Machine, MachineOptions, TaskOutcome } from '../../../src/compute/workers/machine.ts'
-import { worldMachine } from '../../../src/compute/workers/world-machine.ts'
-import type { World } from '../../../src/contracts/world.ts'
+import { ComputeService } from '../../../src/blocks/compute/compute-service.ts'
+import { jsonBytes } from '../../../src/core/base/json-bytes.ts'
+import { type Account, Limits } from '../../../src/blocks/compute/workers/limits.ts'
+import type { Machine, MachineOptions, TaskOutcome } from '../../../src/blocks/compute/workers/machine.ts'
+import { worldMachine } from '../../../src/blocks/compute/workers/world-machine.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import { openLocalStore } from '../../../src/engines/local/local-store.ts'
-import { jsonIn } from '../../../src/messaging/queues/job-record.ts'
+import { jsonIn } from '../../../src/blocks/queues/job-record.ts'
 import { Simulation } from '../../../src/testing/world/simulation.ts'
 import {
   type MixFigures,

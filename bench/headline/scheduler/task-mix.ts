@@ -1,7 +1,7 @@
 // The same tasks, arrivals and figures for real workers and simulated ones.
 import type { ComputeService, TaskOptions } from 'althing/compute'
-import { pause } from '../../../src/contracts/waiting.ts'
-import type { World } from '../../../src/contracts/world.ts'
+import { pause } from '../../../src/core/contracts/waiting.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 
 export const workerSize = { cpu: 0.25, memoryMiB: 512 } as const

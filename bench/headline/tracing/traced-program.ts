@@ -1,7 +1,7 @@
 // A program with a gateway and a client of the store, whose tracing is switched on and off while it runs.
-import { open } from '../../../src/node/althing.ts'
-import { traceOperation } from '../../../src/contracts/tracing.ts'
-import { startTracing } from '../../../src/node/observe/traces/program-tracer.ts'
+import { open } from '../../../src/blocks/althing.ts'
+import { traceOperation } from '../../../src/core/contracts/tracing.ts'
+import { startTracing } from '../../../src/blocks/telemetry/adapters/program-tracer.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { nodeProxies } from '../../gateway/node-proxies.ts'
 import { answerParent } from '../../scale/bench-process.ts'

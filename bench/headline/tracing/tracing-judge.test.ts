@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Span } from '../../../src/observe/tracing/span.ts'
+import type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 import { figuresOf } from './request-times.ts'
 import { byAverages, byLogs, type Figures, isComplete, isNamed } from './tracing-judge.ts'
 

@@ -1,5 +1,5 @@
-import type { Wait } from '../../../src/observe/analysis/bottleneck.ts'
-import type { Span } from '../../../src/observe/tracing/span.ts'
+import type { Wait } from '../../../src/blocks/telemetry/analysis/bottleneck.ts'
+import type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
 import type { PlainFigures, WorkerFigures } from './request-times.ts'
 
 export const causes = {

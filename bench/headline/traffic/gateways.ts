@@ -1,4 +1,4 @@
-import type { Althing } from '../../../src/node/althing.ts'
+import type { Althing } from '../../../src/blocks/althing.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
 import type { Text } from '../headline.ts'
 import type { GatewayCalls } from './our-gateway.ts'

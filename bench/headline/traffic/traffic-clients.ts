@@ -1,5 +1,5 @@
 import { WebSocket } from 'ws'
-import { pause } from '../../../src/contracts/waiting.ts'
+import { pause } from '../../../src/core/contracts/waiting.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import type { Call } from './traffic-judge.ts'

@@ -1,5 +1,5 @@
-import { pause } from '../../../src/contracts/waiting.ts'
-import type { World } from '../../../src/contracts/world.ts'
+import { pause } from '../../../src/core/contracts/waiting.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import { BenchProcess } from '../../scale/bench-process.ts'
 import type { WorkerCalls } from './traffic-worker.ts'
 

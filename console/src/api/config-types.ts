@@ -1,5 +1,5 @@
 // What the node answers about configurations, and what a change of them is signed with. Secrets never arrive here: the node masks them.
-import type { EffectiveConfig as Effective } from '../../../src/coordination/config/config-types.ts'
+import type { EffectiveConfig as Effective } from '../../../src/blocks/config/config-types.ts'
 
 export type {
   ConfigDifference,
@@ -8,7 +8,7 @@ export type {
   InstanceReport as ConfigInstance,
   ScopeSummary as ConfigScope,
   ShownValue as ConfigValue,
-} from '../../../src/coordination/config/config-types.ts'
+} from '../../../src/blocks/config/config-types.ts'
 
 export type EffectiveConfig = Pick<Effective, 'version' | 'globalVersion' | 'values'>
 export type ConfigLayer = Effective['values'][string]['layer']

@@ -1,70 +1,70 @@
 // What a node answers under /api/v1. Types that the node itself has are imported from it; nothing of it is in the bundle.
-import type { LiveSnapshot } from '../../../src/node/http/live/live-snapshot.ts'
-import type { KeyValueView } from '../../../src/node/http/store/key-value-view.ts'
-import type { GatewayServiceView } from '../../../src/traffic/gateway.ts'
-import type { GatewayMetrics } from '../../../src/traffic/gateway-metrics.ts'
-import type { InstanceView } from '../../../src/traffic/balancing/gateway-policy.ts'
-import type { RouteRecord } from '../../../src/traffic/requests/recent-routes.ts'
+import type { LiveSnapshot } from '../../../src/server/http/live/live-snapshot.ts'
+import type { KeyValueView } from '../../../src/server/http/store/key-value-view.ts'
+import type { GatewayServiceView } from '../../../src/blocks/gateway/gateway.ts'
+import type { GatewayMetrics } from '../../../src/blocks/gateway/gateway-metrics.ts'
+import type { InstanceView } from '../../../src/blocks/gateway/balancing/gateway-policy.ts'
+import type { RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 
-export type { CacheSummary } from '../../../src/cache/cache-overview.ts'
-export type * from '../../../src/contracts/block-admin.ts'
-export type * from '../../../src/contracts/shards.ts'
-export type { EntryInfo, FileCheck, FileUsage } from '../../../src/files/file-types.ts'
+export type { CacheSummary } from '../../../src/blocks/cache/cache-overview.ts'
+export type * from '../../../src/core/contracts/block-admin.ts'
+export type * from '../../../src/core/contracts/shards.ts'
+export type { EntryInfo, FileCheck, FileUsage } from '../../../src/blocks/files/file-types.ts'
 export type {
   CronActive,
   CronDefinition,
   CronOutcome,
   CronOverview,
   CronRecord,
-} from '../../../src/coordination/cron/cron-types.ts'
-export type { JobDetails, JobState, JobSummary } from '../../../src/messaging/queues/job-finder.ts'
-export type { QueueSummary } from '../../../src/messaging/queues/queue-overview.ts'
-export type { MessageView } from '../../../src/messaging/topics/operating/message-finder.ts'
-export type { GroupReport, TopicReport } from '../../../src/messaging/topics/operating/topic-report.ts'
+} from '../../../src/blocks/cron/cron-types.ts'
+export type { JobDetails, JobState, JobSummary } from '../../../src/blocks/queues/job-finder.ts'
+export type { QueueSummary } from '../../../src/blocks/queues/queue-overview.ts'
+export type { MessageView } from '../../../src/blocks/topics/operating/message-finder.ts'
+export type { GroupReport, TopicReport } from '../../../src/blocks/topics/operating/topic-report.ts'
 export type {
   JobDescription as StreamJobDescription,
   StageDescription,
-} from '../../../src/streams/stream-types.ts'
-export type { Explanation, Wait, WaitKind } from '../../../src/observe/analysis/bottleneck.ts'
-export type { LogLine } from '../../../src/observe/logs/log-line.ts'
-export type { RouteReport, ServiceLink } from '../../../src/observe/analysis/routes.ts'
-export type { FigureTotal } from '../../../src/observe/figures/figure-totals.ts'
-export type { Span } from '../../../src/observe/tracing/span.ts'
-export type { TraceSummary } from '../../../src/node/observe/traces/trace-summary.ts'
-export type { PolicySummary } from '../../../src/resilience/cluster/policy-overview.ts'
-export type { SessionWorker } from '../../../src/traffic/sessions/session-overview.ts'
-export type { Figures } from '../../../src/node/http/live/figures.ts'
-export type { LockExplanation, LockParty } from '../../../src/coordination/locks/lock-types.ts'
+} from '../../../src/blocks/streams/stream-types.ts'
+export type { Explanation, Wait, WaitKind } from '../../../src/blocks/telemetry/analysis/bottleneck.ts'
+export type { LogLine } from '../../../src/blocks/telemetry/logs/log-line.ts'
+export type { RouteReport, ServiceLink } from '../../../src/blocks/telemetry/analysis/routes.ts'
+export type { FigureTotal } from '../../../src/blocks/telemetry/figures/figure-totals.ts'
+export type { Span } from '../../../src/blocks/telemetry/tracing/span.ts'
+export type { TraceSummary } from '../../../src/blocks/telemetry/server/traces/trace-summary.ts'
+export type { PolicySummary } from '../../../src/blocks/resilience/cluster/policy-overview.ts'
+export type { SessionWorker } from '../../../src/blocks/sessions/session-overview.ts'
+export type { Figures } from '../../../src/server/http/live/figures.ts'
+export type { LockExplanation, LockParty } from '../../../src/blocks/locks/lock-types.ts'
 export type {
   PermitParty,
   SemaphoreExplanation,
-} from '../../../src/coordination/semaphores/semaphore-types.ts'
-export type { ServiceInstance } from '../../../src/coordination/discovery/discovery-types.ts'
+} from '../../../src/blocks/semaphores/semaphore-types.ts'
+export type { ServiceInstance } from '../../../src/blocks/discovery/discovery-types.ts'
 export type {
   ConsensusStatus,
   MemberSight,
   MemberStatus,
   NodeStatus,
-} from '../../../src/engines/cluster/node-status.ts'
-export type { Finding } from '../../../src/node/diagnosis/finding.ts'
-export type { ElectionOverview as ElectionEntry } from '../../../src/coordination/election/election-overview.ts'
+} from '../../../src/cluster/node/node-status.ts'
+export type { Finding } from '../../../src/server/diagnosis/finding.ts'
+export type { ElectionOverview as ElectionEntry } from '../../../src/blocks/elections/election-overview.ts'
 export type {
   CreatedGroup,
   Invitation,
   ListedMember,
   MemberList,
-} from '../../../src/node/http/answers.ts'
+} from '../../../src/server/http/answers.ts'
 export type {
   ClusterMemberView as ClusterMember,
   ClusterView as ClusterReply,
-} from '../../../src/node/http/cluster/cluster-view.ts'
-export type { ProcessAction } from '../../../src/node/http/cluster/control-client.ts'
-export type { ServiceView as ServiceEntry } from '../../../src/node/http/discovery/service-overview.ts'
-export type { KeyValueView as KeyItem } from '../../../src/node/http/store/key-value-view.ts'
-export type { ProcessState, ProcessStatus } from '../../../src/node/supervisor.ts'
-export type { GroupView } from '../../../src/node/http/cluster/group-overview.ts'
-export type { InstanceView } from '../../../src/traffic/balancing/gateway-policy.ts'
-export type { RouteAttempt, RouteRecord } from '../../../src/traffic/requests/recent-routes.ts'
+} from '../../../src/server/http/cluster/cluster-view.ts'
+export type { ProcessAction } from '../../../src/server/http/cluster/control-client.ts'
+export type { ServiceView as ServiceEntry } from '../../../src/blocks/discovery/server/service-overview.ts'
+export type { KeyValueView as KeyItem } from '../../../src/server/http/store/key-value-view.ts'
+export type { ProcessState, ProcessStatus } from '../../../src/server/supervisor.ts'
+export type { GroupView } from '../../../src/server/http/cluster/group-overview.ts'
+export type { InstanceView } from '../../../src/blocks/gateway/balancing/gateway-policy.ts'
+export type { RouteAttempt, RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 
 export interface KeysReply {
   readonly items: readonly KeyValueView[]

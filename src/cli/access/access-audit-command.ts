@@ -1,15 +1,15 @@
 import type { Command } from 'commander'
-import type { AuditLine } from '../../access/audit-log.ts'
-import { asAlthingError } from '../../contracts/errors.ts'
+import type { AuditLine } from '../../cluster/access/audit-log.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
 import { askMembers } from '../cluster/ask-members.ts'
 import { wholeNumber } from '../arguments.ts'
-import { formatTable } from '../../base/format-table.ts'
-import { formatTime } from '../../base/format-time.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { formatTime } from '../../core/base/format-time.ts'
 import { operate } from '../cluster/operate.ts'
 import { addCommand } from '../command-form.ts'
 import { print } from '../output.ts'
 import { type TargetOptions, withCluster } from '../target.ts'
-import { textLines } from '../../base/text-lines.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 
 /** `althing access audit` */
 export function registerAccessAuditCommand(access: Command): void {

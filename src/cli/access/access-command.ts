@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { clientSecretOf } from '../../world/cluster-secret.ts'
 import { fileReason } from '../../world/system-errors.ts'
 import { registerAccessRoleCommand } from './access-role-command.ts'

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../base/format-table.ts'
-import { formatTime } from '../../base/format-time.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { formatTime } from '../../core/base/format-time.ts'
 import { durationMs } from '../arguments.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../base/format-table.ts'
+import { formatTable } from '../../core/base/format-table.ts'
 import { once } from '../arguments.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
 import { newPassword } from './secret-input.ts'

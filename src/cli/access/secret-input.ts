@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { readTextFile } from '../read-input.ts'
 
 const bytesMax = 64 * 1024

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { formatTime } from '../../base/format-time.ts'
+import { formatTime } from '../../core/base/format-time.ts'
 import { securityFrom } from './security-arguments.ts'
 
 const certificates = { tlsCa: 'ca.pem', tlsCert: 'node.pem', tlsKey: 'node.key' }

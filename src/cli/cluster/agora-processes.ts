@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url'
-import { AlthingError } from '../../contracts/errors.ts'
-import { freePorts } from '../../node/free-ports.ts'
-import { commandScript, type LocalCluster } from '../../node/local-cluster.ts'
-import type { ProcessSpec } from '../../node/supervisor.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { freePorts } from '../../server/free-ports.ts'
+import { commandScript, type LocalCluster } from '../../server/local-cluster.ts'
+import type { ProcessSpec } from '../../server/supervisor.ts'
 
 export const agoraScript = (name: string): string =>
   fileURLToPath(new URL(`../../../apps/agora/src/${name}.js`, import.meta.url))

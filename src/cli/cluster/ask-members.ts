@@ -1,8 +1,8 @@
-import { AlthingError, asAlthingError } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
-import type { NodeClient } from '../../engines/cluster/node-client.ts'
+import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { NodeClient } from '../../cluster/client/node-client.ts'
 import { openNode } from '../open-node.ts'
-import type { MemberAnswer } from '../../node/diagnosis/member-answer.ts'
+import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { isRefusal } from '../refusal.ts'
 import { addressesOf } from '../target.ts'
 

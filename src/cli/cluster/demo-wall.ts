@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { LocalCluster } from '../../node/local-cluster.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { LocalCluster } from '../../server/local-cluster.ts'
 import { agoraScript } from './agora-processes.ts'
 
 /** Starts Agora's wall, and resolves with its address. It finds the workers and gateways by itself, so it can start first. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'

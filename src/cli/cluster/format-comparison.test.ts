@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ReplicaComparison } from '../../engines/cluster/replicas/compare-replicas.ts'
+import type { ReplicaComparison } from '../../cluster/replicas/compare-replicas.ts'
 import { formatComparison } from './format-comparison.ts'
 
 test('a copy that differs is to be replaced only where members can change', () => {

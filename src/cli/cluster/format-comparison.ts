@@ -1,6 +1,6 @@
-import type { JudgedReplica, ReplicaComparison } from '../../engines/cluster/replicas/compare-replicas.ts'
+import type { JudgedReplica, ReplicaComparison } from '../../cluster/replicas/compare-replicas.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
-import { textLines } from '../../base/text-lines.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 
 /** One line for the group, and one for each copy. */
 export function formatComparison(comparison: ReplicaComparison, protocol: ConsensusProtocol): string {

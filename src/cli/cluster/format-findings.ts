@@ -1,6 +1,6 @@
-import { formatDurationMs } from '../../base/duration.ts'
-import type { Finding, Severity } from '../../node/diagnosis/finding.ts'
-import { textLines } from '../../base/text-lines.ts'
+import { formatDurationMs } from '../../core/base/duration.ts'
+import type { Finding, Severity } from '../../server/diagnosis/finding.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 
 const marks: Readonly<Record<Severity, string>> = { ok: 'ok     ', warning: 'WARNING', problem: 'PROBLEM' }
 const indent = '         '

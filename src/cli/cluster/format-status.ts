@@ -1,15 +1,15 @@
-import { formatDurationMs } from '../../base/duration.ts'
-import { isLocated, shownLocation } from '../../contracts/location.ts'
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { isLocated, shownLocation } from '../../core/contracts/location.ts'
 import {
   describeProtocol,
   type MemberAnswer,
   protocolAmong,
   statusProblems,
   votersAmong,
-} from '../../node/diagnosis/member-answer.ts'
-import { sightAmong, shownSight } from '../../node/diagnosis/member-sight.ts'
-import { formatTable } from '../../base/format-table.ts'
-import { textLines } from '../../base/text-lines.ts'
+} from '../../server/diagnosis/member-answer.ts'
+import { sightAmong, shownSight } from '../../server/diagnosis/member-sight.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 
 const head = [
   'ID',

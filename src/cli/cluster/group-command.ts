@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { formatTable } from '../../base/format-table.ts'
-import type { GroupDescriptor } from '../../engines/cluster/groups/group-descriptor.ts'
-import type { CreatedGroup } from '../../node/http/answers.ts'
-import type { GroupView } from '../../node/http/cluster/group-overview.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import type { GroupDescriptor } from '../../cluster/groups/group-descriptor.ts'
+import type { CreatedGroup } from '../../server/http/answers.ts'
+import type { GroupView } from '../../server/http/cluster/group-overview.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addOperatorCommand } from './operate.ts'
 

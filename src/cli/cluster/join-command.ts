@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { decodeJoinToken } from '../../engines/cluster/membership/join-token.ts'
+import { decodeJoinToken } from '../../cluster/members/join-token.ts'
 import { addCommand, required } from '../command-form.ts'
 import { invitedPlace } from './own-place.ts'
 import { nodeForm, runNodeServer } from './run-node.ts'

@@ -1,7 +1,7 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { type DoorName, doorNames } from '../../engines/cluster/node-status.ts'
-import type { DoorAddresses } from '../../node/front-doors/front-doors.ts'
-import type { DoorPorts } from '../../node/front-doors/door-ports.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type DoorName, doorNames } from '../../cluster/node/node-status.ts'
+import type { DoorAddresses } from '../../compat/endpoints/front-doors.ts'
+import type { DoorPorts } from '../../compat/endpoints/door-ports.ts'
 import { wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 

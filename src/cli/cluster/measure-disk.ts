@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
-import { quietWorld } from '../../node/open-engine.ts'
-import { diskWaitMs, usualWaitMs } from '../../observe/disk-wait.ts'
-import { RecentQuantile } from '../../observe/recent-quantile.ts'
+import { quietWorld } from '../../engines/open/open-engine.ts'
+import { diskWaitMs, usualWaitMs } from '../../server/metrics/disk-wait.ts'
+import { RecentQuantile } from '../../server/metrics/recent-quantile.ts'
 
 const writes = 100
 const block = new Uint8Array(4_096).fill(0x61)

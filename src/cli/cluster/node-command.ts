@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { invalidArgument } from '../../contracts/errors.ts'
-import type { Member } from '../../replication/transport/peer-transport.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { Member } from '../../cluster/transport/peer-transport.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { ownPlace, type Place } from './own-place.ts'

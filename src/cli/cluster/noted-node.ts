@@ -1,6 +1,6 @@
-import { asAlthingError } from '../../contracts/errors.ts'
-import { alreadyRuns, writeNote } from '../../node/cluster-note.ts'
-import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../node/node-server.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import { alreadyRuns, writeNote } from '../../server/cluster-note.ts'
+import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
 import { raiseHeapLimitFor } from '../../world/heap-limit.ts'
 import { leaveRoomForBuffers } from '../../world/heap-room.ts'
 

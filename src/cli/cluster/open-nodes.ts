@@ -1,5 +1,5 @@
-import type { World } from '../../contracts/world.ts'
-import type { NodeClient } from '../../engines/cluster/node-client.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { NodeClient } from '../../cluster/client/node-client.ts'
 import { openNode } from '../open-node.ts'
 
 const timeoutMs = 30_000

@@ -4,7 +4,7 @@ import {
   protocolAmong,
   statusProblems,
   votersAmong,
-} from '../../node/diagnosis/member-answer.ts'
+} from '../../server/diagnosis/member-answer.ts'
 import { faultsTolerated } from '../../protocols/consensus.ts'
 import { addCommand } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'

@@ -15,8 +15,8 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { errorText } from '../../base/error-text.ts'
-import { refusal } from '../../contracts/errors.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 
 const require = createRequire(import.meta.url)
 

@@ -1,7 +1,7 @@
 // The folder of a new service: what is in the way, and writing all files or none.
 import { existsSync, lstatSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { invalidArgument, refusal } from '../../contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { makeFolder } from '../../world/make-folder.ts'
 
 export class ServiceFolder {

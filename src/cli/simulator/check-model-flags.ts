@@ -1,5 +1,5 @@
-import type { JsonValue } from '../../base/json-value.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { cellModelNames } from '../../testing/checkers/models/by-name.ts'
 import type { CellOptions } from '../../testing/checkers/models/cell.ts'
 import type { TimelineSubject } from '../../testing/checkers/timeline.ts'

@@ -2,9 +2,9 @@ import { constants } from 'node:buffer'
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { visibleJson, visibleLines } from '../../base/visible-text.ts'
-import { durationArgument } from '../../contracts/duration-argument.ts'
-import { AlthingError, invalidArgument, isAlthingError } from '../../contracts/errors.ts'
+import { visibleJson, visibleLines } from '../../core/base/visible-text.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { AlthingError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { checkBank } from '../../testing/checkers/bank.ts'
 import { checkCausalConsistency } from '../../testing/checkers/consistency/causal.ts'
 import {
@@ -30,7 +30,7 @@ import { NodeClock } from '../../world/clock.ts'
 import { registerCheckReplicasCommand } from '../cluster/check-replicas-command.ts'
 import { readTextFile } from '../read-input.ts'
 import { cellOptionsOf, hintFor, type ModelFlags } from './check-model-flags.ts'
-import { textLines } from '../../base/text-lines.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 
 /** What `althing check` exits with. */
 export const checkExitCodes = { ok: 0, violation: 1, badInput: 2, unknown: 3 } as const

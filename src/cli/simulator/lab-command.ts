@@ -2,7 +2,7 @@ import { cp, readdir, readFile } from 'node:fs/promises'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type ChordHash, createChordHash } from '../../protocols/chord/identifiers.ts'
 import { createKeyHash, type KeyHash } from '../../protocols/ring/key-hash.ts'
 import type { ElectionAlgorithm } from '../../testing/machines/election-cluster.ts'
@@ -14,8 +14,8 @@ import {
   type GatewayFault,
   gatewayFaults,
   simulateGateways,
-} from '../../testing/machines/simulate-gateways.ts'
-import { cacheFaults, simulateReplicatedCache } from '../../testing/machines/simulate-replicated-cache.ts'
+} from '../../blocks/gateway/sim/simulate-gateways.ts'
+import { cacheFaults, simulateReplicatedCache } from '../../blocks/cache/sim/simulate-replicated-cache.ts'
 import { NodeClock } from '../../world/clock.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'

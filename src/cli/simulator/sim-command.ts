@@ -1,9 +1,9 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import type { Command } from 'commander'
-import { invalidArgument } from '../../contracts/errors.ts'
-import { divisions, replications } from '../../contracts/shards.ts'
-import { checkProtocol } from '../../engines/cluster/cluster-protocol.ts'
-import { oneOf } from '../../models/shard/shard-settings.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { divisions, replications } from '../../core/contracts/shards.ts'
+import { checkProtocol } from '../../cluster/node/cluster-protocol.ts'
+import { oneOf } from '../../blocks/shards/model/shard-settings.ts'
 import {
   type ConsensusProtocol,
   consensusProtocols,

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { RunReport } from '../../testing/store-simulation/run-report.ts'
 import type { SimTask } from './sim-task.ts'
 

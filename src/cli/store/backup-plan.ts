@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { Role } from '../../protocols/raft/types.ts'
 
 /** A copy of a group on a member that answers. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { formatBytes } from '../../contracts/byte-size.ts'
+import { formatBytes } from '../../core/contracts/byte-size.ts'
 import { planBackup, type BackupSource } from './backup-plan.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
 import { formatRestored, formatTaken, formatVerified } from './format-backup.ts'

@@ -1,7 +1,7 @@
-import { counted } from '../../base/counted.ts'
-import { takeInventory } from '../../inventory/take-inventory.ts'
-import type { Althing } from '../../node/althing.ts'
-import { parseClusterUrl } from '../../node/cluster-url.ts'
+import { counted } from '../../core/base/counted.ts'
+import { takeInventory } from '../../server/inventory/take-inventory.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { parseClusterUrl } from '../../engines/open/cluster-url.ts'
 import { operate } from '../cluster/operate.ts'
 
 /** What the old cluster has beside the store that moves, one line for each. */

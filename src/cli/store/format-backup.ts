@@ -1,17 +1,17 @@
-import { formatBytes } from '../../contracts/byte-size.ts'
+import { formatBytes } from '../../core/contracts/byte-size.ts'
 import type {
   BackupGap,
   BackupGroup,
   BackupManifest,
   BackupPartition,
-} from '../../engines/cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../engines/cluster/backup/backup-gaps.ts'
-import type { TakenBackup } from '../../engines/cluster/backup/take-backup.ts'
-import type { VerifiedGroup } from '../../engines/cluster/backup/verify-backup.ts'
+} from '../../cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../cluster/backup/backup-gaps.ts'
+import type { TakenBackup } from '../../cluster/backup/take-backup.ts'
+import type { VerifiedGroup } from '../../cluster/backup/verify-backup.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
-import { formatTime } from '../../base/format-time.ts'
+import { formatTime } from '../../core/base/format-time.ts'
 import { securityFlags } from '../access/security-flags.ts'
-import { textLines } from '../../base/text-lines.ts'
+import { textLines } from '../../core/base/text-lines.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 
 export function formatTaken(file: string, taken: TakenBackup): string {

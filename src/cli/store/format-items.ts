@@ -1,7 +1,7 @@
-import { visibleLines, visibleText } from '../../base/visible-text.ts'
-import type { KeyValueView } from '../../node/http/store/key-value-view.ts'
-import type { TxnView } from '../../node/http/store/txn-document.ts'
-import type { WatchBatchView, WatchEventView } from '../../node/http/store/watch-batch-view.ts'
+import { visibleLines, visibleText } from '../../core/base/visible-text.ts'
+import type { KeyValueView } from '../../server/http/store/key-value-view.ts'
+import type { TxnView } from '../../server/http/store/txn-document.ts'
+import type { WatchBatchView, WatchEventView } from '../../server/http/store/watch-batch-view.ts'
 
 /** One line an item: key, a tab, value. */
 export function formatItems(items: readonly KeyValueView[]): string {

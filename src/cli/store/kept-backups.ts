@@ -1,9 +1,9 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { utcText } from '../../base/time-text.ts'
-import { isAlthingError } from '../../contracts/errors.ts'
-import type { BackupManifest } from '../../engines/cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../engines/cluster/backup/backup-gaps.ts'
+import { utcText } from '../../core/base/time-text.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { BackupManifest } from '../../cluster/backup/backup-format.ts'
+import { isIncomplete } from '../../cluster/backup/backup-gaps.ts'
 import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */

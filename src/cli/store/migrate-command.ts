@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
-import { Migration, type MigrationProgress } from '../../migration/migration.ts'
-import type { Althing } from '../../node/althing.ts'
-import { prefixKeyRange } from '../../node/http/store/key-range.ts'
-import { folderOf, isZooKeeperUrl } from '../../node/open-engine.ts'
+import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { Migration, type MigrationProgress } from '../../server/migration/migration.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { prefixKeyRange } from '../../server/http/store/key-range.ts'
+import { folderOf, isZooKeeperUrl } from '../../engines/open/open-engine.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { countingProgress } from '../progress.ts'
@@ -85,8 +85,8 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
 async function fromZooKeeper(options: MigrateOptions, world: World): Promise<void> {
   if (options.dryRun === true)
     throw invalidArgument('--dry-run', true, 'left out when the source is ZooKeeper')
-  const { sourceSettingsOf } = await import('../../node/zookeeper-source/source-settings.ts')
-  const { ZooKeeperMigration } = await import('../../node/zookeeper-source/zookeeper-migration.ts')
+  const { sourceSettingsOf } = await import('../../compat/zookeeper/source/source-settings.ts')
+  const { ZooKeeperMigration } = await import('../../compat/zookeeper/source/zookeeper-migration.ts')
   const from = sourceSettingsOf(options.from, options.prefix, process.env)
   const to = await openStore(options.to, world)
   try {

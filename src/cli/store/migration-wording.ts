@@ -1,13 +1,13 @@
-import { formatTable } from '../../base/format-table.ts'
-import { textLines } from '../../base/text-lines.ts'
-import { formatBytes } from '../../contracts/byte-size.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { formatBytes } from '../../core/contracts/byte-size.ts'
 import type {
   Migration,
   MigrationPlan,
   MigrationProgress,
   MigrationReport,
-} from '../../migration/migration.ts'
-import type { ZooKeeperProgress } from '../../node/zookeeper-source/zookeeper-migration.ts'
+} from '../../server/migration/migration.ts'
+import type { ZooKeeperProgress } from '../../compat/zookeeper/source/zookeeper-migration.ts'
 
 /** What `althing migrate` says about one kind of source. */
 export interface MigrationWording<Step extends string> {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatBytes } from '../../contracts/byte-size.ts'
+import { formatBytes } from '../../core/contracts/byte-size.ts'
 import { addOperatorCommand } from '../cluster/operate.ts'
 import { quotaSize } from './store-arguments.ts'
 

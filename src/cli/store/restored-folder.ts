@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { BackupPart } from '../../engines/cluster/backup/backup-reader.ts'
-import { type RestorePlan, restoreNode } from '../../engines/cluster/backup/restore-backup.ts'
-import { restoreBlocks } from '../../engines/cluster/backup/restore-blocks.ts'
-import { PieceFiles } from '../../engines/cluster/blobs/piece-files.ts'
-import { storeDirectory } from '../../node/data-folder.ts'
-import { quietWorld } from '../../node/open-engine.ts'
-import { openNodeStorage } from '../../replication/storage/node-storage.ts'
+import type { BackupPart } from '../../cluster/backup/backup-reader.ts'
+import { type RestorePlan, restoreNode } from '../../cluster/backup/restore-backup.ts'
+import { restoreBlocks } from '../../blocks/files/server/restore-blocks.ts'
+import { PieceFiles } from '../../blocks/files/server/piece-files.ts'
+import { storeDirectory } from '../../engines/open/data-folder.ts'
+import { quietWorld } from '../../engines/open/open-engine.ts'
+import { openNodeStorage } from '../../cluster/storage/node-storage.ts'
 
 /** The store gets its name when it is whole, so no node ever starts from half a backup. */
 export async function makeFolder(

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { byteCount } from '../../contracts/byte-size.ts'
+import { byteCount } from '../../core/contracts/byte-size.ts'
 import { formatSpace } from './quota-command.ts'
 import { quotaSize, storeFrom } from './store-arguments.ts'
 

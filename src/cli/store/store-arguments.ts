@@ -1,7 +1,7 @@
-import { byteCount } from '../../contracts/byte-size.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
-import type { NodeServerOptions } from '../../node/node-server.ts'
-import { quotaBytesMin } from '../../engines/core/store-admission.ts'
+import { byteCount } from '../../core/contracts/byte-size.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { NodeServerOptions } from '../../server/node-server.ts'
+import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
 import { durationMs, numberIn, wholeNumber } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
 

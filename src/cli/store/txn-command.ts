@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { storeLimits } from '../../contracts/store.ts'
-import { txnDocumentFrom, txnRequestFrom, txnView } from '../../node/http/store/txn-document.ts'
+import { storeLimits } from '../../core/contracts/store.ts'
+import { txnDocumentFrom, txnRequestFrom, txnView } from '../../server/http/store/txn-document.ts'
 import { addCommand } from '../command-form.ts'
 import { formatTxn } from './format-items.ts'
 import { print } from '../output.ts'

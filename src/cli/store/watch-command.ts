@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { keyRange, prefixKeyRange } from '../../node/http/store/key-range.ts'
-import { watchBatchView } from '../../node/http/store/watch-batch-view.ts'
+import { keyRange, prefixKeyRange } from '../../server/http/store/key-range.ts'
+import { watchBatchView } from '../../server/http/store/watch-batch-view.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand } from '../command-form.ts'
 import { formatWatchBatch } from './format-items.ts'

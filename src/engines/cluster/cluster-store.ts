@@ -1,5 +1,5 @@
-import type { World } from '../../contracts/world.ts'
-import { ClusterStore, type ClusterStoreOptions } from './client/cluster-client.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { ClusterStore, type ClusterStoreOptions } from '../../cluster/client/cluster-client.ts'
 import { renewalEntry } from './renewal-thread.ts'
 
 export type { ClusterStore, ClusterStoreOptions }

@@ -1,10 +1,10 @@
-import type { World } from '../../contracts/world.ts'
-import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
-import { defaultTimeoutMs } from '../core/deadline.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
+import { defaultTimeoutMs } from '../../cluster/store/deadline.ts'
 import { renewalThread } from '../renewal.ts'
-import { callCluster } from './client/call.ts'
-import { EndpointPool } from './client/endpoint-pool.ts'
-import { decodeRenewals, type Hello, methods } from './protocol.ts'
+import { callCluster } from '../../cluster/client/call.ts'
+import { EndpointPool } from '../../cluster/client/endpoint-pool.ts'
+import { decodeRenewals, type Hello, methods } from '../../cluster/client/protocol.ts'
 
 /** What the thread is told of its engine: `RenewalSource.engine` of the cluster. */
 export interface RenewalEngine {

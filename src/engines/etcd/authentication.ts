@@ -1,5 +1,5 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { Endpoint } from './endpoint.ts'
 import { isNotNeeded, isStaleToken } from './etcd-errors.ts'
 import { methods } from './messages.ts'

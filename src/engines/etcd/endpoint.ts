@@ -1,5 +1,5 @@
-import type { AlthingError } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { errorOf } from './etcd-errors.ts'
 import {
   type GrpcClient,

@@ -1,4 +1,4 @@
-import { type StoreCapabilities, storeLimits } from '../../contracts/store.ts'
+import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
 import { leavesLeasesToSuccessor, type ServerVersion } from './server-version.ts'
 
 /** The guarantees of every etcd. `docs/engines/etcd.md` lists its limits and defects. */

@@ -1,4 +1,4 @@
-import { AlthingError, type ErrorCode, type Outcome } from '../../contracts/errors.ts'
+import { AlthingError, type ErrorCode, type Outcome } from '../../core/contracts/errors.ts'
 import type { GrpcFailure } from './grpc-library.ts'
 
 type Meaning = readonly [code: ErrorCode, outcome: Outcome]

@@ -1,8 +1,14 @@
-import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
-import type { CallOptions, LeaseGrant, LeaseId, LeaseStatus, ReadOptions } from '../../contracts/store.ts'
-import { readsOwnCopy } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { leaseNotFound } from '../../models/store/txn.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type {
+  CallOptions,
+  LeaseGrant,
+  LeaseId,
+  LeaseStatus,
+  ReadOptions,
+} from '../../core/contracts/store.ts'
+import { readsOwnCopy } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { leaseNotFound } from '../../core/model/txn.ts'
 import { type Attempt, type EtcdCalls, unary } from './calls.ts'
 import type { CallHeaders, Endpoint } from './endpoint.ts'
 import { etcdRange } from './key-ranges.ts'

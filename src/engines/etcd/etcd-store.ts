@@ -1,4 +1,4 @@
-import { type AlthingError, invalidArgument, isAlthingError } from '../../contracts/errors.ts'
+import { type AlthingError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import {
   type CallOptions,
   type LeaseGrant,
@@ -15,15 +15,15 @@ import {
   type TxnReply,
   type Watch,
   type WatchRequest,
-} from '../../contracts/store.ts'
-import { readsOwnCopy } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
-import { validateMutation, validateRange, validateRenewals } from '../../models/store/validate.ts'
-import { closedError, CommandStore } from '../core/command-store.ts'
-import { checkRequest } from '../core/request-limits.ts'
-import { problemOfWatch } from '../core/watch-validation.ts'
+} from '../../core/contracts/store.ts'
+import { readsOwnCopy } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
+import { validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
+import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
+import { checkRequest } from '../../cluster/store/request-limits.ts'
+import { problemOfWatch } from '../../cluster/store/watch-validation.ts'
 import type { EtcdUser } from './authentication.ts'
 import { EtcdCalls, unary } from './calls.ts'
 import { Endpoints, type EtcdTls } from './endpoints.ts'

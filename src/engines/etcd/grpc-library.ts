@@ -1,4 +1,4 @@
-import { loadOptionalPackage } from '../../contracts/optional-package.ts'
+import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
 /** What the engine uses of `@grpc/grpc-js`, in its own words, so that programs without etcd type-check without the package. */
 export interface GrpcLibrary {

@@ -1,6 +1,6 @@
-import type { ByteString } from '../../base/bytes.ts'
-import type { KeyRange, KeyValue, RangeReply, RangeRequest } from '../../contracts/store.ts'
-import { keyValueBytes, type ReplyBudget } from '../../models/store/key-space.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { KeyRange, KeyValue, RangeReply, RangeRequest } from '../../core/contracts/store.ts'
+import { keyValueBytes, type ReplyBudget } from '../../core/model/key-space.ts'
 import { type EtcdRangeRequest, type EtcdRangeResponse, sortOrder } from './messages.ts'
 
 export interface EtcdRange {

@@ -1,4 +1,4 @@
-import { asAlthingError } from '../../contracts/errors.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
 import { type Attempt, unary } from './calls.ts'
 import type { Endpoint } from './endpoint.ts'
 import { methods } from './messages.ts'

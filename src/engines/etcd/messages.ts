@@ -15,7 +15,7 @@ import {
   type Sent,
   utf8,
   wideInt,
-} from '../../contracts/protobuf.ts'
+} from '../../core/contracts/protobuf.ts'
 
 /*
  * etcd's client interface, version 3 (`etcdserverpb/rpc.proto`), for the engine that calls it and the front door that serves it. The ids of leases go beyond 2^53,

@@ -2,7 +2,7 @@ import { loadSync } from '@grpc/proto-loader'
 import fc from 'fast-check'
 import path from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import * as messages from './messages.ts'
 import {
   bool,
@@ -15,7 +15,7 @@ import {
   one,
   utf8,
   wideInt,
-} from '../../contracts/protobuf.ts'
+} from '../../core/contracts/protobuf.ts'
 
 /** The same messages as another implementation of the format reads and writes them, from the text of their definition. */
 const definition = loadSync(path.join(import.meta.dirname, 'testdata/etcd.proto'), {

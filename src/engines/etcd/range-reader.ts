@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import {
   type CallOptions,
   type KeyRange,
@@ -8,8 +8,8 @@ import {
   type RangeRequest,
   type ReadOptions,
   storeLimits,
-} from '../../contracts/store.ts'
-import { readsOwnCopy } from '../../contracts/store.ts'
+} from '../../core/contracts/store.ts'
+import { readsOwnCopy } from '../../core/contracts/store.ts'
 import { type EtcdCalls, unary } from './calls.ts'
 import { etcdRange, etcdRangeRequest, rangeReplyOf } from './key-ranges.ts'
 import { methods } from './messages.ts'

@@ -1,5 +1,5 @@
-import type { World } from '../../contracts/world.ts'
-import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
 import { renewalThread } from '../renewal.ts'
 import type { EtcdUser } from './authentication.ts'
 import { EtcdCalls } from './calls.ts'

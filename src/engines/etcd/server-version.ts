@@ -1,4 +1,4 @@
-import { refusal } from '../../contracts/errors.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 
 export type ServerVersion = readonly [major: number, minor: number, patch: number]
 

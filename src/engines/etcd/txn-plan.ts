@@ -1,13 +1,13 @@
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import {
   type Compare,
   type Operation,
   type OperationReply,
   storeLimits,
   type TxnReply,
-} from '../../contracts/store.ts'
-import type { ReplyBudget } from '../../models/store/key-space.ts'
-import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
+} from '../../core/contracts/store.ts'
+import type { ReplyBudget } from '../../core/model/key-space.ts'
+import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import { etcdRange, etcdRangeRequest, rangeReplyOf } from './key-ranges.ts'
 import {
   compareResult,

@@ -1,7 +1,7 @@
-import type { Broadcast, StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { closedError } from '../core/command-store.ts'
-import { assertMessageFits } from '../core/message-size.ts'
+import type { Broadcast, StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { closedError } from '../../cluster/store/command-store.ts'
+import { assertMessageFits } from '../../cluster/store/message-size.ts'
 
 /** All clients of the store are in this process. */
 export class LocalBroadcast implements Broadcast {

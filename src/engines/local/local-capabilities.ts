@@ -1,4 +1,4 @@
-import type { StoreCapabilities } from '../../contracts/store.ts'
+import type { StoreCapabilities } from '../../core/contracts/store.ts'
 
 /** What the embedded engine guarantees; where each is shown stands in `docs/blocks/local.md`. */
 export function localCapabilities(durability: StoreCapabilities['durability']): StoreCapabilities {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { byteStringFromText, bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import type { Store, WatchBatch } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { byteStringFromText, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import type { Store, WatchBatch } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { openLocalStore } from './local-store.ts'
 

@@ -1,9 +1,9 @@
 import { localCapabilities } from './local-capabilities.ts'
-import { createDeferred } from '../../base/deferred.ts'
-import { lateModule } from '../../base/late-module.ts'
-import type { Blobs } from '../../contracts/blobs.ts'
-import { type AlthingError, refusal } from '../../contracts/errors.ts'
-import type { Log } from '../../contracts/log.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import type { Blobs } from '../../core/contracts/blobs.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Log } from '../../core/contracts/log.ts'
 import type {
   CallOptions,
   LeaseGrant,
@@ -18,35 +18,35 @@ import type {
   TxnRequest,
   Watch,
   WatchRequest,
-} from '../../contracts/store.ts'
-import { nodeConsistency } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { decodeCommand, encodeCommand } from '../../models/store/codec.ts'
-import type { StoreCommand, StoreMutation, StoreReply } from '../../models/store/types.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
+} from '../../core/contracts/store.ts'
+import { nodeConsistency } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
+import type { StoreCommand, StoreMutation, StoreReply } from '../../core/model/types.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
 import {
   validateLease,
   validateMutation,
   validateRange,
   validateRenewals,
-} from '../../models/store/validate.ts'
-import { createMemoryNodeStorage, openNodeStorage } from '../../replication/storage/node-storage.ts'
-import type { GroupObserver } from '../../replication/group-shell.ts'
-import { openCopy } from '../../replication/replicated-group.ts'
-import type { DiskStorageOptions } from '../../replication/storage/storage.ts'
-import type { BlobFolder } from '../blobs/folder/blob-folder.ts'
-import { closedError, CommandStore } from '../core/command-store.ts'
-import { defaultTimeoutMs, withDeadline } from '../core/deadline.ts'
-import { allLeases } from '../core/lease-pages.ts'
-import { ownBatch, ownKeyValue, ownTxnReply } from '../core/own-copies.ts'
-import type { StoreBounds } from '../core/store-admission.ts'
-import type { Callback } from '../core/group-copy.ts'
-import { StoreHost } from '../core/store-host.ts'
+} from '../../core/model/validate.ts'
+import { createMemoryNodeStorage, openNodeStorage } from '../../cluster/storage/node-storage.ts'
+import type { GroupObserver } from '../../cluster/replication/group-shell.ts'
+import { openCopy } from '../../cluster/replication/replicated-group.ts'
+import type { DiskStorageOptions } from '../../cluster/storage/storage.ts'
+import type { BlobFolder } from '../../blocks/files/adapters/folder/blob-folder.ts'
+import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
+import { defaultTimeoutMs, withDeadline } from '../../cluster/store/deadline.ts'
+import { allLeases } from '../../cluster/store/lease-pages.ts'
+import { ownBatch, ownKeyValue, ownTxnReply } from '../../cluster/store/own-copies.ts'
+import type { StoreBounds } from '../../cluster/store/store-admission.ts'
+import type { Callback } from '../../cluster/store/group-copy.ts'
+import { StoreHost } from '../../cluster/store/store-host.ts'
 import { LocalBroadcast } from './local-broadcast.ts'
-import type { LocalTopics } from './local-topics.ts'
-import type { PartitionOptions } from '../log/partition-host.ts'
-import type { Watcher } from '../core/watch-hub.ts'
-import { WatchStream } from '../core/watch-stream.ts'
+import type { LocalTopics } from '../../blocks/topics/adapters/local-topics.ts'
+import type { PartitionOptions } from '../../blocks/topics/server/log/partition-host.ts'
+import type { Watcher } from '../../cluster/store/watch-hub.ts'
+import { WatchStream } from '../../cluster/store/watch-stream.ts'
 
 export interface LocalStoreOptions {
   readonly world: World
@@ -111,7 +111,7 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
     await ready.promise
     const durability = directory === undefined ? 'memory' : 'disk'
     const loadTopics = async (): Promise<LocalTopics> => {
-      const { LocalTopics } = await lateModule(() => import('./local-topics.ts'))
+      const { LocalTopics } = await lateModule(() => import('../../blocks/topics/adapters/local-topics.ts'))
       return await LocalTopics.open({ ...options, node, durability, failed })
     }
     store = new LocalStore(
@@ -132,7 +132,7 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
 }
 
 async function openBlobFolder({ world, directory, files }: LocalStoreOptions): Promise<BlobFolder> {
-  const { BlobFolder } = await lateModule(() => import('../blobs/folder/blob-folder.ts'))
+  const { BlobFolder } = await lateModule(() => import('../../blocks/files/adapters/folder/blob-folder.ts'))
   const place = directory === undefined ? undefined : `${directory}/blobs`
   return await BlobFolder.open(world, { directory: place, spaceLowBytes: files?.spaceLowBytes })
 }

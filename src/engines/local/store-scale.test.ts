@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
-import type { WatchBatch } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { StoreModel } from '../../models/store/store-model.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import type { WatchBatch } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { StoreModel } from '../../core/model/store-model.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { openLocalStore } from './local-store.ts'
-import { WatchHub } from '../core/watch-hub.ts'
+import { WatchHub } from '../../cluster/store/watch-hub.ts'
 
 async function simulate(body: (world: World) => Promise<void>): Promise<void> {
   const simulation = new Simulation({ seed: 1 })

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { firstToFollow } from './first-to-follow.ts'
 import type { LogHandler } from './shared-log.ts'
 

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../contracts/world.ts'
+import type { Timer, Timers } from '../../core/contracts/world.ts'
 import type { LogHandler } from './shared-log.ts'
 
 const rivalAfterMs = 400

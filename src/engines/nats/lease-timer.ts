@@ -1,7 +1,7 @@
-import type { LeaseId, LeaseStatus } from '../../contracts/store.ts'
-import type { Timer, World } from '../../contracts/world.ts'
-import { Lessor } from '../../models/store/lessor.ts'
-import type { StoreChange } from '../../models/store/types.ts'
+import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import { Lessor } from '../../core/model/lessor.ts'
+import type { StoreChange } from '../../core/model/types.ts'
 import type { LogMachine } from './log-machine.ts'
 
 /** While there are leases, the log must move: after so long without a message, or up to twice as long, a process sends a tick. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { encodeMutation } from '../../models/store/codec.ts'
+import { encodeMutation } from '../../core/model/codec.ts'
 import { encodeMessage } from './log-message.ts'
 import { capabilities, get, put, simulateSeed } from './nats-store.test-support.ts'
 import type { NatsStore } from './nats-store.ts'

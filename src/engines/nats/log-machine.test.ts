@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { encodeMutation } from '../../models/store/codec.ts'
+import { encodeMutation } from '../../core/model/codec.ts'
 import { LogMachine } from './log-machine.ts'
 import { encodeMessage, type LogItem } from './log-message.ts'
 

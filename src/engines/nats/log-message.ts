@@ -5,9 +5,9 @@ import {
   readNumbers,
   writeList,
   writeNumbers,
-} from '../../contracts/binary.ts'
-import type { LeaseId } from '../../contracts/store.ts'
-import { refusal } from '../../contracts/errors.ts'
+} from '../../core/contracts/binary.ts'
+import type { LeaseId } from '../../core/contracts/store.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 
 /**
  * The form of a message of the log:

@@ -1,6 +1,12 @@
-import { Backoff } from '../../base/backoff.ts'
-import { AlthingError, asAlthingError, type Outcome, withOutcome, refusal } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import {
+  AlthingError,
+  asAlthingError,
+  type Outcome,
+  withOutcome,
+  refusal,
+} from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { AppliedMessage, ItemResult } from './log-machine.ts'
 import { bytesOfItem, encodeMessage, type LogItem, messageOverheadBytes, writerBytes } from './log-message.ts'
 import type { SharedLog } from './shared-log.ts'

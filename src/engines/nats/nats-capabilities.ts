@@ -1,4 +1,4 @@
-import { type StoreCapabilities, storeLimits } from '../../contracts/store.ts'
+import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
 
 /** A message beside its data: the subject, the headers of the protocol. */
 export const protocolBytes = 1_024

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { Timer, World } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import { natsError } from './nats-errors.ts'
 import type { JetStreamManager, NatsConnection, NatsMessage } from './nats-library.ts'
 import type { LogHandler } from './shared-log.ts'

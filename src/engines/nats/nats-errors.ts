@@ -1,4 +1,4 @@
-import { AlthingError, type ErrorCode, isAlthingError, type Outcome } from '../../contracts/errors.ts'
+import { AlthingError, type ErrorCode, isAlthingError, type Outcome } from '../../core/contracts/errors.ts'
 
 type Meaning = readonly [code: ErrorCode, outcome: Outcome]
 

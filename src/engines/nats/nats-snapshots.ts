@@ -1,4 +1,4 @@
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { natsError } from './nats-errors.ts'
 import type { JetStreamClient, JetStreamManager } from './nats-library.ts'
 import type { StoreStreams } from './nats-streams.ts'

@@ -1,5 +1,5 @@
-import type { StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import type { StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { NatsStore, type LogStoreOptions } from './nats-store.ts'
 import { type LogFaults, noFaults, SimulatedLogServer } from './simulated-log.test-support.ts'

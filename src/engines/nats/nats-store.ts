@@ -1,5 +1,5 @@
-import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../contracts/errors.ts'
-import type { Log } from '../../contracts/log.ts'
+import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../core/contracts/errors.ts'
+import type { Log } from '../../core/contracts/log.ts'
 import {
   type Broadcast,
   type CallOptions,
@@ -17,25 +17,25 @@ import {
   type TxnRequest,
   type Watch,
   type WatchRequest,
-} from '../../contracts/store.ts'
-import { readsOwnCopy } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
+} from '../../core/contracts/store.ts'
+import { readsOwnCopy } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import {
   validateLease,
   validateMutation,
   validateRange,
   validateRenewals,
-} from '../../models/store/validate.ts'
-import { closedError, CommandStore } from '../core/command-store.ts'
-import { defaultTimeoutMs, withDeadline } from '../core/deadline.ts'
-import { allLeases, pageOfLeases } from '../core/lease-pages.ts'
-import { ownBatch, ownKeyValue, ownTxnReply } from '../core/own-copies.ts'
-import { checkRequest } from '../core/request-limits.ts'
-import type { Watcher } from '../core/watch-hub.ts'
-import { WatchStream } from '../core/watch-stream.ts'
-import { problemOfWatch } from '../core/watch-validation.ts'
+} from '../../core/model/validate.ts'
+import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
+import { defaultTimeoutMs, withDeadline } from '../../cluster/store/deadline.ts'
+import { allLeases, pageOfLeases } from '../../cluster/store/lease-pages.ts'
+import { ownBatch, ownKeyValue, ownTxnReply } from '../../cluster/store/own-copies.ts'
+import { checkRequest } from '../../cluster/store/request-limits.ts'
+import type { Watcher } from '../../cluster/store/watch-hub.ts'
+import { WatchStream } from '../../cluster/store/watch-stream.ts'
+import { problemOfWatch } from '../../cluster/store/watch-validation.ts'
 import { StoreCopy, type StoreCopyOptions } from './store-copy.ts'
 import type { Abandon } from './log-writer.ts'
 import type { SharedLog } from './shared-log.ts'

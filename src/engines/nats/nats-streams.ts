@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { natsError } from './nats-errors.ts'
 import type { JetStreamManager, StreamInfo } from './nats-library.ts'
 

@@ -1,8 +1,8 @@
-import { withDefaults } from '../../base/with-defaults.ts'
-import { isIpAddress, parseHostPort } from '../../contracts/address.ts'
-import { withOutcome, refusal } from '../../contracts/errors.ts'
-import type { StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { isIpAddress, parseHostPort } from '../../core/contracts/address.ts'
+import { withOutcome, refusal } from '../../core/contracts/errors.ts'
+import type { StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { addressCheck } from '../address-check.ts'
 import { untilReady } from '../until-ready.ts'
 import { natsCapabilities, payloadBytesMin } from './nats-capabilities.ts'
@@ -17,7 +17,7 @@ import {
 import { NatsLog } from './nats-log.ts'
 import type { CheckedNatsOptions } from './nats-options.ts'
 import { prepareStreams } from './nats-streams.ts'
-import type { NatsAccess } from './topics/topic-streams.ts'
+import type { NatsAccess } from '../../blocks/topics/adapters/nats/topic-streams.ts'
 
 /** A log, with what its servers guarantee. */
 export interface OpenedNatsLog {

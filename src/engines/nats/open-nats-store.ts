@@ -1,4 +1,4 @@
-import type { World } from '../../contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { renewalOf } from '../renewal.ts'
 import { NatsBroadcast } from './nats-broadcast.ts'
 import { checkNatsOptions, type NatsStoreOptions } from './nats-options.ts'
@@ -25,7 +25,7 @@ export async function openNatsStore(world: World, options: NatsStoreOptions): Pr
     capabilities,
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),
     async openLog() {
-      const { natsLog } = await import('./topics/nats-topics.ts')
+      const { natsLog } = await import('../../blocks/topics/adapters/nats/nats-topics.ts')
       return natsLog(
         access,
         timeoutMs,

@@ -1,5 +1,5 @@
-import type { World } from '../../contracts/world.ts'
-import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
 import { renewalThread } from '../renewal.ts'
 import { checkNatsOptions, type NatsStoreOptions } from './nats-options.ts'
 import { openNatsLog } from './open-nats-log.ts'

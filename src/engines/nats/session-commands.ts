@@ -1,7 +1,7 @@
-import { AlthingError, errorFromJson, refusal } from '../../contracts/errors.ts'
-import { decodeCommand, encodeCommand, encodeMutation } from '../../models/store/codec.ts'
-import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
-import { CommandStamps, type OutstandingStamp } from '../cluster/client/command-stamps.ts'
+import { AlthingError, errorFromJson, refusal } from '../../core/contracts/errors.ts'
+import { decodeCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
+import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
+import { CommandStamps, type OutstandingStamp } from '../../cluster/client/command-stamps.ts'
 import type { Abandon, LogWriter } from './log-writer.ts'
 
 export type ReplyCallback = (error: AlthingError | undefined, reply: StoreReply | undefined) => void

@@ -1,4 +1,4 @@
-import type { AlthingError } from '../../contracts/errors.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
 
 /** One message of a log, as every reader is given it. */
 export interface LogMessage {

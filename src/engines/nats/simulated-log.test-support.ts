@@ -1,5 +1,5 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { LogHandler, LogMessage, LogState, SharedLog, SnapshotManifest } from './shared-log.ts'
 
 /** What may go wrong, each with its probability at each occasion. */

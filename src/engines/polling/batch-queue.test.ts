@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { AlthingError } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { BatchQueue } from './batch-queue.ts'
 import { type Attempt, Calls } from './calls.ts'

@@ -1,8 +1,8 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { CallOptions, LeaseGrant, LeaseId } from '../../contracts/store.ts'
-import { leaseNotFound } from '../../models/store/txn.ts'
-import { validateRenewals } from '../../models/store/validate.ts'
-import type { LeaseStore } from '../../protocols/lease/renewal-runner.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { CallOptions, LeaseGrant, LeaseId } from '../../core/contracts/store.ts'
+import { leaseNotFound } from '../../core/model/txn.ts'
+import { validateRenewals } from '../../core/model/validate.ts'
+import type { LeaseStore } from '../../core/leases/renewal/renewal-runner.ts'
 import type { Calls } from './calls.ts'
 import type { ServerCommands } from './server.ts'
 

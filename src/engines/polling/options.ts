@@ -1,5 +1,5 @@
-import { checkTimeout } from '../core/deadline.ts'
-import { checkHistoryBounds, type HistoryBounds } from '../core/history-policy.ts'
+import { checkTimeout } from '../../cluster/store/deadline.ts'
+import { checkHistoryBounds, type HistoryBounds } from '../../cluster/store/history-policy.ts'
 
 /** What can be said of every store on the polling engine. */
 export interface PollingOptions {

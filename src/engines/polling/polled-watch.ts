@@ -1,6 +1,6 @@
-import type { WatchBatch, WatchEvent, WatchRequest } from '../../contracts/store.ts'
-import { isInRange, rangeEnd } from '../../models/store/key-space.ts'
-import { WatchStream } from '../core/watch-stream.ts'
+import type { WatchBatch, WatchEvent, WatchRequest } from '../../core/contracts/store.ts'
+import { isInRange, rangeEnd } from '../../core/model/key-space.ts'
+import { WatchStream } from '../../cluster/store/watch-stream.ts'
 import type { HistoryEvent } from './server.ts'
 
 /**

@@ -1,7 +1,7 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { AlthingError, asAlthingError, withOutcome, refusal } from '../../contracts/errors.ts'
-import { isStoreFull } from '../../contracts/store-reserve.ts'
-import type { Log } from '../../contracts/log.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
+import { isStoreFull } from '../../core/contracts/store-reserve.ts'
+import type { Log } from '../../core/contracts/log.ts'
 import {
   type CallOptions,
   type KeyRange,
@@ -18,13 +18,13 @@ import {
   type TxnReply,
   type Watch,
   type WatchRequest,
-} from '../../contracts/store.ts'
-import { isReadOnly, type TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
-import { validateMutation, validateRange, withinLimit } from '../../models/store/validate.ts'
-import { closedError, CommandStore } from '../core/command-store.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
-import { checkRequest } from '../core/request-limits.ts'
+} from '../../core/contracts/store.ts'
+import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
+import { validateMutation, validateRange, withinLimit } from '../../core/model/validate.ts'
+import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
+import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
+import { checkRequest } from '../../cluster/store/request-limits.ts'
 import { BatchQueue } from './batch-queue.ts'
 import type { Calls } from './calls.ts'
 import { HistoryLine } from './history-line.ts'

@@ -1,6 +1,6 @@
-import { type AlthingError, refusal } from '../../contracts/errors.ts'
-import { compacted, futureRevision } from '../../models/store/key-space.ts'
-import { leaseNotFound } from '../../models/store/txn.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { compacted, futureRevision } from '../../core/model/key-space.ts'
+import { leaseNotFound } from '../../core/model/txn.ts'
 
 /** What the server refuses, by the name that it gives it. Nothing has been changed. */
 export function refusalError(name: string, first = 0, second = 0): AlthingError {

@@ -1,5 +1,5 @@
-import { Backoff } from '../../base/backoff.ts'
-import type { Timer, World } from '../../contracts/world.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import type { ListenerEvents } from './server.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/bytes.ts'
-import type { AlthingError } from '../../contracts/errors.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
 import type {
   KeyRange,
   LeaseId,
@@ -8,10 +8,10 @@ import type {
   RangeRequest,
   TxnReply,
   WatchEvent,
-} from '../../contracts/store.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation } from '../../models/store/types.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
+} from '../../core/contracts/store.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation } from '../../core/model/types.ts'
+import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt } from './calls.ts'
 
 /**

@@ -1,6 +1,6 @@
-import { type AlthingError, asAlthingError, type ErrorCode } from '../../contracts/errors.ts'
-import type { Timer, World } from '../../contracts/world.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
+import { type AlthingError, asAlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from './calls.ts'
 import type { ServerCommands } from './server.ts'
 

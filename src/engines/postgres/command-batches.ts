@@ -1,5 +1,5 @@
-import { storeLimits } from '../../contracts/store.ts'
-import type { Random } from '../../contracts/world.ts'
+import { storeLimits } from '../../core/contracts/store.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { Batches } from '../polling/server.ts'
 import { type Command, jsonOf, sizeOf, type TxnReplyJson } from './command-json.ts'
 import type { Row } from './library.ts'

@@ -1,7 +1,7 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
-import type { Compare, KeyValue, Operation, OperationReply, TxnReply } from '../../contracts/store.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation } from '../../models/store/types.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import type { Compare, KeyValue, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation } from '../../core/model/types.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 
 /** On its way to the server: the JSON of a command, or a transaction of one put as it is. Either is the caller's of this moment: what happens to its buffers afterwards does not matter. */

@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/bytes.ts'
-import type { KeyValue, RangeReply } from '../../contracts/store.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { KeyValue, RangeReply } from '../../core/contracts/store.ts'
 import type { Batches } from '../polling/server.ts'
 import { bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'

@@ -1,5 +1,5 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
-import type { KeyRange, KeyValue } from '../../contracts/store.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import type { KeyRange, KeyValue } from '../../core/contracts/store.ts'
 import type { HistoryEvent, HistoryPage } from '../polling/server.ts'
 import { boundsOf, bufferOf } from './key-bounds.ts'
 import type { Row } from './library.ts'

@@ -1,4 +1,4 @@
-import type { Timer, World } from '../../contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import type { PostgresClient, PostgresPool } from './library.ts'
 
 /** For which a connection is kept after its last statement. */

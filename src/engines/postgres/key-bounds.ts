@@ -1,6 +1,6 @@
-import type { ByteString } from '../../base/bytes.ts'
-import type { KeyRange } from '../../contracts/store.ts'
-import { rangeEnd } from '../../models/store/key-space.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { KeyRange } from '../../core/contracts/store.ts'
+import { rangeEnd } from '../../core/model/key-space.ts'
 import { limits } from './server-settings.ts'
 
 /** After every key there can be: so that every range has two bounds, which an index can be asked for. */

@@ -1,4 +1,4 @@
-import { loadOptionalPackage } from '../../contracts/optional-package.ts'
+import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
 /** What the engine needs of the package `pg`, or of a pool that a user brings. */
 export interface PostgresPool {

@@ -1,4 +1,4 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { PostgresClient } from './library.ts'
 import { types } from './library.ts'
 import { type Migration, migrations } from './migrations.ts'

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 
 /** Where in a database a store lies. */
 export interface Place {

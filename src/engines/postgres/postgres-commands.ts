@@ -1,4 +1,4 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import {
   type LeaseId,
   type LeaseStatus,
@@ -6,9 +6,9 @@ import {
   type RangeRequest,
   storeLimits,
   type TxnReply,
-} from '../../contracts/store.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
+} from '../../core/contracts/store.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
 import { refusalError } from '../polling/refusals.ts'
 import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'

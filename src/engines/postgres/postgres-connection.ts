@@ -1,5 +1,5 @@
-import type { AlthingError } from '../../contracts/errors.ts'
-import type { World } from '../../contracts/world.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import { KeptConnections } from './kept-connections.ts'

@@ -1,5 +1,5 @@
-import { errorText } from '../../base/error-text.ts'
-import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 
 /** By SQLSTATE, whole or by class (its first two characters). What is not named is `internal`. */
 const codes: Readonly<Record<string, ErrorCode>> = {

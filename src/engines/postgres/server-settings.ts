@@ -1,5 +1,5 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import { type StoreCapabilities, storeLimits } from '../../contracts/store.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { type StoreCapabilities, storeLimits } from '../../core/contracts/store.ts'
 import { sweepMsMax } from '../polling/upkeep.ts'
 import type { Row } from './library.ts'
 

@@ -1,7 +1,7 @@
-import type { ByteString } from '../../base/bytes.ts'
-import type { Compare, KeyRange, Operation, OperationReply, TxnReply } from '../../contracts/store.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
-import type { StoreMutation } from '../../models/store/types.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { Compare, KeyRange, Operation, OperationReply, TxnReply } from '../../core/contracts/store.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { StoreMutation } from '../../core/model/types.ts'
 import { keyValueOf, type RawKeyValue } from './key-values.ts'
 import type { RedisArgument } from './library.ts'
 

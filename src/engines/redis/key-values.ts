@@ -1,5 +1,5 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
-import type { KeyValue } from '../../contracts/store.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 
 /** `[key, head, record]` as they lie in the server; an empty record where the value was not asked for. */
 export type RawKeyValue = readonly [key: Buffer, head: Buffer, record: Buffer]

@@ -1,4 +1,4 @@
-import { loadOptionalPackage } from '../../contracts/optional-package.ts'
+import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
 
 /** What the engine needs of a client of the package `ioredis`: `Redis` or `Cluster`. */
 export interface RedisClient {

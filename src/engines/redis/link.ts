@@ -1,4 +1,4 @@
-import type { Timer, World } from '../../contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import type { RedisArgument, RedisClient } from './library.ts'
 import { isOfWrongServer, replyCodeOf } from './redis-errors.ts'
 import type { Script } from './script.ts'

@@ -1,7 +1,7 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { Log } from '../../contracts/log.ts'
-import type { StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Log } from '../../core/contracts/log.ts'
+import type { StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { renewalOf } from '../renewal.ts'
@@ -39,7 +39,7 @@ export async function openRedisStore(world: World, options: RedisStoreOptions): 
   const settings = await settingsOf(world, connect(false), timeoutMs)
   const capabilities = capabilitiesOf(settings, checked)
   const openLog = async (): Promise<Log> => {
-    const { redisLog } = await import('./topics/redis-topics.ts')
+    const { redisLog } = await import('../../blocks/topics/adapters/redis/redis-topics.ts')
     const durability =
       capabilities.durability === 'memory' && settings.keepsLog ? 'buffered' : capabilities.durability
     return redisLog({ world, factory, connection: connect(false), timeoutMs, durability })

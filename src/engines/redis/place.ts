@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 
 /** Of the keys of a store. A program refuses a store of another. */
 export const layoutVersion = 1

@@ -1,13 +1,13 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { AlthingError, isAlthingError } from '../../contracts/errors.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import {
   type KeyRange,
   type KeyValue,
   type RangeReply,
   type RangeRequest,
   storeLimits,
-} from '../../contracts/store.ts'
-import { compacted, futureRevision } from '../../models/store/key-space.ts'
+} from '../../core/contracts/store.ts'
+import { compacted, futureRevision } from '../../core/model/key-space.ts'
 import type { Attempt } from '../polling/calls.ts'
 import { assertSameRun, type ChangesReader } from './changes.ts'
 import { boundArgs, flag } from './command-args.ts'

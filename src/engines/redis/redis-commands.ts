@@ -1,6 +1,6 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
-import { refusal } from '../../contracts/errors.ts'
-import { reserveShare, reserveShares } from '../../contracts/store-reserve.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { reserveShare, reserveShares } from '../../core/contracts/store-reserve.ts'
 import {
   type LeaseId,
   type LeaseStatus,
@@ -8,10 +8,10 @@ import {
   type RangeRequest,
   storeLimits,
   type TxnReply,
-} from '../../contracts/store.ts'
-import type { Random } from '../../contracts/world.ts'
-import type { TxnMutation } from '../../models/store/txn.ts'
-import type { HistoryBounds } from '../core/history-policy.ts'
+} from '../../core/contracts/store.ts'
+import type { Random } from '../../core/contracts/world.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from '../polling/calls.ts'
 import { refusalError } from '../polling/refusals.ts'
 import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'

@@ -1,5 +1,5 @@
-import { errorText } from '../../base/error-text.ts'
-import { AlthingError, type ErrorCode } from '../../contracts/errors.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 
 /** By the first word of an error reply. With each of these nothing was done: they come before a script begins, or from its beginning. */
 const codes: Readonly<Record<string, ErrorCode>> = {

@@ -1,4 +1,4 @@
-import type { World } from '../../contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
 import { LeaseCalls } from '../polling/lease-calls.ts'
 import { renewalThread } from '../renewal.ts'

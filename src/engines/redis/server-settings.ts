@@ -1,5 +1,5 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { StoreCapabilities } from '../../contracts/store.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import { sweepMsMax } from '../polling/upkeep.ts'
 import type { Link } from './link.ts'
 import { replyCodeOf } from './redis-errors.ts'

@@ -1,5 +1,5 @@
-import { prefixEnd } from '../../base/bytes.ts'
-import type { KeyRange } from '../../contracts/store.ts'
+import { prefixEnd } from '../../core/base/bytes.ts'
+import type { KeyRange } from '../../core/contracts/store.ts'
 import { bufferOf } from './command-args.ts'
 import type { RedisArgument } from './library.ts'
 

@@ -1,7 +1,7 @@
-import { createDeferred } from '../../base/deferred.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
 import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
-import { type HonoContext, webRequestOf } from '../hono-middleware.ts'
-import { lateResponseOf } from '../hono-split.ts'
+import { type HonoContext, webRequestOf } from '../hono/hono-middleware.ts'
+import { lateResponseOf } from '../hono/hono-split.ts'
 import { bodyBytesMax, type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'
 
 export type HonoExchange = Omit<HonoContext, 'res'> & {

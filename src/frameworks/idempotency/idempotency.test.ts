@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createDeferred } from '../../base/deferred.ts'
-import { refusal } from '../../contracts/errors.ts'
-import { open } from '../../node/althing.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { open } from '../../blocks/althing.ts'
 import { frameworks } from '../web-servers.test-support.ts'
 
 describe.each(Object.entries(frameworks))('Idempotency-Key in %s', (_, start) => {

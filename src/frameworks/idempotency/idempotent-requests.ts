@@ -1,19 +1,19 @@
-import { assertKnownOptions } from '../../contracts/known-options.ts'
-import type { Duration } from '../../base/duration.ts'
-import { errorText } from '../../base/error-text.ts'
-import { objectFromBytes } from '../../base/json-bytes.ts'
-import type { HttpResponse } from '../../cache/http/http-message.ts'
-import { durationArgument } from '../../contracts/duration-argument.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import {
   type AlthingError,
   asAlthingError,
   type ErrorJson,
   invalidArgument,
   refusal,
-} from '../../contracts/errors.ts'
-import { settledWithin } from '../../contracts/waiting.ts'
-import type { Althing } from '../../node/althing.ts'
-import { digestOf } from '../../transactions/digest.ts'
+} from '../../core/contracts/errors.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { digestOf } from '../../blocks/transactions/digest.ts'
 import { errorReply, type WebRequest } from '../visit.ts'
 
 /** `Native`: the request as the framework has it. */

@@ -1,8 +1,8 @@
 // For Express, Fastify and NestJS, which all end in the request and response of Node.js.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { createDeferred } from '../../base/deferred.ts'
-import type { HttpResponse } from '../../cache/http/http-message.ts'
-import { replaceResponse } from '../../cache/http/response-capture.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
+import { replaceResponse } from '../../blocks/cache/http/response-capture.ts'
 import { hasEarlyReply } from '../early-reply.ts'
 import { webRequestOf } from '../node-middleware.ts'
 import { type IdempotencyOptions, IdempotentRequests } from './idempotent-requests.ts'

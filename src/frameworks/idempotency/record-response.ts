@@ -1,13 +1,13 @@
 import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
-import { createDeferred } from '../../base/deferred.ts'
-import type { HttpResponse } from '../../cache/http/http-message.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
 import {
   bytesOf,
   ownHeaders,
   replaceResponse,
   setHead,
   setLength,
-} from '../../cache/http/response-capture.ts'
+} from '../../blocks/cache/http/response-capture.ts'
 import { onEarlyReply } from '../early-reply.ts'
 import { detach } from '../node-middleware.ts'
 import { bodyFields, type WebReply } from '../visit.ts'

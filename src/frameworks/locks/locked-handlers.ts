@@ -1,10 +1,10 @@
 // Express and Fastify do not tell middleware when a handler has ended, so there the lock wraps the handler.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { replaceResponse } from '../../cache/http/response-capture.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
-import type { Lock } from '../../coordination/locks/lock-types.ts'
-import { type FastifyAnswer, sendReply } from '../fastify-plugin.ts'
-import { type HonoContext, responseOf } from '../hono-middleware.ts'
+import { replaceResponse } from '../../blocks/cache/http/response-capture.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { Lock } from '../../blocks/locks/lock-types.ts'
+import { type FastifyAnswer, sendReply } from '../fastify/fastify-plugin.ts'
+import { type HonoContext, responseOf } from '../hono/hono-middleware.ts'
 import { lockReply, RouteLock, type RouteLockOptions } from './route-lock.ts'
 
 /** The lock is held until the promise of `handler` settles. Throws `invalid-argument` or `missing-guarantee`. */

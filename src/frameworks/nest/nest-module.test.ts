@@ -30,7 +30,7 @@ import {
   queueToken,
   RateLimit,
 } from 'althing/nest'
-import { createDeferred } from '../../base/deferred.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
 
 let althing: Althing
 const quiet = { logger: false, abortOnError: false } as const

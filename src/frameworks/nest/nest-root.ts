@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http'
-import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import { assertKnownOptions } from '../../contracts/known-options.ts'
-import type { Althing } from '../../node/althing.ts'
-import { fastifyMiddlewareOf } from '../fastify-plugin.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { fastifyMiddlewareOf } from '../fastify/fastify-plugin.ts'
 import { nodeMiddlewareOf } from '../node-middleware.ts'
 import { drainMs, middlewareOptionNames, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 

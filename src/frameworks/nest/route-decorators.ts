@@ -1,8 +1,8 @@
 // Interceptors, since guards, which know the caller, run before them.
 import type { IncomingMessage } from 'node:http'
 import { HttpException, Inject, UseInterceptors } from '@nestjs/common'
-import { nameRank } from '../../base/name-rank.ts'
-import { IpNetworks } from '../../traffic/clients/ip-address.ts'
+import { nameRank } from '../../core/base/name-rank.ts'
+import { IpNetworks } from '../../blocks/gateway/clients/ip-address.ts'
 import type { IdempotencyOptions } from '../idempotency/idempotent-requests.ts'
 import { createNestIdempotency, type ParsedRequest } from '../idempotency/node-idempotency.ts'
 import { webRequestOf } from '../node-middleware.ts'

@@ -1,4 +1,4 @@
-import { utcText } from '../../base/time-text.ts'
+import { utcText } from '../../core/base/time-text.ts'
 
 /** Of a session's cookie, as `express-session` and `@fastify/session` have it, what says how long the session lasts. */
 export interface SessionCookie {

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto'
-import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../../base/bytes.ts'
-import { objectFromBytes } from '../../base/json-bytes.ts'
-import { resultJson } from '../../contracts/values.ts'
-import { EntryLeases } from '../../coordination/leases/entry-leases.ts'
-import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import { type KeyValue, limitsOf, type Store } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { keySegment } from '../../coordination/names.ts'
-import { readWholeRange } from '../../coordination/range-pages.ts'
+import { bytesFromText, type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { resultJson } from '../../core/contracts/values.ts'
+import { EntryLeases } from '../../core/leases/entry-leases.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
 import {
   endMsOf,
   expiresText,

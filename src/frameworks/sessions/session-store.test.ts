@@ -6,7 +6,7 @@ import {
   sleep,
   testInSimulator,
   withBed,
-} from '../../coordination/test-bed.test-support.ts'
+} from '../../core/block/test-bed.test-support.ts'
 import { createSessionStore, type SessionStoreOptions } from './session-store.ts'
 
 type Session = Readonly<Record<string, unknown>>

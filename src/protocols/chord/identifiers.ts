@@ -1,5 +1,5 @@
 import xxhash from 'xxhash-wasm'
-import { keyText } from '../../base/key-text.ts'
+import { keyText } from '../../core/base/key-text.ts'
 import type { ChordId } from './types.ts'
 
 /** m of the paper. With 52 bits identifiers are exact as JavaScript numbers; a million nodes collide once in ten thousand rings. */

@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
 /** A node that is gone for good, and how many events it had. */

@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 
 /**
  * A hybrid timestamp in one integer: 48 bits of milliseconds since 1970, then 16 bits that count what happened within one millisecond. Greater is later;

@@ -1,4 +1,4 @@
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkNodeName } from './node-name.ts'
 
 /** When something happened, by the clock of {@link LamportTimestamp.node}. Plain data: fit for a message. */

@@ -1,7 +1,7 @@
-import { errorText } from '../../base/error-text.ts'
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
-import { AlthingError, invalidArgument, refusal } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Departures } from './departures.ts'
 import { checkNodeName } from './node-name.ts'
 

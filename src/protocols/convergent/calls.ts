@@ -1,4 +1,4 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { hasSeen } from '../clocks/dotted-versions.ts'
 import type { NodeId } from '../raft/types.ts'
 import { mergedCauses } from './causes.ts'

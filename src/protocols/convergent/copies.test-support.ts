@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { assert } from '../../core/base/assert.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { HeldMessages } from '../../testing/consensus/held-messages.ts'
 import { VirtualTime } from '../../testing/world/virtual-time.ts'
 import type { GroupView, MachineEffect, MachineEvent } from '../machine.ts'

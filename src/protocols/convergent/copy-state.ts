@@ -1,6 +1,6 @@
-import { BTree } from '../../base/btree.ts'
-import type { ByteString } from '../../base/bytes.ts'
-import { BinaryReader, BinaryWriter, readList, writeList } from '../../contracts/binary.ts'
+import { BTree } from '../../core/base/btree.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { BinaryReader, BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
 import { type Causes, mergedCauses } from './causes.ts'
 import { bytesOf, type Entry, type Item, mergeEntries, newest } from './entry.ts'
 import {

@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { MachineOptions } from '../machine.ts'
 import { type NodeId, raftDefaults } from '../raft/types.ts'
 import type { CopyState } from './copy-state.ts'

@@ -8,7 +8,7 @@ import {
   writeFlag,
   writeList,
   writeNumbers,
-} from '../../contracts/binary.ts'
+} from '../../core/contracts/binary.ts'
 import { hasSeen } from '../clocks/dotted-versions.ts'
 import type { Causes } from './causes.ts'
 import type { Entry, Item, Version } from './entry.ts'

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import { hasSeen, holds, joinVersions } from '../clocks/dotted-versions.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Causes } from './causes.ts'

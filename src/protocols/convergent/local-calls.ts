@@ -1,7 +1,7 @@
 /** What a call does to the copy's own state, once that holds all that the call must see. */
-import type { ByteString } from '../../base/bytes.ts'
-import { type AlthingError, refusal } from '../../contracts/errors.ts'
-import { storeLimits } from '../../contracts/store.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { storeLimits } from '../../core/contracts/store.ts'
 import { holds } from '../clocks/dotted-versions.ts'
 import { batchBytes, type CopyState, itemOverheadBytes, type Slot } from './copy-state.ts'
 import type { Core } from './core.ts'

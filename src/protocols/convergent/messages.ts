@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import {
   BinaryReader,
   BinaryWriter,
@@ -6,7 +6,7 @@ import {
   readList,
   writeFlag,
   writeList,
-} from '../../contracts/binary.ts'
+} from '../../core/contracts/binary.ts'
 import type { Item } from './entry.ts'
 import {
   readCauses,

@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { assert } from '../../core/base/assert.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { MultiPrimaryStyle } from '../multi-primary/multi-primary-style.ts'
 import { QuorumStyle } from '../quorum/quorum-style.ts'
 import type { NodeId } from '../raft/types.ts'

@@ -1,7 +1,7 @@
 /** What the host of a copy asks of its machine, and what it is answered. */
-import type { ByteString } from '../../base/bytes.ts'
-import type { AlthingError } from '../../contracts/errors.ts'
-import type { PartitionPolicy } from '../../contracts/shards.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import type { PartitionPolicy } from '../../core/contracts/shards.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { Causes } from './causes.ts'
 import type { Item, WriteId } from './entry.ts'

@@ -1,4 +1,4 @@
-import type { Staleness } from '../../contracts/shards.ts'
+import type { Staleness } from '../../core/contracts/shards.ts'
 import type { Core } from './core.ts'
 import { isAmong, type Item } from './entry.ts'
 import type { ReadRequest } from './requests.ts'

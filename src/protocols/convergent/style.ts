@@ -1,4 +1,4 @@
-import type { AlthingError } from '../../contracts/errors.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import type { Core, Peer } from './core.ts'
 import type { Item } from './entry.ts'

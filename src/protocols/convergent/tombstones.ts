@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import type { Core } from './core.ts'
 import { isAmong } from './entry.ts'

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 
 /** A whole number of 0 or more, as a bigint. */
 export function counterAmount(field: string, amount: bigint | number): bigint {

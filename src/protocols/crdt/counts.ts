@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import type { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 
 /** What each replica has counted by itself; all > 0. */
 export type Counts = ReadonlyMap<string, bigint>

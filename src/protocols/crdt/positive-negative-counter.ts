@@ -1,6 +1,6 @@
-import { errorText } from '../../base/error-text.ts'
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { GrowOnlyCounter } from './grow-only-counter.ts'
 import { counterAmount } from './counter-amount.ts'
 

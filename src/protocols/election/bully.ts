@@ -1,5 +1,5 @@
-import { unreachable } from '../../base/assert.ts'
-import { withDefaults } from '../../base/with-defaults.ts'
+import { unreachable } from '../../core/base/assert.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
 import { checkElectionOptions, Standing } from './standing.ts'
 import {
   type ElectionEffect,

@@ -1,6 +1,6 @@
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ElectionEffect, ElectionOptions, ElectionRole, ElectionState, NodeId } from './types.ts'
 
 /** Role, term and leader of one machine, and the effects of the step under way. */

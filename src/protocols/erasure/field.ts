@@ -1,5 +1,5 @@
 // Arithmetic in GF(256), modulo x^8 + x^4 + x^3 + x^2 + 1. Elements are bytes, and a sum is their xor.
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 
 const polynomial = 0x11d
 

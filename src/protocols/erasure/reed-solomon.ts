@@ -5,8 +5,8 @@
 // These factors form a Cauchy matrix. Each square part of one has an inverse, which is why any `data` pieces suffice.
 //
 // The code fills in pieces that are known to be missing. It does not notice a damaged piece: check checksums first.
-import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { inTermsOf, reciprocal } from './field.ts'
 import { multiply } from './kernel.ts'
 

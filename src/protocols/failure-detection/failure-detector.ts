@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { FixedTimeoutDetector, type FixedTimeoutOptions } from './fixed-timeout.ts'
 import { PhiAccrualDetector, type PhiAccrualOptions } from './phi-accrual.ts'
 

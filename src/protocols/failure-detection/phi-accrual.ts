@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { FailureDetector } from './failure-detector.ts'
 
 export interface PhiAccrualOptions {

@@ -1,4 +1,4 @@
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createSyncInvariants } from '../../testing/invariants/raft-invariants.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { claimBytes, claimDigest, textBytes } from './claim.ts'
 import { Dissemination } from './dissemination.ts'
 import { LocalHealth } from './local-health.ts'

@@ -1,5 +1,5 @@
 import { Packr } from 'msgpackr'
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { tagBytes, utf8Bytes } from './claim.ts'
 import {
   type Claim,

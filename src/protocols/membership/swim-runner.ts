@@ -1,4 +1,4 @@
-import type { Timer, World } from '../../contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import { Swim } from './swim.ts'
 import type { SwimEffect, SwimEvent, SwimMessage, SwimOptions } from './types.ts'
 

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { encodeConfiguration, isJoint, leaveJoint, targetProblem } from '../raft/configuration.ts'
 import { entryOverheadBytes } from '../raft/log.ts'
 import type { Peers } from '../raft/peers.ts'

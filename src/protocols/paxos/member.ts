@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { ConfigurationHistory } from '../raft/configuration-history.ts'
 import { isVoterOf } from '../raft/configuration.ts'
 import type { MessageBody } from '../raft/core.ts'

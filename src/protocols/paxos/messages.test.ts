@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { encodeConfiguration } from '../raft/configuration.ts'
 import { SeededRandom } from '../raft/raft-cluster.test-support.ts'
 import { decodeMessage, encodeMessage, messageKinds, type PaxosMessage } from './messages.ts'

@@ -1,5 +1,5 @@
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { decodeConfiguration } from '../raft/configuration.ts'
 import type { EntryKind } from '../raft/types.ts'
 import { bytesOfValues, type Value, type Vote } from './values.ts'

@@ -1,5 +1,5 @@
-import { assert, unreachable } from '../../base/assert.ts'
-import type { Random } from '../../contracts/world.ts'
+import { assert, unreachable } from '../../core/base/assert.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { LeaderMachine } from '../leader-machine.ts'
 import type { GroupMachine, MachineEvent, MachineOptions, Standing } from '../machine.ts'
 import { completeOptions } from '../raft/options.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { gapSlotsMax } from './acceptor.ts'
 import { ballotAbove, proposerOf } from './ballot.ts'
 import { among, type Filter, ledGroup, ScriptedGroup, ScriptedMember } from './scripted-group.test-support.ts'

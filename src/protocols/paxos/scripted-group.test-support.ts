@@ -1,4 +1,4 @@
-import { textFromBytes } from '../../base/bytes.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import type { MachineEffect, MachineEvent } from '../machine.ts'
 import { ManualMember } from '../manual-member.test-support.ts'
 import { SeededRandom } from '../raft/raft-cluster.test-support.ts'

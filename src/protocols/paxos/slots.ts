@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { entryBytes, RaftLog } from '../raft/log.ts'
 import type { Entry, LogPosition } from '../raft/types.ts'
 import { entryOf, noVote, type Value, type Vote } from './values.ts'

@@ -1,4 +1,4 @@
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { entryBytes } from '../raft/log.ts'
 import type { Entry } from '../raft/types.ts'
 

@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { BinaryReader, BinaryWriter } from '../../contracts/binary.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 
 /** How a value is written, and read again. Reading throws `corrupt`. Every value takes at least one byte. */
 export interface Format<Value> {

@@ -5,7 +5,7 @@
  * `hardState.term` is the view. `hardState.vote` is the view of the certificate: a snapshot beyond the end of the log takes the trailer with it, and this tells what
  * was lost.
  */
-import { byteStringFromBytes, bytesFromByteString } from '../../base/bytes.ts'
+import { byteStringFromBytes, bytesFromByteString } from '../../core/base/bytes.ts'
 import { encodeConfiguration } from '../raft/configuration.ts'
 import type { Configuration, Entry, RestoredState, SnapshotMeta } from '../raft/types.ts'
 import { decode, encode, optional, record, token, uint, type ValueOf } from './formats.ts'

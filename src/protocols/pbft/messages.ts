@@ -3,7 +3,7 @@
  *
  * References: "OSDI" is Castro and Liskov, "Practical Byzantine Fault Tolerance", 1999; "TOCS" is their "Practical Byzantine Fault Tolerance and Proactive Recovery", 2002.
  */
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import { bytes, type Format, list, oneOf, optional, record, token, uint, type ValueOf } from './formats.ts'
 
 /** SHA-256 over an operation and the digest before it. So it stands for the whole log up to its index. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { faultsTolerated } from '../consensus.ts'
 import type { NodeId } from '../raft/types.ts'
 import { type Certificate, type Claim, type MessageOf, nothingPrepared } from './messages.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { cheapKeyring } from '../../testing/consensus/pbft-keys.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import type { Message, NodeId, RestoredState } from '../raft/types.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { GroupMachine, MachineEffect, MachineEvent, Standing } from '../machine.ts'
 import type {
   Configuration,

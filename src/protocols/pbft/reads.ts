@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { MessageOf } from './messages.ts'
 import type { Replica } from './replica.ts'

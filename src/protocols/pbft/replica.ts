@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import type { MachineEffect, MachineOptions } from '../machine.ts'
 import { Durability } from '../raft/durability.ts'
 import { completeOptions } from '../raft/options.ts'

@@ -1,4 +1,4 @@
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { cheapKeyring } from '../../testing/consensus/pbft-keys.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import type { MachineEvent } from '../machine.ts'

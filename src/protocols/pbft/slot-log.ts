@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { BinaryWriter } from '../../contracts/binary.ts'
+import { BinaryWriter } from '../../core/contracts/binary.ts'
 import { type Digest, type Operation, operationFormat, operationsMax, type Position } from './messages.ts'
 
 /** An operation with its sequence number. */

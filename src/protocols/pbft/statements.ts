@@ -1,4 +1,4 @@
-import { BinaryWriter } from '../../contracts/binary.ts'
+import { BinaryWriter } from '../../core/contracts/binary.ts'
 import type { NodeId } from '../raft/types.ts'
 import { type Claim, claimFormat, type Operation, operationFormat } from './messages.ts'
 

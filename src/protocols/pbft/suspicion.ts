@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import type { NodeId } from '../raft/types.ts'
 import type { MessageOf } from './messages.ts'
 import type { Peer, Replica } from './replica.ts'

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import { batchBytes, itemOverheadBytes } from '../convergent/copy-state.ts'
 import type { Core } from '../convergent/core.ts'
 import { bytesOf, type Item } from '../convergent/entry.ts'

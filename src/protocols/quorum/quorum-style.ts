@@ -1,4 +1,4 @@
-import { type AlthingError, refusal } from '../../contracts/errors.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { batchBytes, itemOverheadBytes } from '../convergent/copy-state.ts'
 import type { Core, Peer } from '../convergent/core.ts'
 import { bytesOf, isNews, type Item, newest } from '../convergent/entry.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { decodeConfiguration, isVoterOf } from './configuration.ts'
 import type { Configuration, Entry, NodeId, RestoredState } from './types.ts'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import {
   decodeConfiguration,
   encodeConfiguration,

@@ -1,5 +1,5 @@
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Configuration, NodeId } from './types.ts'
 
 /** The data of an entry of kind `configuration`: JSON, in UTF-8. Fields that a later version adds are passed over. */

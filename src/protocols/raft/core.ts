@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import type { Random } from '../../contracts/world.ts'
+import { assert } from '../../core/base/assert.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { ConfigurationHistory } from './configuration-history.ts'
 import { Durability } from './durability.ts'
 import { isBehind } from './log-position.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 
 /** The messages with entries under way to one follower: a ring of their last indexes and sizes, bounded by count and by bytes. */
 export class Inflights {

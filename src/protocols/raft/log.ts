@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import type { Entry, RestoredState } from './types.ts'
 
 /** What one entry weighs besides its data, in memory and on the wire: a rough figure that keeps a flood of empty entries bounded. */

@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import { withDefaults } from '../../base/with-defaults.ts'
+import { assert } from '../../core/base/assert.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
 import { type RaftOptions, raftDefaults } from './types.ts'
 
 /** With the defaults, and checked. */

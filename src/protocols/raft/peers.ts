@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { membersOf } from './configuration.ts'
 import type { Core } from './core.ts'
 import { Progress } from './progress.ts'

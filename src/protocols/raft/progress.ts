@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { Inflights } from './inflights.ts'
 import type { NodeId, ProgressStatus, RaftOptions } from './types.ts'
 

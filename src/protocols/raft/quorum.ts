@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { configurationProblem } from './configuration.ts'
 import type { Configuration, NodeId } from './types.ts'
 

@@ -1,5 +1,5 @@
-import { textFromBytes } from '../../base/bytes.ts'
-import type { Random } from '../../contracts/world.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { decodeConfiguration } from './configuration.ts'
 import type { Entry } from './types.ts'
 

@@ -1,4 +1,4 @@
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { Raft } from './raft.ts'
 import { SeededRandom } from './raft-cluster.test-support.ts'
 import { encodeConfiguration, votersOf } from './configuration.ts'

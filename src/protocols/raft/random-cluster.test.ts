@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
-import { bytesFromText } from '../../base/bytes.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { ClusterView } from '../../testing/invariants/cluster-view.ts'
 import { createRaftInvariants } from '../../testing/invariants/raft-invariants.ts'
 import type { MachineEffect } from '../machine.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { Core } from './core.ts'
 import type { NodeId } from './types.ts'
 

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import type { Core } from './core.ts'
 import { entryBytes } from './log.ts'
 import type { Progress } from './progress.ts'

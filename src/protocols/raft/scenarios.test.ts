@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { ManualMember } from '../manual-member.test-support.ts'
 import { describeEntry, SeededRandom } from './raft-cluster.test-support.ts'
 import { Raft } from './raft.ts'

@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { KeyHash } from './key-hash.ts'
 
 export interface HashRingOptions {

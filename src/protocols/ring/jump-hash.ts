@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 export const jumpBucketsMax = 2 ** 31 - 1
 

@@ -1,5 +1,5 @@
-import { keyText } from '../../base/key-text.ts'
-import { lateModule } from '../../base/late-module.ts'
+import { keyText } from '../../core/base/key-text.ts'
+import { lateModule } from '../../core/base/late-module.ts'
 
 /** A text to an integer in 0..2^32-1, the same in every process and version. */
 export type KeyHash = (text: string) => number

@@ -1,6 +1,6 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { KeyHash } from './key-hash.ts'
-import { mixBits } from '../../base/mix-bits.ts'
+import { mixBits } from '../../core/base/mix-bits.ts'
 
 interface Member {
   readonly name: string

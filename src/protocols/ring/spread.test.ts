@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { HashRing } from './hash-ring.ts'
 import { jumpHash } from './jump-hash.ts'
 import { createKeyHash, type KeyHash } from './key-hash.ts'
-import { mixBits } from '../../base/mix-bits.ts'
+import { mixBits } from '../../core/base/mix-bits.ts'
 import { Rendezvous } from './rendezvous.ts'
 
 // Whether the keys that people have are spread as evenly as chance and the ring's points allow, over members as people name them.

@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
 /**
  * How the 63 bits of an id are used, from the highest: milliseconds since `epochMs`, datacentre, worker, sequence within the

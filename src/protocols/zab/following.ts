@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import type { Random } from '../../contracts/world.ts'
+import { assert } from '../../core/base/assert.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import type { NodeId } from '../raft/types.ts'
 import { epochEnds } from './history.ts'
 import type { Packet, Propose, Sequenced } from './packets.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { entryBytes } from '../raft/log.ts'
 import type { Progress } from '../raft/progress.ts'
 import { lastCommonIndex } from './history.ts'

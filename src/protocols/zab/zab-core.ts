@@ -1,4 +1,4 @@
-import type { Random } from '../../contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { Core } from '../raft/core.ts'
 import { isBehind } from '../raft/log-position.ts'
 import type { HardState, LogPosition, NodeId, RaftOptions, RestoredState } from '../raft/types.ts'

@@ -1,7 +1,7 @@
-import { grouped } from '../../base/grouped.ts'
-import { type ByteString, equalBytes } from '../../base/bytes.ts'
-import { firstWhere } from '../../base/first-where.ts'
-import type { KeyRange, KeyValue, WatchEvent } from '../../contracts/store.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { type ByteString, equalBytes } from '../../core/base/bytes.ts'
+import { firstWhere } from '../../core/base/first-where.ts'
+import type { KeyRange, KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 
 /** All events of one revision: what the store's own log says. */
 export interface RevisionEvents {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
-import type { KeyValue, WatchBatch, WatchEvent } from '../../contracts/store.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import type { KeyValue, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
 import { checkBank } from './bank.ts'
 import { EventLog } from './event-log.ts'
 import { checkLeaseLives } from './lease-life.ts'

@@ -1,4 +1,4 @@
-import { grouped } from '../../base/grouped.ts'
+import { grouped } from '../../core/base/grouped.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 /** What happened to leases, in milliseconds of one true time. */

@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../contracts/errors.ts'
-import type { Clock } from '../../contracts/world.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import type { Operation } from '../history/operation.ts'
 import { LinearizationSearch, type SearchVerdict } from './linearization-search.ts'
 import type { DecodedOperation, SequentialModel } from './sequential-model.ts'

@@ -1,4 +1,4 @@
-import { grouped } from '../../base/grouped.ts'
+import { grouped } from '../../core/base/grouped.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 
 /** One tenure of a lock. Times are of one order: the store's revisions, or the true time of the simulator. */

@@ -1,4 +1,4 @@
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Operation } from '../history/operation.ts'
 import { type CanonicalValue, canonicalValue } from './canonical-value.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import type { Operation } from '../history/operation.ts'
 import { checkLinearizability } from './linearizability.ts'
 import type { SequentialModel } from './sequential-model.ts'

@@ -1,4 +1,4 @@
-import type { JsonValue } from '../../base/json-value.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
 import type { Operation } from '../history/operation.ts'
 
 /** An operation for a test. Without `returnedAt` its outcome is unknown. */

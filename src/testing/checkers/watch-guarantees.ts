@@ -1,4 +1,4 @@
-import type { WatchBatch, WatchEvent, WatchRequest } from '../../contracts/store.ts'
+import type { WatchBatch, WatchEvent, WatchRequest } from '../../core/contracts/store.ts'
 import { type EventLog, eventKey, eventRevision, isInRange, sameEvent, sameKeyValue } from './event-log.ts'
 import { FindingsCollector, type FindingsResult } from './verdict.ts'
 

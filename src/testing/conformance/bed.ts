@@ -1,6 +1,6 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { Store, StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 
 /**
  * A server (or an embedded store) on which cases are played, one after the other. Cases keep to keys of their own, so the bed may be an old one and may be

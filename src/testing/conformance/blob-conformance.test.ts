@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { Blobs } from '../../contracts/blobs.ts'
-import { BlobFolder } from '../../engines/blobs/folder/blob-folder.ts'
+import type { Blobs } from '../../core/contracts/blobs.ts'
+import { BlobFolder } from '../../blocks/files/adapters/folder/blob-folder.ts'
 import { blobConformance } from './blob-conformance.ts'
 import { runBlobConformance } from './run-conformance.ts'
 import { simulate } from './simulated-bed.test-support.ts'

@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { BlobCapabilities, Blobs } from '../../contracts/blobs.ts'
+import type { BlobCapabilities, Blobs } from '../../core/contracts/blobs.ts'
 import { argumentCases, callCases, faultCases } from './blob-cases/calls.ts'
 import { conditionCases, fenceCases } from './blob-cases/conditions.ts'
 import { contentCases, readCases } from './blob-cases/contents.ts'

@@ -6,7 +6,7 @@ import type {
   GetBlobOptions,
   ListBlobsOptions,
   PutBlobOptions,
-} from '../../contracts/blobs.ts'
+} from '../../core/contracts/blobs.ts'
 import type { BedOf } from './bed.ts'
 import type { CasesOf } from './conformance-case.ts'
 import { Stage } from './stage.ts'

@@ -1,6 +1,13 @@
-import { type AlthingError, asAlthingError, withOutcome } from '../../contracts/errors.ts'
-import type { RangeReply, Store, TxnReply, TxnRequest, Watch, WatchBatch } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { type AlthingError, asAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import type {
+  RangeReply,
+  Store,
+  TxnReply,
+  TxnRequest,
+  Watch,
+  WatchBatch,
+} from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 
 /** A store that does one thing wrong. */
 export interface Mistake {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { AlthingError, refusal } from '../../contracts/errors.ts'
-import type { Store } from '../../contracts/store.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import { openLocalStore } from '../../engines/local/local-store.ts'
 import { mistakes, withMembers } from './broken-stores.test-support.ts'
 import { concurrentRun, type ConcurrentRunResult } from './concurrent-run.ts'

@@ -1,7 +1,7 @@
-import { type ByteString, prefixEnd } from '../../base/bytes.ts'
-import { invalidArgument, isAlthingError } from '../../contracts/errors.ts'
-import type { Store } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import { type ByteString, prefixEnd } from '../../core/base/bytes.ts'
+import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import {
   checkLinearizability,
   type LinearizabilityOptions,

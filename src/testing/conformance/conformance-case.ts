@@ -1,5 +1,5 @@
-import type { Store, StoreCapabilities } from '../../contracts/store.ts'
-import type { Guarantee } from '../../coordination/guarantees.ts'
+import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
+import type { Guarantee } from '../../core/block/guarantees.ts'
 import type { BedOf, ConformanceAbility } from './bed.ts'
 import type { Scene } from './scene.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Log } from '../../contracts/log.ts'
+import type { Log } from '../../core/contracts/log.ts'
 import { openLocalStore } from '../../engines/local/local-store.ts'
 import { logConformance } from './log-conformance.ts'
 import { runLogConformance } from './run-conformance.ts'

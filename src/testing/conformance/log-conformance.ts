@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Log, LogCapabilities } from '../../contracts/log.ts'
+import type { Log, LogCapabilities } from '../../core/contracts/log.ts'
 import { type CaseOf, lacking, toCases } from './conformance-case.ts'
 import { argumentCases, callCases } from './log-cases/calls.ts'
 import { faultCases } from './log-cases/faults.ts'

@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
-import { byteStringFromBytes } from '../../base/bytes.ts'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { byteStringFromBytes } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import type {
   AppendRequest,
   Log,
@@ -9,7 +9,7 @@ import type {
   NewRecord,
   Partition,
   TopicSettings,
-} from '../../contracts/log.ts'
+} from '../../core/contracts/log.ts'
 import type { BedOf } from './bed.ts'
 import type { CasesOf } from './conformance-case.ts'
 import { bytesOf } from './plain.ts'

@@ -1,5 +1,5 @@
-import { type ByteString, byteStringFromBytes } from '../../base/bytes.ts'
-import type { KeyValue, WatchEvent } from '../../contracts/store.ts'
+import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
+import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 
 /** A key-value as it is shown and compared: bytes as text, one character a byte, whatever class of array they came in. */
 export interface PlainKeyValue {

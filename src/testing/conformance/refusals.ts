@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import { type AlthingError, type ErrorCode, isAlthingError } from '../../contracts/errors.ts'
+import { type AlthingError, type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
 
 /** The error of a call that must be refused with the code. */
 export async function refused(call: Promise<unknown>, code: ErrorCode, what: string): Promise<AlthingError> {

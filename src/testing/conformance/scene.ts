@@ -1,5 +1,5 @@
-import { type ByteString, prefixEnd } from '../../base/bytes.ts'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { type ByteString, prefixEnd } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import {
   type KeyRange,
   type KeyValue,
@@ -12,7 +12,7 @@ import {
   type StoreLimits,
   type TxnReply,
   type WatchRequest,
-} from '../../contracts/store.ts'
+} from '../../core/contracts/store.ts'
 import type { ConformanceAbility, ConformanceBed, ConformanceOptions } from './bed.ts'
 import { bytesOf, type PlainKeyValue, plainKeyValue } from './plain.ts'
 import { Stage } from './stage.ts'

@@ -1,5 +1,5 @@
-import type { Store, StoreCapabilities } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../world/simulation.ts'
 import type { ConformanceBed } from './bed.ts'

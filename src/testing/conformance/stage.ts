@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { World } from '../../contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { type BedOf, lacksAbility } from './bed.ts'
 import { patienceMs } from './watched-batches.ts'
 

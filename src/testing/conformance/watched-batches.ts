@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
-import type { ByteString } from '../../base/bytes.ts'
-import type { Watch, WatchBatch, WatchEvent } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { Watch, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { eventText } from './plain.ts'
 
 /** How long a case waits for what must come. Only a failing case waits so long. */

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import { ConsensusGroup } from './consensus-group.ts'

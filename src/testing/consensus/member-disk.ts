@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type {
   Configuration,
@@ -8,7 +8,7 @@ import type {
   RestoredState,
   SnapshotMeta,
 } from '../../protocols/raft/types.ts'
-import { LogImage } from '../../replication/wal/log-image.ts'
+import { LogImage } from '../../cluster/wal/log-image.ts'
 import type { PersistEffect } from '../invariants/durable-state.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { DiskView } from './subject.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { protocolCapabilities } from '../../protocols/consensus.ts'
 import type { GroupMachine, MachineEffect, MachineEvent } from '../../protocols/machine.ts'
 import { decodeConfiguration, membersOf } from '../../protocols/raft/configuration.ts'

@@ -1,4 +1,4 @@
-import { equalBytes } from '../../base/bytes.ts'
+import { equalBytes } from '../../core/base/bytes.ts'
 import type { Keyring } from '../../protocols/keyring.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 

@@ -1,5 +1,5 @@
-import { errorText } from '../../base/error-text.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type ConsensusProtocol, faultsTolerated, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { GroupMachine } from '../../protocols/machine.ts'
 import { membersOf } from '../../protocols/raft/configuration.ts'

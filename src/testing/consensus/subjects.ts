@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import { paxosSubject } from './paxos-subject.ts'
 import { pbftSubject } from './pbft-subject.ts'

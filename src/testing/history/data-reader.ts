@@ -1,5 +1,5 @@
-import type { JsonValue } from '../../base/json-value.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 
 /** A value at the top of a file, with the line on which it begins. */
 export interface PlacedValue {

@@ -1,4 +1,4 @@
-import { AlthingError } from '../../contracts/errors.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 
 /** The members of one event as a file has them. The functions here check one each, and name the line if it is wrong. */
 export type Fields = Readonly<Record<string, unknown>>

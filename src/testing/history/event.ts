@@ -1,4 +1,4 @@
-import type { JsonValue } from '../../base/json-value.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
 
 /**
  * How a call ended, as its caller knows it: `'ok'`, it took effect and `value` is its result; `'fail'`, it surely took no

@@ -1,8 +1,8 @@
-import { assert } from '../../base/assert.ts'
-import { errorText } from '../../base/error-text.ts'
-import { isAlthingError, refusal } from '../../contracts/errors.ts'
-import type { Clock } from '../../contracts/world.ts'
-import type { JsonValue } from '../../base/json-value.ts'
+import { assert } from '../../core/base/assert.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Clock } from '../../core/contracts/world.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
 import { type CallEvent, type EventOutcome, formatEvent, type HistoryEvent } from './event.ts'
 import { type Operation, pairOperations } from './operation.ts'
 

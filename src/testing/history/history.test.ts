@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { formatHistory, type HistoryEvent } from './event.ts'
 import { HistoryRecorder } from './history-recorder.ts'
 import { pairOperations } from './operation.ts'

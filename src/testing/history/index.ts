@@ -16,4 +16,4 @@ export {
 export { type Operation, pairOperations } from './operation.ts'
 export { type HistoryLimits, historyLimits, parseEvent, parseHistory } from './parse-history.ts'
 export { type HistoryFile, type HistoryFormat, type ReadHistoryOptions, readHistory } from './read-history.ts'
-export type { JsonValue } from '../../base/json-value.ts'
+export type { JsonValue } from '../../core/base/json-value.ts'

@@ -1,5 +1,5 @@
-import type { JsonValue } from '../../base/json-value.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import type { PlacedValue } from './data-reader.ts'
 import type { HistoryEvent } from './event.ts'
 import {

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { JsonValue } from '../../base/json-value.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
 import type { CallEvent, EventOutcome, HistoryEvent, ReturnEvent } from './event.ts'
 import { show } from './event-fields.ts'
 

@@ -1,6 +1,6 @@
-import { errorText } from '../../base/error-text.ts'
-import { AlthingError } from '../../contracts/errors.ts'
-import type { JsonValue } from '../../base/json-value.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
 import type { EventOutcome, HistoryEvent } from './event.ts'
 import {
   type Fields,

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { DataReader } from './data-reader.ts'
 import { historyLimits } from './parse-history.ts'
 import { readHistory } from './read-history.ts'

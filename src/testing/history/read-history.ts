@@ -1,5 +1,5 @@
-import type { JsonValue } from '../../base/json-value.ts'
-import { AlthingError } from '../../contracts/errors.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
 import { DataReader } from './data-reader.ts'
 import { show } from './event-fields.ts'
 import { jepsenEvents } from './jepsen-events.ts'

@@ -1,6 +1,13 @@
-import { type ByteString, bytesFromText, textFromBytes } from '../../base/bytes.ts'
-import type { JsonValue } from '../../base/json-value.ts'
-import type { CallOptions, Compare, KeyValue, Operation, Store, TxnReply } from '../../contracts/store.ts'
+import { type ByteString, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import type { JsonValue } from '../../core/base/json-value.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  Operation,
+  Store,
+  TxnReply,
+} from '../../core/contracts/store.ts'
 import type { HistoryRecorder, RecordedClient } from './history-recorder.ts'
 
 export interface RecordedCallsOptions {

@@ -1,5 +1,5 @@
-import { grouped } from '../../base/grouped.ts'
-import { textFromBytes } from '../../base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import type { Answer, WriteAnswer } from './answers.ts'
 import type { CommittedLog } from './committed-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'

@@ -1,4 +1,4 @@
-import type { KeyRange, KeyValue } from '../../contracts/store.ts'
+import type { KeyRange, KeyValue } from '../../core/contracts/store.ts'
 
 /** What a client was told about one call. Times are true. */
 interface AnswerHead {

@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts'
-import { decodeCommand } from '../../models/store/codec.ts'
-import { StoreModel } from '../../models/store/store-model.ts'
-import type { StoreChange, StoreCommand, StoreReply } from '../../models/store/types.ts'
+import { assert } from '../../core/base/assert.ts'
+import { decodeCommand } from '../../core/model/codec.ts'
+import { StoreModel } from '../../core/model/store-model.ts'
+import type { StoreChange, StoreCommand, StoreReply } from '../../core/model/types.ts'
 import type { Entry } from '../../protocols/raft/types.ts'
 import { EventLog } from '../checkers/event-log.ts'
 

@@ -1,6 +1,6 @@
-import type { KeyRange } from '../../contracts/store.ts'
-import type { Fence } from '../../coordination/fencing.ts'
-import type { StoreModel } from '../../models/store/store-model.ts'
+import type { KeyRange } from '../../core/contracts/store.ts'
+import type { Fence } from '../../core/block/fencing.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
 import { InvariantViolation } from './violation.ts'
 
 /**

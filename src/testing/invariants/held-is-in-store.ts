@@ -1,5 +1,5 @@
-import type { Fence } from '../../coordination/fencing.ts'
-import type { StoreModel } from '../../models/store/store-model.ts'
+import type { Fence } from '../../core/block/fencing.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
 import { InvariantViolation } from './violation.ts'
 
 /**

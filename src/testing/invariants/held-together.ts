@@ -1,4 +1,4 @@
-import { grouped } from '../../base/grouped.ts'
+import { grouped } from '../../core/base/grouped.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
 /** Part of what one user holds: so much of what has this name. */

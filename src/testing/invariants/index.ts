@@ -23,7 +23,7 @@ export { checkFencedWrites, checkLockExclusive } from './lock-exclusive.ts'
 export { checkFirstInLine } from './first-in-line.ts'
 export { checkHeldIsInStore } from './held-is-in-store.ts'
 export { checkLeadersInTurn } from './leaders-in-turn.ts'
-export { checkLiveSets, type ObservedSet } from './live-sets-show-the-store.ts'
+export { checkLiveSets, type ObservedSet } from '../../blocks/discovery/sim/live-sets-show-the-store.ts'
 export {
   checkLossNamesItsCause,
   type Loss,

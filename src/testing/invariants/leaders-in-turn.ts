@@ -1,7 +1,7 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { textFromBytes } from '../../base/bytes.ts'
-import type { KeyValue } from '../../contracts/store.ts'
-import type { ElectionKeys } from '../../coordination/election/election-view.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import type { ElectionKeys } from '../../blocks/elections/election-view.ts'
 import { applyEvent, type EventLog, isInRange, eventKey } from '../checkers/event-log.ts'
 import { InvariantViolation } from './violation.ts'
 

@@ -1,4 +1,4 @@
-import type { LeaseId, LeaseStatus } from '../../contracts/store.ts'
+import type { LeaseId, LeaseStatus } from '../../core/contracts/store.ts'
 import { InvariantViolation } from './violation.ts'
 
 /**

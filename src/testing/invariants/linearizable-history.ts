@@ -1,4 +1,4 @@
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import { explainViolation } from '../checkers/explain-violation.ts'
 import { checkLinearizability } from '../checkers/linearizability.ts'
 import type { AnySequentialModel } from '../checkers/sequential-model.ts'

@@ -1,4 +1,4 @@
-import { textFromBytes } from '../../base/bytes.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import { checkLockHolders, type LockTenure } from '../checkers/lock-holders.ts'
 import type { CommittedLog } from './committed-log.ts'
 import { violationOf } from './findings.ts'

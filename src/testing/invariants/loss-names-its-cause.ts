@@ -1,4 +1,4 @@
-import { isAlthingError } from '../../contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 
 /** A right was lost. Times are true. */

@@ -1,4 +1,4 @@
-import type { ByteString } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
 import { InvariantViolation } from './violation.ts'
 
 /** A recipe that nobody uses any more has no key in the store. */

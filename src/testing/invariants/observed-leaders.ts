@@ -1,5 +1,5 @@
-import type { ByteString } from '../../base/bytes.ts'
-import { textFromBytes } from '../../base/bytes.ts'
+import type { ByteString } from '../../core/base/bytes.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import type { EventLog } from '../checkers/event-log.ts'
 import { firstViolation, type InvariantViolation } from './violation.ts'
 

@@ -1,23 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { bytesFromText } from '../../base/bytes.ts'
-import { refusal } from '../../contracts/errors.ts'
-import type { KeyValue, WatchEvent } from '../../contracts/store.ts'
-import {
-  currentKey,
-  emptyVersion,
-  encodeRecord,
-  globalScope,
-} from '../../coordination/config/config-record.ts'
-import { barrierRange } from '../../coordination/primitives/barriers.ts'
-import { nodeKey } from '../../coordination/tree/tree-path.ts'
-import type { TreeChange } from '../../coordination/tree/tree-types.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
+import { currentKey, emptyVersion, encodeRecord, globalScope } from '../../blocks/config/config-record.ts'
+import { barrierRange } from '../../blocks/primitives/barriers.ts'
+import { nodeKey } from '../../blocks/tree/tree-path.ts'
+import type { TreeChange } from '../../blocks/tree/tree-types.ts'
 import { EventLog } from '../checkers/event-log.ts'
-import { checkBarrierGenerations, type ObservedPassage } from './barrier-generations.ts'
-import { checkConfigVersions, type SeenConfig } from './config-versions.ts'
+import {
+  checkBarrierGenerations,
+  type ObservedPassage,
+} from '../../blocks/primitives/sim/barrier-generations.ts'
+import { checkConfigVersions, type SeenConfig } from '../../blocks/config/sim/config-versions.ts'
 import { checkLossNamesItsCause, type Stall } from './loss-names-its-cause.ts'
-import { checkTreeMulti } from './tree-multi.ts'
-import { checkTreeNumbers } from './tree-numbers.ts'
-import { checkFiredWatches, checkFollowedTrees } from './tree-watches.ts'
+import { checkTreeMulti } from '../../blocks/tree/sim/tree-multi.ts'
+import { checkTreeNumbers } from '../../blocks/tree/sim/tree-numbers.ts'
+import { checkFiredWatches, checkFollowedTrees } from '../../blocks/tree/sim/tree-watches.ts'
 
 /** What a test writes down of the store's own history: the changes of each revision, from 1 on. */
 class History {

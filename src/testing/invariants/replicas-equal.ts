@@ -1,4 +1,4 @@
-import type { StoreModel } from '../../models/store/store-model.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
 import { type CommittedLog, summaryOf } from './committed-log.ts'
 import { InvariantViolation } from './violation.ts'

@@ -1,4 +1,4 @@
-import { errorText } from '../../base/error-text.ts'
+import { errorText } from '../../core/base/error-text.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import type { Bed, Bench } from './bed.ts'

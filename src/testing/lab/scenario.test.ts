@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isAlthingError } from '../../contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import { labProtocols, type Scenario } from './lab-run.ts'
 import { randomScenario } from './random-scenario.test-support.ts'

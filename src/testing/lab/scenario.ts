@@ -1,5 +1,5 @@
 /** Checks scenarios, and writes them as short texts for links. Nothing that comes in is trusted. */
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type Action, labLimits, labProtocols, type Scenario, targetRoles, traitsOf } from './lab-run.ts'
 
 /** The fields of each action besides `type`, in their order in a link. Those with `?` may be absent. */

@@ -1,4 +1,4 @@
-import { bytesFromText, textFromBytes } from '../../base/bytes.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { type ChordHash, chordIdEnd } from '../../protocols/chord/identifiers.ts'
 import type { ChordId } from '../../protocols/chord/types.ts'
 import { SeededRandom } from '../world/seeded-random.ts'

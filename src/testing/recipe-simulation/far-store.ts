@@ -1,7 +1,7 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { Store, TxnReply, TxnRequest } from '../../contracts/store.ts'
-import { pause } from '../../contracts/waiting.ts'
-import { StoreModel } from '../../models/store/store-model.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { StoreModel } from '../../core/model/store-model.ts'
 import type { User } from './user.ts'
 import type { WorkloadStage } from './workload.ts'
 

@@ -1,5 +1,5 @@
-import type { Store } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { type LocalStore, openLocalStore } from '../../engines/local/local-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { GroupUnderTest } from '../store-simulation/group-under-test.ts'

@@ -1,5 +1,5 @@
-import { isAlthingError } from '../../contracts/errors.ts'
-import type { Fence } from '../../coordination/fencing.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Fence } from '../../core/block/fencing.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { checkHeldIsInStore } from '../invariants/held-is-in-store.ts'
 import type { Loss, Stall } from '../invariants/loss-names-its-cause.ts'

@@ -1,4 +1,4 @@
-import { isAlthingError } from '../../contracts/errors.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 
 /** What must be in a sum, and what may be, as far as those know who added to it. */

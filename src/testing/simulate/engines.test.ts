@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { open } from '../../node/althing.ts'
+import { open } from '../../blocks/althing.ts'
 import { type Scenario, simulate } from './index.ts'
 import { failureOf } from './scenarios.test-support.ts'
 

@@ -6,7 +6,7 @@ import dgram from 'node:dgram'
 import dns from 'node:dns'
 import fs from 'node:fs'
 import { Server, Socket } from 'node:net'
-import { isModuleLoading } from '../../base/late-module.ts'
+import { isModuleLoading } from '../../core/base/late-module.ts'
 import { type Life, lives } from './life.ts'
 import type { Replacements } from './replacements.ts'
 

@@ -1,4 +1,4 @@
-import type { LeaseId, Operation, Store } from '../../contracts/store.ts'
+import type { LeaseId, Operation, Store } from '../../core/contracts/store.ts'
 
 const exclusiveKey = /^\/althing\/(locks|elections|semaphores|cron\/runs)\//
 

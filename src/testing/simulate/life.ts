@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { lateModule } from '../../base/late-module.ts'
+import { lateModule } from '../../core/base/late-module.ts'
 import type { SimulatedPlace } from '../../world/simulated-place.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
 import type { VirtualTimer } from './virtual-timers.ts'

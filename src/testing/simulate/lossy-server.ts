@@ -1,4 +1,4 @@
-import type { Disk, DiskFile, World } from '../../contracts/world.ts'
+import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
 import type { Simulation } from '../world/simulation.ts'
 
 /** Redis syncs once a second, and a replica may lag as much. */

@@ -1,17 +1,23 @@
 // The client libraries and servers of other engines cannot run in the simulator. Althing's own node stands in for the
 // server, and its client behaves as the engine's declared capabilities say.
-import { AlthingError } from '../../contracts/errors.ts'
-import type { CallOptions, Store, StoreCapabilities, Watch, WatchRequest } from '../../contracts/store.ts'
-import type { World } from '../../contracts/world.ts'
-import { ClusterStore, type ClusterStoreOptions } from '../../engines/cluster/client/cluster-client.ts'
-import { clusterCapabilities } from '../../engines/cluster/cluster-capabilities.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type {
+  CallOptions,
+  Store,
+  StoreCapabilities,
+  Watch,
+  WatchRequest,
+} from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { ClusterStore, type ClusterStoreOptions } from '../../cluster/client/cluster-client.ts'
+import { clusterCapabilities } from '../../cluster/client/cluster-capabilities.ts'
 import { renewalEntry } from '../../engines/cluster/renewal-thread.ts'
 import { declaredSetUps } from '../../engines/declared-set-ups.ts'
-import { defaultTimeoutMs } from '../../engines/core/deadline.ts'
-import { checkRequest } from '../../engines/core/request-limits.ts'
-import { isReadOnly } from '../../models/store/txn.ts'
-import type { StoreMutation, StoreReply } from '../../models/store/types.ts'
-import { validateMutation } from '../../models/store/validate.ts'
+import { defaultTimeoutMs } from '../../cluster/store/deadline.ts'
+import { checkRequest } from '../../cluster/store/request-limits.ts'
+import { isReadOnly } from '../../core/model/txn.ts'
+import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
+import { validateMutation } from '../../core/model/validate.ts'
 import type { Strike } from './faults.ts'
 import type { LossyServer } from './lossy-server.ts'
 import type { ServerSetUps } from './options.ts'

@@ -1,9 +1,9 @@
-import type { Duration } from '../../base/duration.ts'
-import { durationArgument } from '../../contracts/duration-argument.ts'
-import { invalidArgument } from '../../contracts/errors.ts'
-import { assertKnownOptions } from '../../contracts/known-options.ts'
-import { checkOneOf } from '../../contracts/log-arguments.ts'
-import { wholeNumber } from '../../contracts/whole-number.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { checkOneOf } from '../../core/contracts/log-arguments.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { type FaultKind, faultKinds } from './faults.ts'
 
 /** `'durable'`: the server syncs each write and has no replica that lags. `'lossy'`: a failover loses the last second. */

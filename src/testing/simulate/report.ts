@@ -1,6 +1,6 @@
 import { sep } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
-import { errorText } from '../../base/error-text.ts'
+import { errorText } from '../../core/base/error-text.ts'
 import type { Failure, Outcome } from './seed-run.ts'
 
 /** With these bounds a report has at most 30 lines. */

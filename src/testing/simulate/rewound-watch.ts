@@ -1,6 +1,6 @@
-import { asAlthingError } from '../../contracts/errors.ts'
-import type { KeyValue, Store, Watch, WatchBatch, WatchRequest } from '../../contracts/store.ts'
-import { WatchStream } from '../../engines/core/watch-stream.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import type { KeyValue, Store, Watch, WatchBatch, WatchRequest } from '../../core/contracts/store.ts'
+import { WatchStream } from '../../cluster/store/watch-stream.ts'
 
 /** A watch on a server that can lose writes. After a failover it lists its range again and reports a `resync`, as on Redis. */
 export class RewoundWatch {

@@ -1,4 +1,4 @@
-import type { Duration } from '../../base/duration.ts'
+import type { Duration } from '../../core/base/duration.ts'
 
 /**
  * One test. It starts processes, uses them, and throws if something is wrong. It runs once for each seed, so it must

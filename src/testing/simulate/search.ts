@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Plan } from './options.ts'
 import type { Scenario } from './scenario.ts'
 import { type Outcome, runSeed } from './seed-run.ts'

@@ -1,4 +1,4 @@
-import { errorText } from '../../base/error-text.ts'
+import { errorText } from '../../core/base/error-text.ts'
 import type { FaultKind } from './faults.ts'
 import type { Plan } from './options.ts'
 import type { Outcome } from './seed-run.ts'

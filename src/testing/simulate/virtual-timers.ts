@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import type { Timer } from '../../contracts/world.ts'
+import type { Timer } from '../../core/contracts/world.ts'
 import type { Life } from './life.ts'
 
 export type TimerKind = 'timeout' | 'interval' | 'immediate'

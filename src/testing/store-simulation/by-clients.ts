@@ -1,5 +1,5 @@
 /** A run of the store that is judged as from outside: by the calls of clients and their answers, and by nothing that the nodes hold. */
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import type { MemberStep } from '../invariants/cluster-view.ts'
 import { checkRealTimeOrder } from '../invariants/real-time-order.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'

@@ -1,5 +1,5 @@
-import { withDefaults } from '../../base/with-defaults.ts'
-import type { PartitionOptions } from '../../engines/log/partition-host.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import type { PartitionOptions } from '../../blocks/topics/server/log/partition-host.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { SyncProtocol } from '../../protocols/machine.ts'
 import { type FaultClass } from '../world/fault-classes.ts'

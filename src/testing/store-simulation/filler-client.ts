@@ -1,5 +1,5 @@
-import { isAlthingError } from '../../contracts/errors.ts'
-import { quotaBytesMin } from '../../engines/core/store-admission.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { quotaBytesMin } from '../../cluster/store/store-admission.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 
 /** Of a value of the filler: a few fill the smallest quota that there is. */

@@ -2,9 +2,9 @@ import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type { GroupView, MachineEffect, MachineEvent } from '../../protocols/machine.ts'
 import { decodeConfiguration, isJoint } from '../../protocols/raft/configuration.ts'
 import type { Configuration, NodeId, RaftStatus } from '../../protocols/raft/types.ts'
-import type { StoreModel } from '../../models/store/store-model.ts'
-import type { GroupId } from '../../replication/group-id.ts'
-import type { GroupObserver } from '../../replication/group-shell.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
+import type { GroupId } from '../../cluster/replication/group-id.ts'
+import type { GroupObserver } from '../../cluster/replication/group-shell.ts'
 import {
   ClusterView,
   type MemberStep,

@@ -1,4 +1,4 @@
-import type { Store } from '../../contracts/store.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import type { RecordedCalls } from '../history/recorded-calls.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 import { observedStore, recordedCalls } from './observed-store.ts'

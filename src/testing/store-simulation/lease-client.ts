@@ -1,5 +1,5 @@
-import { bytesFromText } from '../../base/bytes.ts'
-import type { LeaseId } from '../../contracts/store.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import type { LeaseId } from '../../core/contracts/store.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 
 /** The longest ttl that is asked for. */

@@ -1,8 +1,8 @@
-import { bytesFromText } from '../../base/bytes.ts'
-import { pause } from '../../contracts/waiting.ts'
-import { fencedTxn } from '../../coordination/fencing.ts'
-import { LockService } from '../../coordination/locks/lock.ts'
-import type { Lock } from '../../coordination/locks/lock-types.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { fencedTxn } from '../../core/block/fencing.ts'
+import { LockService } from '../../blocks/locks/lock.ts'
+import type { Lock } from '../../blocks/locks/lock-types.ts'
 import { attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 
 /** The ttl of locks: with it a dead holder's lock passes on within the run. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import type { LeaseRecord } from '../checkers/lease-life.ts'
 import type { WatchObservation } from '../checkers/watch-guarantees.ts'
 import { HistoryRecorder } from '../history/history-recorder.ts'

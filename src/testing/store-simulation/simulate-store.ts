@@ -1,4 +1,4 @@
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import type { MemberStep } from '../invariants/cluster-view.ts'
 import type { FaultClass } from '../world/fault-classes.ts'
 import { Simulation } from '../world/simulation.ts'

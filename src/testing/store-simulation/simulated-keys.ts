@@ -1,4 +1,4 @@
-import type { MemberKeys } from '../../engines/cluster/cluster-protocol.ts'
+import type { MemberKeys } from '../../cluster/node/cluster-protocol.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 import { publicKeyOf, secretBytes } from '../../protocols/member-keys.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'

@@ -1,13 +1,8 @@
-import { prefixEnd, textFromBytes } from '../../base/bytes.ts'
-import {
-  type GroupDescriptor,
-  groupKeys,
-  isSettled,
-  viewOf,
-} from '../../engines/cluster/groups/group-descriptor.ts'
-import { type MemberRecord, memberKeys } from '../../engines/cluster/membership/member-record.ts'
+import { prefixEnd, textFromBytes } from '../../core/base/bytes.ts'
+import { type GroupDescriptor, groupKeys, isSettled, viewOf } from '../../cluster/groups/group-descriptor.ts'
+import { type MemberRecord, memberKeys } from '../../cluster/members/member-record.ts'
 import type { GroupView } from '../../protocols/machine.ts'
-import type { GroupId } from '../../replication/group-id.ts'
+import type { GroupId } from '../../cluster/replication/group-id.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 
 /** What the cluster has written down about itself, as its committed log says. */

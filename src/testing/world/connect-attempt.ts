@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { ConnectOptions, Connection } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { ConnectOptions, Connection } from '../../core/contracts/world.ts'
 import { drawDelayUs } from './network-links.ts'
 import { type SideOptions, SimulatedConnection } from './simulated-connection.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type DatagramSocket, datagramQueueBytesMax, maxDatagramBytes } from '../../contracts/world.ts'
+import { type DatagramSocket, datagramQueueBytesMax, maxDatagramBytes } from '../../core/contracts/world.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 import { Simulation } from './simulation.ts'
 

@@ -1,10 +1,10 @@
-import { AlthingError, refusal } from '../../contracts/errors.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import {
   type Datagrams,
   type DatagramSocket,
   datagramQueueBytesMax,
   maxDatagramBytes,
-} from '../../contracts/world.ts'
+} from '../../core/contracts/world.ts'
 import { digest } from './event-log.ts'
 import { machineAddress } from './machine-address.ts'
 import { drawDelayUs, type LinkConditions } from './network-links.ts'

@@ -1,4 +1,4 @@
-import { AlthingError, type ErrorCode } from '../../contracts/errors.ts'
+import { AlthingError, type ErrorCode } from '../../core/contracts/errors.ts'
 
 const meanings = {
   EIO: ['disk-failed', 'input/output error'],

@@ -1,5 +1,5 @@
-import { invalidArgument, refusal } from '../../contracts/errors.ts'
-import type { Disk, DiskFile } from '../../contracts/world.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { Disk, DiskFile } from '../../core/contracts/world.ts'
 import { diskError } from './disk-error.ts'
 import { FileContent } from './file-content.ts'
 import { folderOf, normalizePath } from './file-names.ts'

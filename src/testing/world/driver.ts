@@ -1,4 +1,4 @@
-import { isModuleLoading } from '../../base/late-module.ts'
+import { isModuleLoading } from '../../core/base/late-module.ts'
 
 const stepsPerBatch = 512
 

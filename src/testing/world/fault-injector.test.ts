@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Connection, World } from '../../contracts/world.ts'
+import type { Connection, World } from '../../core/contracts/world.ts'
 import { type FaultClass, faultClasses } from './fault-classes.ts'
 import { FaultInjector } from './fault-injector.ts'
 import { drawFaultPlan, parseFaultClasses } from './fault-plan.ts'

@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../contracts/errors.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type FaultClass, faultClasses } from './fault-classes.ts'
 import type { SeededRandom } from './seeded-random.ts'
 

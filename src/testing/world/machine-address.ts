@@ -1,4 +1,4 @@
-import { type HostPort, parseAddress } from '../../contracts/address.ts'
+import { type HostPort, parseAddress } from '../../core/contracts/address.ts'
 
 const ownNames: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '0.0.0.0', '::1', '::'])
 

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import type { ConnectOptions, Connection, Listener, Network } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { ConnectOptions, Connection, Listener, Network } from '../../core/contracts/world.ts'
 import { ConnectAttempt } from './connect-attempt.ts'
 import { machineAddress } from './machine-address.ts'
 import { SimulatedConnection } from './simulated-connection.ts'

@@ -1,4 +1,4 @@
-import type { DiskFile } from '../../contracts/world.ts'
+import type { DiskFile } from '../../core/contracts/world.ts'
 import { diskError } from './disk-error.ts'
 import type { FileContent, SyncTicket } from './file-content.ts'
 import type { DiskOperation, SimulatedDisk, Submission } from './simulated-disk.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { World } from '../../contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { answerHttp } from './probe-port.ts'
 import { Simulation } from './simulation.ts'
 

@@ -1,6 +1,6 @@
-import { textFromBytes } from '../../base/bytes.ts'
-import { jsonBytes } from '../../base/json-bytes.ts'
-import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import {
   type CommandResult,
   type Connection,
@@ -12,7 +12,7 @@ import {
   type Probes,
   probeTextBytesMax,
   type World,
-} from '../../contracts/world.ts'
+} from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
 /** What a program of a simulated machine does, and how long it takes (default 1 ms). Undefined: there is no such program. */

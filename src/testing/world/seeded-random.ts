@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import type { Random } from '../../contracts/world.ts'
+import { assert } from '../../core/base/assert.ts'
+import type { Random } from '../../core/contracts/world.ts'
 
 /**
  * A seeded stream of random numbers (the sfc32 generator of C. Doty-Humphrey's PractRand). {@link SeededRandom.fork} makes

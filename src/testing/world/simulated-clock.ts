@@ -1,4 +1,4 @@
-import type { Clock } from '../../contracts/world.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 
 /** Virtual time 0 is this point of the calendar: 2030-01-01T00:00:00Z. */
 export const epochMs = 1_893_456_000_000

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../contracts/errors.ts'
-import { type Connection, type ConnectionHandler, maxFrameBytes } from '../../contracts/world.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { type Connection, type ConnectionHandler, maxFrameBytes } from '../../core/contracts/world.ts'
 import { digest } from './event-log.ts'
 import { drawDelayUs, drawRetransmissionUs, type LinkConditions } from './network-links.ts'
 import type { SeededRandom } from './seeded-random.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { textFromBytes, bytesFromText } from '../../base/bytes.ts'
-import type { Disk, World } from '../../contracts/world.ts'
+import { textFromBytes, bytesFromText } from '../../core/base/bytes.ts'
+import type { Disk, World } from '../../core/contracts/world.ts'
 import type { CrashRule } from './file-content.ts'
 import type { CrashKind, SimulatedProcess } from './simulated-process.ts'
 import { Simulation } from './simulation.ts'

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../core/base/assert.ts'
 import { type CrashRule, FileContent, sectorBytes } from './file-content.ts'
 import { FileNames } from './file-names.ts'
 import type { SeededRandom } from './seeded-random.ts'

@@ -1,4 +1,4 @@
-import type { Logger, LogLevel } from '../../contracts/world.ts'
+import type { Logger, LogLevel } from '../../core/contracts/world.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'
 
 export interface LogLine {

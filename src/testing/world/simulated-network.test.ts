@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { Connection, ConnectOptions, World } from '../../contracts/world.ts'
-import { maxFrameBytes } from '../../contracts/world.ts'
+import type { Connection, ConnectOptions, World } from '../../core/contracts/world.ts'
+import { maxFrameBytes } from '../../core/contracts/world.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 import { Simulation } from './simulation.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { pause } from '../../contracts/waiting.ts'
-import type { World } from '../../contracts/world.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { epochMs } from './simulated-clock.ts'
 import { Simulation } from './simulation.ts'
 

@@ -1,4 +1,4 @@
-import type { Channel, Thread, ThreadEntry, Threads, World } from '../../contracts/world.ts'
+import type { Channel, Thread, ThreadEntry, Threads, World } from '../../core/contracts/world.ts'
 import type { EndCause, SimulatedLoop } from './simulated-loop.ts'
 
 /** What the threads need of the process they are part of. */

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../contracts/world.ts'
+import type { Timer, Timers } from '../../core/contracts/world.ts'
 import type { ScheduledEvent } from './virtual-time.ts'
 import type { SimulatedClock } from './simulated-clock.ts'
 import type { SimulatedLoop } from './simulated-loop.ts'

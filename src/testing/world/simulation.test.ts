@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { lateModule } from '../../base/late-module.ts'
-import type { World } from '../../contracts/world.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { Simulation } from './simulation.ts'
 import { SimulationError } from './simulation-error.ts'
 

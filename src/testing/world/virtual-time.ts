@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts'
-import { Heap } from '../../base/heap.ts'
+import { assert } from '../../core/base/assert.ts'
+import { Heap } from '../../core/base/heap.ts'
 
 /** Something that will happen at a point of virtual time. Events of the same time happen in the order of their making. */
 export interface ScheduledEvent {

@@ -1,5 +1,5 @@
-import type { Log, LogCapabilities } from '../../../src/contracts/log.ts'
-import type { Store } from '../../../src/contracts/store.ts'
+import type { Log, LogCapabilities } from '../../../src/core/contracts/log.ts'
+import type { Store } from '../../../src/core/contracts/store.ts'
 import { storedOnceThrough } from '../../../src/testing/conformance/log-cases/faults.ts'
 import { LogScene } from '../../../src/testing/conformance/log-scene.ts'
 import type { TestBed } from '../register.ts'
@@ -33,5 +33,7 @@ export async function clientBedOn<Client>(
 /** Restarts the server under open logs, which the suite's own restart does not. Closes the bed. */
 export async function killInMiddleOfAppends(bed: TestBed, capabilities: LogCapabilities): Promise<void> {
   await using logs = await logBedOn(bed)
-  await new LogScene(logs, capabilities).play((scene) => storedOnceThrough(scene, async () => bed.restart?.()))
+  await new LogScene(logs, capabilities).play((scene) =>
+    storedOnceThrough(scene, async () => bed.restart?.()),
+  )
 }

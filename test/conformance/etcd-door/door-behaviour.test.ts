@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type EtcdWatchResponse, methods } from '../../../src/engines/etcd/messages.ts'
-import { DoorBed } from '../../../src/node/front-doors/door-bed.test-support.ts'
-import { healthMethods } from '../../../src/node/front-doors/etcd/health-service.ts'
-import { WireClient } from '../../../src/node/front-doors/etcd/wire-client.test-support.ts'
+import { DoorBed } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
+import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 
 let bed: DoorBed
 let follower: number

@@ -1,4 +1,4 @@
-import type { Sent } from '../../../src/contracts/protobuf.ts'
+import type { Sent } from '../../../src/core/contracts/protobuf.ts'
 import type {
   deleteRequest,
   EtcdCompare,

@@ -1,7 +1,7 @@
-import { AlthingError } from '../../../src/contracts/errors.ts'
-import type { Connection, Network, World } from '../../../src/contracts/world.ts'
-import { type ClusterNode, openClusterNode } from '../../../src/engines/cluster/cluster-node.ts'
-import { memberKeys } from '../../../src/engines/cluster/membership/member-record.ts'
+import { AlthingError } from '../../../src/core/contracts/errors.ts'
+import type { Connection, Network, World } from '../../../src/core/contracts/world.ts'
+import { type ClusterNode, openClusterNode } from '../../../src/cluster/node/cluster-node.ts'
+import { memberKeys } from '../../../src/cluster/members/member-record.ts'
 
 export interface NodePlace {
   readonly id: number

@@ -3,11 +3,11 @@ import {
   type OperationName,
   type ReplyOf,
   type RequestOf,
-} from '../../../src/node/front-doors/zookeeper/records.ts'
+} from '../../../src/compat/zookeeper/records.ts'
 import {
   ZooKeeperClient,
   type ZooKeeperClientOptions,
-} from '../../../src/node/front-doors/zookeeper/zookeeper-client.ts'
+} from '../../../src/compat/zookeeper/zookeeper-client.ts'
 
 type Acl = RequestOf<'create'>['acl']
 

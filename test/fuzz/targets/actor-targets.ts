@@ -1,7 +1,7 @@
-import { isRequest } from '../../../src/actors/hosting/host-port.ts'
-import { readRecord, receiptLine, Receipts } from '../../../src/actors/hosting/receipts.ts'
-import { Channel, errorJson, errorOfWire } from '../../../src/actors/wire.ts'
-import { refusal } from '../../../src/contracts/errors.ts'
+import { isRequest } from '../../../src/blocks/actors/hosting/host-port.ts'
+import { readRecord, receiptLine, Receipts } from '../../../src/blocks/actors/hosting/receipts.ts'
+import { Channel, errorJson, errorOfWire } from '../../../src/blocks/actors/wire.ts'
+import { refusal } from '../../../src/core/contracts/errors.ts'
 import type { FuzzTarget } from '../fuzz-target.ts'
 
 /** What callers and hosts of actors read of each other, and what a host reads of its predecessor. */

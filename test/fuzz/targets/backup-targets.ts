@@ -6,11 +6,11 @@ import {
   blockHead,
   blockHeadBytes,
   backupHeadBytes,
-} from '../../../src/engines/cluster/backup/backup-format.ts'
-import { encodeBlockPart } from '../../../src/engines/cluster/backup/backup-blocks.ts'
-import { keyBlocks } from '../../../src/engines/cluster/backup/backup-shards.ts'
-import { BackupWriter } from '../../../src/engines/cluster/backup/backup-writer.ts'
-import { type VerifiedBackup, verifyBackup } from '../../../src/engines/cluster/backup/verify-backup.ts'
+} from '../../../src/cluster/backup/backup-format.ts'
+import { encodeBlockPart } from '../../../src/blocks/files/server/backup-blocks.ts'
+import { keyBlocks } from '../../../src/blocks/shards/server/backup-shards.ts'
+import { BackupWriter } from '../../../src/cluster/backup/backup-writer.ts'
+import { type VerifiedBackup, verifyBackup } from '../../../src/cluster/backup/verify-backup.ts'
 import { edited, sampleEdits } from '../edits.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 import { filledModel } from './filled-model.ts'

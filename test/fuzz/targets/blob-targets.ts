@@ -3,8 +3,8 @@ import {
   encodeDescription,
   readBlobFile,
   readChunks,
-} from '../../../src/engines/blobs/folder/blob-file.ts'
-import { MemoryFiles } from '../../../src/replication/snapshots/memory-files.ts'
+} from '../../../src/blocks/files/adapters/folder/blob-file.ts'
+import { MemoryFiles } from '../../../src/cluster/snapshots/memory-files.ts'
 import { joined } from '../../../src/testing/conformance/blob-scene.ts'
 import { codecTarget, type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 

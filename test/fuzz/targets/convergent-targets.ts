@@ -4,7 +4,7 @@ import {
   decodeCall,
   encodeAnswer,
   encodeCall,
-} from '../../../src/engines/cluster/shards/convergent-calls.ts'
+} from '../../../src/blocks/shards/server/convergent-calls.ts'
 import { CopyState } from '../../../src/protocols/convergent/copy-state.ts'
 import type { Item } from '../../../src/protocols/convergent/entry.ts'
 import { type Body, decodeLetter, encodeLetter } from '../../../src/protocols/convergent/messages.ts'

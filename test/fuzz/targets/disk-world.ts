@@ -1,5 +1,5 @@
-import { AlthingError } from '../../../src/contracts/errors.ts'
-import type { World } from '../../../src/contracts/world.ts'
+import { AlthingError } from '../../../src/core/contracts/errors.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 
 /** As much of a world as storage asks for. */

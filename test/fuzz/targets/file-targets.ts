@@ -5,7 +5,7 @@ import {
   encodeEntry,
   encodeGarbage,
   encodePack,
-} from '../../../src/files/records.ts'
+} from '../../../src/blocks/files/records.ts'
 import { type FuzzTarget, refusal } from '../fuzz-target.ts'
 
 const extents = [

@@ -1,4 +1,4 @@
-import { StoreModel } from '../../../src/models/store/store-model.ts'
+import { StoreModel } from '../../../src/core/model/store-model.ts'
 import { sampleCommands } from './samples.ts'
 
 /** A store with some of everything in it. */

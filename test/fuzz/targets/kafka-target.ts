@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module'
 import { isDeepStrictEqual } from 'node:util'
-import type { LogRecord, ReadReply } from '../../../src/contracts/log.ts'
-import { fetchRecords } from '../../../src/engines/kafka/kafka-fetch.ts'
-import { loadKafkaLibrary } from '../../../src/engines/kafka/kafka-library.ts'
-import type { KafkaLink } from '../../../src/engines/kafka/kafka-link.ts'
+import type { LogRecord, ReadReply } from '../../../src/core/contracts/log.ts'
+import { fetchRecords } from '../../../src/blocks/topics/adapters/kafka/kafka-fetch.ts'
+import { loadKafkaLibrary } from '../../../src/blocks/topics/adapters/kafka/kafka-library.ts'
+import type { KafkaLink } from '../../../src/blocks/topics/adapters/kafka/kafka-link.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 
 const written = [

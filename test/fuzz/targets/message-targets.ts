@@ -1,11 +1,14 @@
 // Messages of the other protocols, of replicated values, of the NATS engine and of OpenTelemetry's senders.
-import { decodeReplicaFrame, encodeReplicaFrame } from '../../../src/cache/replicated/replica-message.ts'
+import {
+  decodeReplicaFrame,
+  encodeReplicaFrame,
+} from '../../../src/blocks/cache/replicated/replica-message.ts'
 import * as nats from '../../../src/engines/nats/log-message.ts'
-import { decodeFigures, decodeLogs, decodeSpans } from '../../../src/observe/otlp/otlp-codec.ts'
-import { toOtlpLogs } from '../../../src/observe/otlp/otlp-logs.ts'
-import { logs, metrics, traces } from '../../../src/observe/otlp/otlp-messages.ts'
-import { toOtlpSpans } from '../../../src/observe/otlp/otlp-spans.ts'
-import { toOtlpSums } from '../../../src/observe/otlp/otlp-sums.ts'
+import { decodeFigures, decodeLogs, decodeSpans } from '../../../src/blocks/telemetry/otlp/otlp-codec.ts'
+import { toOtlpLogs } from '../../../src/blocks/telemetry/otlp/otlp-logs.ts'
+import { logs, metrics, traces } from '../../../src/blocks/telemetry/otlp/otlp-messages.ts'
+import { toOtlpSpans } from '../../../src/blocks/telemetry/otlp/otlp-spans.ts'
+import { toOtlpSums } from '../../../src/blocks/telemetry/otlp/otlp-sums.ts'
 import { VectorClock } from '../../../src/protocols/clocks/vector-clock.ts'
 import { PositiveNegativeCounter } from '../../../src/protocols/crdt/positive-negative-counter.ts'
 import * as paxos from '../../../src/protocols/paxos/messages.ts'

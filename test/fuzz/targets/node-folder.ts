@@ -1,11 +1,11 @@
-import { isAlthingError } from '../../../src/contracts/errors.ts'
-import type { World } from '../../../src/contracts/world.ts'
+import { isAlthingError } from '../../../src/core/contracts/errors.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import type { Entry, LogPosition, RestoredState, SnapshotMeta } from '../../../src/protocols/raft/types.ts'
 import {
   type NodeStorage,
   type OpenedGroup,
   openNodeStorage,
-} from '../../../src/replication/storage/node-storage.ts'
+} from '../../../src/cluster/storage/node-storage.ts'
 import type { DiskImage, MemoryDisk } from '../memory-disk.ts'
 import { worldWith } from './disk-world.ts'
 

@@ -1,21 +1,21 @@
-import type { LogRecord } from '../../../src/contracts/log.ts'
-import { makeFrame } from '../../../src/engines/log/frame.ts'
+import type { LogRecord } from '../../../src/core/contracts/log.ts'
+import { makeFrame } from '../../../src/blocks/topics/server/log/frame.ts'
 import {
   decodeQuery,
   decodeReadReply,
   encodeFrames,
   encodeQuery,
   type Query,
-} from '../../../src/engines/log/queries.ts'
-import { readBatch, surveyBatch } from '../../../src/models/log/batch.ts'
+} from '../../../src/blocks/topics/server/log/queries.ts'
+import { readBatch, surveyBatch } from '../../../src/blocks/topics/model/batch.ts'
 import {
   type AppendCommand,
   decodeLogCommand,
   encodeAppend,
   encodeMarker,
   encodeTrim,
-} from '../../../src/models/log/commands.ts'
-import { PartitionModel } from '../../../src/models/log/partition-model.ts'
+} from '../../../src/blocks/topics/model/commands.ts'
+import { PartitionModel } from '../../../src/blocks/topics/model/partition-model.ts'
 import { codecTarget, type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 
 const records = [{ key: Buffer.from('k'), value: Buffer.from('value'), headers: { type: 'größe' } }, {}]

@@ -1,5 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
-import { ReplyError, type ReplyHead, ReplyParser } from '../../../src/world/http-proxy/http-reply-parser.ts'
+import {
+  ReplyError,
+  type ReplyHead,
+  ReplyParser,
+} from '../../../src/blocks/gateway/adapters/http-reply-parser.ts'
 import { type FuzzTarget, normalized, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser } from './node-http-parser.ts'
 

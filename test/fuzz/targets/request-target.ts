@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { admit } from '../../../src/world/http-proxy/admission.ts'
-import { readSimpleRequest } from '../../../src/world/http-proxy/simple-request.ts'
+import { admit } from '../../../src/blocks/gateway/adapters/admission.ts'
+import { readSimpleRequest } from '../../../src/blocks/gateway/adapters/simple-request.ts'
 import { type FuzzTarget, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser, methods } from './node-http-parser.ts'
 

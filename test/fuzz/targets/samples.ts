@@ -1,7 +1,7 @@
-import type { KeyValue, RangeRequest, WatchBatch } from '../../../src/contracts/store.ts'
-import type { StoreCommand, StoreReply } from '../../../src/models/store/types.ts'
+import type { KeyValue, RangeRequest, WatchBatch } from '../../../src/core/contracts/store.ts'
+import type { StoreCommand, StoreReply } from '../../../src/core/model/types.ts'
 import type { Entry, Message } from '../../../src/protocols/raft/types.ts'
-import { encodeCommand } from '../../../src/models/store/codec.ts'
+import { encodeCommand } from '../../../src/core/model/codec.ts'
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 const stamp = { session: 9, sequence: 300, acknowledged: 299 } as const

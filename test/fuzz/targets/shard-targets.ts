@@ -1,13 +1,13 @@
-import { isAlthingError } from '../../../src/contracts/errors.ts'
-import { ShardModel } from '../../../src/models/shard/shard-model.ts'
+import { isAlthingError } from '../../../src/core/contracts/errors.ts'
+import { ShardModel } from '../../../src/blocks/shards/model/shard-model.ts'
 import {
   decodeShardRequest,
   encodeShardRequest,
   isCommand,
   type ShardRequest,
-} from '../../../src/models/shard/shard-requests.ts'
-import { shardPackr, shardSnapshot } from '../../../src/models/shard/shard-snapshot.ts'
-import { Session } from '../../../src/shards/session.ts'
+} from '../../../src/blocks/shards/model/shard-requests.ts'
+import { shardPackr, shardSnapshot } from '../../../src/blocks/shards/model/shard-snapshot.ts'
+import { Session } from '../../../src/blocks/shards/session.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 
 const stamp = { session: 1, sequence: 1, acknowledged: 0 }

@@ -1,19 +1,15 @@
 // Records that a store or a disk gives back: another version, an operator or damage may have changed them.
-import type { KeyValue } from '../../../src/contracts/store.ts'
-import {
-  decodeHistoryEntry,
-  decodeRecord,
-  emptyVersion,
-} from '../../../src/coordination/config/config-record.ts'
-import { decodeState } from '../../../src/coordination/cron/cron-keys.ts'
-import { decodeInstanceEntry } from '../../../src/coordination/discovery/instance-entry.ts'
-import { decodeLockEntry } from '../../../src/coordination/locks/lock-entry.ts'
-import { ChunkFramer, checkedChunks } from '../../../src/engines/blobs/checked-chunks.ts'
-import { decodeCounter } from '../../../src/files/quotas.ts'
-import { decodeMark } from '../../../src/ids/worker-records.ts'
-import { messagesIn } from '../../../src/messaging/bus/outbox.ts'
-import { decodeMarker } from '../../../src/migration/marker.ts'
-import { decodeBeginning, encodeBeginning } from '../../../src/replication/storage/group-beginning.ts'
+import type { KeyValue } from '../../../src/core/contracts/store.ts'
+import { decodeHistoryEntry, decodeRecord, emptyVersion } from '../../../src/blocks/config/config-record.ts'
+import { decodeState } from '../../../src/blocks/cron/cron-keys.ts'
+import { decodeInstanceEntry } from '../../../src/blocks/discovery/instance-entry.ts'
+import { decodeLockEntry } from '../../../src/blocks/locks/lock-entry.ts'
+import { ChunkFramer, checkedChunks } from '../../../src/blocks/files/adapters/checked-chunks.ts'
+import { decodeCounter } from '../../../src/blocks/files/quotas.ts'
+import { decodeMark } from '../../../src/blocks/ids/worker-records.ts'
+import { messagesIn } from '../../../src/blocks/bus/outbox.ts'
+import { decodeMarker } from '../../../src/server/migration/marker.ts'
+import { decodeBeginning, encodeBeginning } from '../../../src/cluster/storage/group-beginning.ts'
 import { codecTarget, type FuzzTarget, PropertyViolation, readerTarget } from '../fuzz-target.ts'
 
 export function storedTargets(): FuzzTarget[] {

@@ -1,4 +1,4 @@
-import { readShuffled, ShuffleWriter } from '../../../src/streams/running/shuffle.ts'
+import { readShuffled, ShuffleWriter } from '../../../src/blocks/streams/running/shuffle.ts'
 import { type FuzzTarget, refusal } from '../fuzz-target.ts'
 
 const values = [

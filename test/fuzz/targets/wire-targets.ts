@@ -1,8 +1,8 @@
 import { Packr } from 'msgpackr'
 import { crc32 } from 'node:zlib'
-import { AlthingError, isAlthingError } from '../../../src/contracts/errors.ts'
-import type { WatchRequest } from '../../../src/contracts/store.ts'
-import { OperatorCalls } from '../../../src/engines/cluster/operating/operator-calls.ts'
+import { AlthingError, isAlthingError } from '../../../src/core/contracts/errors.ts'
+import type { WatchRequest } from '../../../src/core/contracts/store.ts'
+import { OperatorCalls } from '../../../src/cluster/operating/operator-calls.ts'
 import {
   decodeError,
   decodeHello,
@@ -16,17 +16,17 @@ import {
   encodeWelcome,
   methods,
   type Request,
-} from '../../../src/engines/cluster/protocol.ts'
-import { decodeWatchRequest, encodeWatchRequest } from '../../../src/engines/cluster/watch-request.ts'
-import { decodeCommand, encodeCommand } from '../../../src/models/store/codec.ts'
-import { validateMutation, validateRange } from '../../../src/models/store/validate.ts'
-import * as storeWire from '../../../src/models/store/wire.ts'
+} from '../../../src/cluster/client/protocol.ts'
+import { decodeWatchRequest, encodeWatchRequest } from '../../../src/cluster/client/watch-request.ts'
+import { decodeCommand, encodeCommand } from '../../../src/core/model/codec.ts'
+import { validateMutation, validateRange } from '../../../src/core/model/validate.ts'
+import * as storeWire from '../../../src/core/model/wire.ts'
 import { decodeRoute, encodeRoute } from '../../../src/protocols/chain/route-codec.ts'
 import { decodeSwimMessage, encodeSwimMessage } from '../../../src/protocols/membership/message-codec.ts'
 import type { Claim, SwimMessage } from '../../../src/protocols/membership/types.ts'
-import { decodeEntry, encodeEntry } from '../../../src/replication/entry-codec.ts'
-import { decodeGossipFrame, encodeGossipFrame } from '../../../src/replication/transport/gossip-frame.ts'
-import { decodeFrame, encodeFrame } from '../../../src/replication/transport/message-codec.ts'
+import { decodeEntry, encodeEntry } from '../../../src/cluster/replication/entry-codec.ts'
+import { decodeGossipFrame, encodeGossipFrame } from '../../../src/cluster/transport/gossip-frame.ts'
+import { decodeFrame, encodeFrame } from '../../../src/cluster/transport/message-codec.ts'
 import { encodeFrameHeader, FrameDecoder, frameHeaderBytes, preface } from '../../../src/world/framing.ts'
 import {
   asBuffer,

@@ -1,5 +1,5 @@
 import { open } from 'althing'
-import { prefixRange } from '../../../src/base/bytes.ts'
+import { prefixRange } from '../../../src/core/base/bytes.ts'
 import { Child, fixture } from '../support/child.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { effectPrefix, type Step, steps, stormQueue } from './job-steps.ts'

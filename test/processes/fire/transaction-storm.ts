@@ -1,6 +1,6 @@
 // Transfers over a cluster, a PostgreSQL and an HTTP service, while processes are killed before and after each kind of call.
 import { type Althing, isAlthingError, open } from 'althing'
-import { prefixRange } from '../../../src/base/bytes.ts'
+import { prefixRange } from '../../../src/core/base/bytes.ts'
 import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import {
   type Account,
@@ -9,7 +9,7 @@ import {
   type Booking,
   storeBank,
   wrongAccounts,
-} from '../../../src/testing/recipe-simulation/bank.ts'
+} from '../../../src/blocks/transactions/sim/bank.ts'
 import { PostgresServer } from '../../engines/servers/postgres-server.ts'
 import { Child, fixture } from '../support/child.ts'
 import { eventually, pause } from '../support/eventually.ts'

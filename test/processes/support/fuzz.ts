@@ -1,7 +1,7 @@
 import { Packr } from 'msgpackr'
-import type { Random } from '../../../src/contracts/world.ts'
-import { encodeCommand } from '../../../src/models/store/codec.ts'
-import type { StoreCommand } from '../../../src/models/store/types.ts'
+import type { Random } from '../../../src/core/contracts/world.ts'
+import { encodeCommand } from '../../../src/core/model/codec.ts'
+import type { StoreCommand } from '../../../src/core/model/types.ts'
 
 const packr = new Packr({ useRecords: false, int64AsType: 'number' })
 

@@ -1,8 +1,8 @@
 import type { KeyValue, RangeReply } from 'althing'
-import { byteStringFromText, prefixEnd } from '../../../src/base/bytes.ts'
-import { methods } from '../../../src/engines/cluster/protocol.ts'
-import { RpcConnection } from '../../../src/engines/cluster/rpc-connection.ts'
-import { decodeRangeReply, encodeRangeRequest } from '../../../src/models/store/wire.ts'
+import { byteStringFromText, prefixEnd } from '../../../src/core/base/bytes.ts'
+import { methods } from '../../../src/cluster/client/protocol.ts'
+import { RpcConnection } from '../../../src/cluster/client/rpc-connection.ts'
+import { decodeRangeReply, encodeRangeRequest } from '../../../src/core/model/wire.ts'
 import { type ClusterMember, clusterName, world } from './node-cluster.ts'
 
 /** All keys with a prefix as this very node has them. A store client would ask the leader. */

@@ -1,4 +1,4 @@
-import type { BlockAdmin } from '../../../src/contracts/block-admin.ts'
+import type { BlockAdmin } from '../../../src/core/contracts/block-admin.ts'
 import { eventually, patienceMs, pause } from './eventually.ts'
 
 /** Resolves when every block has three copies again, on nodes that answer. */

@@ -1,4 +1,4 @@
-import type { World } from '../../../src/contracts/world.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
 import { openEtcdStore } from '../../../src/engines/etcd/etcd-store.ts'
 import { EtcdServers } from '../../engines/servers/etcd-servers.ts'
 import type { Engine } from '../place.ts'

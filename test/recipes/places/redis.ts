@@ -1,4 +1,4 @@
-import type { Guarantee } from '../../../src/coordination/guarantees.ts'
+import type { Guarantee } from '../../../src/core/block/guarantees.ts'
 import { openRedisStore } from '../../../src/engines/redis/open-redis-store.ts'
 import { RedisServer, urlAt } from '../../engines/servers/redis-server.ts'
 import type { Engine } from '../place.ts'

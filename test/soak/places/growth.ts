@@ -1,6 +1,6 @@
 // A cluster of real processes grows and shrinks again, while clients write and read a sharded store.
 import { type Althing, open } from 'althing'
-import type { ShardAdmin, ShardsStatus } from '../../../src/contracts/shards.ts'
+import type { ShardAdmin, ShardsStatus } from '../../../src/core/contracts/shards.ts'
 import { eventually, patienceMs, pause } from '../../processes/support/eventually.ts'
 import { type ClusterMember, NodeCluster, timeout, world } from '../../processes/support/node-cluster.ts'
 import { operator } from '../../processes/support/operator.ts'

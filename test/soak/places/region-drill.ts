@@ -1,6 +1,6 @@
 // What a sharded store does across regions: its leaders follow the writers, far readers stay at home, and a region is lost.
 import type { Althing } from 'althing'
-import type { ShardAdmin } from '../../../src/contracts/shards.ts'
+import type { ShardAdmin } from '../../../src/core/contracts/shards.ts'
 import { median } from '../memory.ts'
 import { startLoops } from './loops.ts'
 import type { Region, Regions } from './regions.ts'

@@ -1,5 +1,5 @@
 import type { Althing } from 'althing'
-import { asAlthingError } from '../../../src/contracts/errors.ts'
+import { asAlthingError } from '../../../src/core/contracts/errors.ts'
 
 /** Puts each key once, and finds out later whether an acknowledged put was lost or any was applied twice. */
 export class WrittenKeys {

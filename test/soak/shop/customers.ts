@@ -1,7 +1,7 @@
 import type { Althing } from 'althing'
 import { SessionSocket } from 'althing/client'
 import { WebSocket } from 'ws'
-import { prefixRange } from '../../../src/base/bytes.ts'
+import { prefixRange } from '../../../src/core/base/bytes.ts'
 import { eventually, pause } from '../../processes/support/eventually.ts'
 import { effectKey, effectsOf, effectsPrefix, isPrepaid } from './order.ts'
 

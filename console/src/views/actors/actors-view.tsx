@@ -1,4 +1,4 @@
-import type { ActorKindOverview } from '../../../../src/actors/actor-types.ts'
+import type { ActorKindOverview } from '../../../../src/blocks/actors/actor-types.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Badge } from '../../parts/badge.tsx'

@@ -1,4 +1,4 @@
-import type { ResourceName } from '../../../../src/compute/resources.ts'
+import type { ResourceName } from '../../../../src/blocks/compute/resources.ts'
 import { formatBytes } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { t } from './text.ts'

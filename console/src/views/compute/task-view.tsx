@@ -1,6 +1,6 @@
 import { useCallback, useState } from 'preact/hooks'
-import type { TaskReport } from '../../../../src/compute/pool-view.ts'
-import type { Obstacle } from '../../../../src/compute/scheduling/explain.ts'
+import type { TaskReport } from '../../../../src/blocks/compute/pool-view.ts'
+import type { Obstacle } from '../../../../src/blocks/compute/scheduling/explain.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Dialog } from '../../parts/dialog.tsx'

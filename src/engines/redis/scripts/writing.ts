@@ -1,4 +1,4 @@
-import { reserveSize } from '../../../contracts/store-reserve.ts'
+import { reserveSize } from '../../../core/contracts/store-reserve.ts'
 
 /**
  * What changes keys. Nothing is changed before all that can be refused has been looked at: a script is not undone.

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { JsonValue } from '../../../base/json-value.ts'
+import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { Operation } from '../../history/operation.ts'
 import { SeededRandom } from '../../world/seeded-random.ts'
 import { isLinearizableByBruteForce } from '../brute-force-twin.test-support.ts'

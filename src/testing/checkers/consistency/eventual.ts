@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../../contracts/errors.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult } from '../verdict.ts'
 import { type Access, describeAccess, traceAccesses } from './accesses.ts'

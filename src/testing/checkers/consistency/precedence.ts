@@ -1,5 +1,5 @@
-import { firstWhere } from '../../../base/first-where.ts'
-import { grouped } from '../../../base/grouped.ts'
+import { firstWhere } from '../../../core/base/first-where.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import { type Access, describeAccess, inSessionOrder } from './accesses.ts'
 import { OrderGraph } from './order-graph.ts'
 

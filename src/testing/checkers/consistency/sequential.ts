@@ -1,4 +1,4 @@
-import { wholeNumber } from '../../../contracts/whole-number.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult, type Verdict } from '../verdict.ts'
 import { type SessionOptions, traceAccesses } from './accesses.ts'

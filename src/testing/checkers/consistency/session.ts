@@ -1,4 +1,4 @@
-import { grouped } from '../../../base/grouped.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult } from '../verdict.ts'
 import {

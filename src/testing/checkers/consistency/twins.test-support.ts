@@ -1,4 +1,4 @@
-import type { JsonValue } from '../../../base/json-value.ts'
+import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { Operation } from '../../history/operation.ts'
 
 /** The definitions, tried out on every order of a small history of `txn` with gets and puts, and every choice of which unknown outcomes took effect. */

@@ -1,5 +1,5 @@
-import { AlthingError } from '../../../contracts/errors.ts'
-import type { JsonValue } from '../../../base/json-value.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { JsonValue } from '../../../core/base/json-value.ts'
 import { shorten } from '../../history/event-fields.ts'
 import type { Operation } from '../../history/operation.ts'
 

@@ -1,5 +1,5 @@
-import { grouped } from '../../../base/grouped.ts'
-import type { JsonValue } from '../../../base/json-value.ts'
+import { grouped } from '../../../core/base/grouped.ts'
+import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { Operation } from '../../history/operation.ts'
 import { type CanonicalValue, canonicalValue, hashText, mixHash } from '../canonical-value.ts'
 import type { SequentialModel } from '../sequential-model.ts'

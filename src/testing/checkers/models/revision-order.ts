@@ -1,5 +1,5 @@
-import { firstWhere } from '../../../base/first-where.ts'
-import { grouped } from '../../../base/grouped.ts'
+import { firstWhere } from '../../../core/base/first-where.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import { canonicalNull } from '../canonical-value.ts'
 import type { DecodedOperation, WholeHistoryFault } from '../sequential-model.ts'
 import type { VersionedOp } from './versioned-kv.ts'

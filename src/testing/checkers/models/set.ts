@@ -1,4 +1,4 @@
-import { grouped } from '../../../base/grouped.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import type { Operation } from '../../history/operation.ts'
 import { type CanonicalValue, canonicalValue, hashText, mixHash } from '../canonical-value.ts'
 import { partitionByKey, type SequentialModel } from '../sequential-model.ts'

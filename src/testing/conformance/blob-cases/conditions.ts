@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { BlobConditions, BlobFence } from '../../../contracts/blobs.ts'
+import type { BlobConditions, BlobFence } from '../../../core/contracts/blobs.ts'
 import type { BlobCases, BlobScene } from '../blob-scene.ts'
 import { failureOf, refusedChange } from '../refusals.ts'
 

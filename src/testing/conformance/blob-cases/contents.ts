@@ -1,7 +1,7 @@
 import { strict as check } from 'node:assert'
 import { createHash } from 'node:crypto'
-import type { BlobInfo } from '../../../contracts/blobs.ts'
-import { isAlthingError } from '../../../contracts/errors.ts'
+import type { BlobInfo } from '../../../core/contracts/blobs.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { type BlobCases, checkBytes, joined, patterned, streamOf } from '../blob-scene.ts'
 import { refused } from '../refusals.ts'
 

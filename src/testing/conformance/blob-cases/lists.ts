@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import { blobLimits } from '../../../contracts/blobs.ts'
+import { blobLimits } from '../../../core/contracts/blobs.ts'
 import type { BlobCases, BlobScene } from '../blob-scene.ts'
 
 /** Each name is a blob of its own, and they are listed in the order of their UTF-8. */

@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
 import { createHash } from 'node:crypto'
-import type { PartName, UploadName } from '../../../contracts/blobs.ts'
+import type { PartName, UploadName } from '../../../core/contracts/blobs.ts'
 import { type BlobCases, type BlobScene, checkBytes, patterned, streamOf } from '../blob-scene.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import { timeless } from './contents.ts'

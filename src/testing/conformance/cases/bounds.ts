@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
-import type { ByteString } from '../../../base/bytes.ts'
-import type { Compare, Operation, RangeRequest, WatchRequest } from '../../../contracts/store.ts'
+import type { ByteString } from '../../../core/base/bytes.ts'
+import type { Compare, Operation, RangeRequest, WatchRequest } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'

@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Broadcast, Store } from '../../../contracts/store.ts'
+import type { Broadcast, Store } from '../../../core/contracts/store.ts'
 import type { ConformanceAbility } from '../bed.ts'
 import type { Cases, CaseDefinition } from '../conformance-case.ts'
 import { bytesOf } from '../plain.ts'

@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { CallOptions, Store } from '../../../contracts/store.ts'
+import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
 import { failureOf, refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'

@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Compare, CompareOp } from '../../../contracts/store.ts'
+import type { Compare, CompareOp } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
 import { bytesOf } from '../plain.ts'
 import type { Scene } from '../scene.ts'

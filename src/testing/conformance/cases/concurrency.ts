@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Store } from '../../../contracts/store.ts'
+import type { Store } from '../../../core/contracts/store.ts'
 import { concurrentRun } from '../concurrent-run.ts'
 import type { Cases } from '../conformance-case.ts'
 import type { Scene } from '../scene.ts'

@@ -1,6 +1,6 @@
-import { isAlthingError } from '../../../contracts/errors.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { strict as check } from 'node:assert'
-import type { WatchEvent } from '../../../contracts/store.ts'
+import type { WatchEvent } from '../../../core/contracts/store.ts'
 import { proving } from '../conformance-case.ts'
 import { refused } from '../refusals.ts'
 import type { Scene } from '../scene.ts'

@@ -1,6 +1,6 @@
 import { strict as check } from 'node:assert'
-import { isAlthingError } from '../../../contracts/errors.ts'
-import type { LeaseStatus } from '../../../contracts/store.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { LeaseStatus } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
 import { withoutPrefix } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'

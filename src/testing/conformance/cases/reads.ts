@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import { prefixEnd } from '../../../base/bytes.ts'
+import { prefixEnd } from '../../../core/base/bytes.ts'
 import type { Cases } from '../conformance-case.ts'
 import { bytesOf, plainKeyValue } from '../plain.ts'
 import { refused } from '../refusals.ts'

@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Compare, Operation, OperationReply, TxnReply } from '../../../contracts/store.ts'
+import type { Compare, Operation, OperationReply, TxnReply } from '../../../core/contracts/store.ts'
 import type { Cases } from '../conformance-case.ts'
 import { refused, refusedChange } from '../refusals.ts'
 import type { Scene } from '../scene.ts'

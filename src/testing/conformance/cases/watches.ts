@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { WatchBatch } from '../../../contracts/store.ts'
+import type { WatchBatch } from '../../../core/contracts/store.ts'
 import { type Cases, proving } from '../conformance-case.ts'
 import { type PlainKeyValue, withoutPrefix } from '../plain.ts'
 import type { Scene } from '../scene.ts'

@@ -1,5 +1,5 @@
-import type { ByteString } from '../../../base/bytes.ts'
-import type { CompareOp } from '../../../contracts/store.ts'
+import type { ByteString } from '../../../core/base/bytes.ts'
+import type { CompareOp } from '../../../core/contracts/store.ts'
 
 /**
  * What a differential run asks of a store: data, in terms that mean something wherever the command stands in a list, so that others can be left out before it. Keys are names

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Store, WatchBatch } from '../../../contracts/store.ts'
+import type { Store, WatchBatch } from '../../../core/contracts/store.ts'
 import { openLocalStore } from '../../../engines/local/local-store.ts'
 import { mistakes, withMembers } from '../broken-stores.test-support.ts'
 import { simulate } from '../simulated-bed.test-support.ts'

@@ -1,4 +1,4 @@
-import type { CompareOp } from '../../../contracts/store.ts'
+import type { CompareOp } from '../../../core/contracts/store.ts'
 import { SeededRandom } from '../../world/seeded-random.ts'
 import type {
   DrawnCommand,

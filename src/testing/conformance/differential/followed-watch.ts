@@ -1,5 +1,5 @@
-import type { Watch, WatchRequest } from '../../../contracts/store.ts'
-import type { World } from '../../../contracts/world.ts'
+import type { Watch, WatchRequest } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import { eventKey, isInRange, type RevisionEvents } from '../../checkers/event-log.ts'
 import type { WatchObservation } from '../../checkers/watch-guarantees.ts'
 import { WatchedBatches } from '../watched-batches.ts'

@@ -1,11 +1,11 @@
-import { type ByteString, byteStringFromBytes } from '../../../base/bytes.ts'
+import { type ByteString, byteStringFromBytes } from '../../../core/base/bytes.ts'
 import {
   type AlthingError,
   asAlthingError,
   type ErrorCode,
   errorFromJson,
   isAlthingError,
-} from '../../../contracts/errors.ts'
+} from '../../../core/contracts/errors.ts'
 import {
   type LeaseGrant,
   type LeaseId,
@@ -16,12 +16,12 @@ import {
   type Store,
   type TxnReply,
   type TxnRequest,
-} from '../../../contracts/store.ts'
-import { pollUntil } from '../../../contracts/waiting.ts'
-import type { World } from '../../../contracts/world.ts'
-import type { StoreModel } from '../../../models/store/store-model.ts'
-import type { StoreMutation, StoreReply } from '../../../models/store/types.ts'
-import { isReadOnly } from '../../../models/store/txn.ts'
+} from '../../../core/contracts/store.ts'
+import { pollUntil } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { StoreModel } from '../../../core/model/store-model.ts'
+import type { StoreMutation, StoreReply } from '../../../core/model/types.ts'
+import { isReadOnly } from '../../../core/model/txn.ts'
 import { EventLog, type RevisionEvents } from '../../checkers/event-log.ts'
 import { checkWatches } from '../../checkers/watch-guarantees.ts'
 import { bytesOf, plainKeyValue } from '../plain.ts'

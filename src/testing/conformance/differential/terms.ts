@@ -1,4 +1,4 @@
-import { type ByteString, prefixEnd } from '../../../base/bytes.ts'
+import { type ByteString, prefixEnd } from '../../../core/base/bytes.ts'
 import type {
   Compare,
   KeyRange,
@@ -11,7 +11,7 @@ import type {
   TxnRequest,
   WatchBatch,
   WatchEvent,
-} from '../../../contracts/store.ts'
+} from '../../../core/contracts/store.ts'
 import { bytesOf } from '../plain.ts'
 import type {
   DrawnCompare,

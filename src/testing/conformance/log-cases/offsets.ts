@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { Partition } from '../../../contracts/log.ts'
+import type { Partition } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, textOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'

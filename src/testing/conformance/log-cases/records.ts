@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import { logLimits, type NewRecord, type Partition, type ReadReply } from '../../../contracts/log.ts'
+import { logLimits, type NewRecord, type Partition, type ReadReply } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, recordsOf, textOf, valuesOf } from '../log-scene.ts'
 import { bytesOf } from '../plain.ts'
 import { refused, refusedChange } from '../refusals.ts'

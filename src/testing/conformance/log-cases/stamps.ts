@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { AppendRequest } from '../../../contracts/log.ts'
+import type { AppendRequest } from '../../../core/contracts/log.ts'
 import type { LogCases } from '../log-scene.ts'
 import { refusedChange } from '../refusals.ts'
 

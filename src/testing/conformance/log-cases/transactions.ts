@@ -1,5 +1,5 @@
 import { strict as check } from 'node:assert'
-import type { NativeWriter, Partition, TransactionMarker } from '../../../contracts/log.ts'
+import type { NativeWriter, Partition, TransactionMarker } from '../../../core/contracts/log.ts'
 import { type LogCases, type LogScene, recordsOf, valuesOf } from '../log-scene.ts'
 import { failureOf, refusedChange } from '../refusals.ts'
 import { stamped } from './stamps.ts'

@@ -1,4 +1,4 @@
-import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
+import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import type { ChordId, ChordMessage, ChordPeer } from '../../../protocols/chord/types.ts'
 import { ChordRing, ringViolation } from '../../machines/chord-ring.ts'
 import type { VirtualTime } from '../../world/virtual-time.ts'

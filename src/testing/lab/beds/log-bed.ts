@@ -1,4 +1,4 @@
-import { byteStringFromBytes } from '../../../base/bytes.ts'
+import { byteStringFromBytes } from '../../../core/base/bytes.ts'
 import type { MachineEffect } from '../../../protocols/machine.ts'
 import type { RequestAnswer } from '../../../protocols/pbft/client.ts'
 import type { Entry, RaftStatus } from '../../../protocols/raft/types.ts'

@@ -1,4 +1,4 @@
-import { bytesFromText, textFromBytes } from '../../../base/bytes.ts'
+import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { ConvergentMachine } from '../../../protocols/convergent/convergent-machine.ts'
 import { CopyState } from '../../../protocols/convergent/copy-state.ts'
 import { type Entry, newest } from '../../../protocols/convergent/entry.ts'

@@ -1,0 +1,68 @@
+import type { Store } from '../../core/contracts/store.ts'
+import type { Operation } from '../../core/contracts/tracing.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import type { ActorKind } from './actor-kind.ts'
+
+/** What callers and hosts of one kind are made of. */
+export interface ActorParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly program: string
+  readonly kind: ActorKind
+}
+
+/** A call or a tell on its way through a host. It gets exactly one of the four answers. */
+export interface Request {
+  /** A caller in this process still waits, and gets what the method throws with its stack. */
+  readonly isAwaitedHere?: boolean
+  readonly id: string
+  readonly method: string
+  readonly input: unknown
+  /** The user's key. */
+  readonly key: string | undefined
+  /** An earlier attempt may have had its effect. */
+  readonly isRepeat: boolean
+  /** Monotonic. The method does not start after it. */
+  readonly deadlineMs: number
+  /** For a tell: its key in the store, which is deleted with the method's changes. */
+  readonly mailKey?: string
+  /** Its span, if the caller is traced. */
+  readonly operation?: Operation | undefined
+  /** Names the call among all calls of all processes. */
+  serial(): string
+  /** Starts the method, in the caller's trace if there is one. */
+  around(work: () => unknown): unknown
+  /** `json` is the result as JSON, if the host has made that already. */
+  succeed(result: unknown, json: string | undefined): void
+  /** The method threw. */
+  fail(error: unknown): void
+  /** The method did not run, or its changes were not stored. */
+  refuse(error: unknown): void
+  /** The actor is not here any more, or not yet. */
+  again(mayBeStored: boolean): void
+}
+
+/** Takes the calls for the partitions of one lease. */
+export interface Receiver {
+  readonly id: string
+  receive(request: Request, partition: number, token: number): void
+}
+
+export const actorLimits = {
+  /** A repeat must arrive while the receipt of the first attempt exists. */
+  timeoutMsMax: 60_000,
+  /** A host hangs up on a caller that was silent for so long, so no request is older than this. */
+  silenceMsMax: 10_000,
+  receiptMs: 75_000,
+  /** A method or `wake` that takes longer is given up. */
+  methodMsMax: 60_000,
+  /** Unanswered calls of one caller, and of one host. */
+  callsMax: 100_000,
+  /** Calls that wait for one actor. */
+  mailboxMax: 10_000,
+  unstoredBytesMax: 64 * 1024 * 1024,
+  /** Of an input or a result that goes to another process. */
+  messageCharsMax: 1024 * 1024,
+} as const

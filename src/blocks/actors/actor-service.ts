@@ -1,0 +1,152 @@
+import { detached } from '../../core/base/async-context.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { currentOperation, isTraced, traceMethods, traceOperation } from '../../core/contracts/tracing.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { ActorKind, type AnyOptions } from './actor-kind.ts'
+import type { ActorParts } from './actor-parts.ts'
+import type {
+  ActorCallOptions,
+  ActorHost,
+  ActorHostOptions,
+  ActorKindOverview,
+  ActorMethods,
+  Actors,
+  ActorsOptions,
+} from './actor-types.ts'
+import type { Caller } from './calling/caller.ts'
+
+export const actorRequirements: Requirements = {
+  recipe: 'actor',
+  needs: ['linearizable', 'fencing', 'lease-survives-failover', 'watch-resume'],
+}
+
+export interface ActorServiceOptions extends ServiceOptions {
+  /** Shown for this process's hosts. */
+  readonly program?: string
+}
+
+/** Durable objects that are called by id, sleep when idle, and have one active copy each. */
+export class ActorService extends Service {
+  readonly #program: string
+
+  constructor(options: ActorServiceOptions) {
+    super('actors', actorRequirements, options)
+    this.#program = options.program ?? 'unnamed'
+    traceMethods('actors', OpenActors)
+  }
+
+  /** Defines the actors of one name. Every process that calls or hosts them gives the same definition. Throws `invalid-argument`. */
+  open<
+    State extends object,
+    Memory = undefined,
+    Methods extends ActorMethods<State, Memory> = ActorMethods<State, Memory>,
+  >(
+    name: string,
+    options: ActorsOptions<State, Memory, Methods & ActorMethods<State, Memory>>,
+  ): Actors<Methods> {
+    this.assertOpen()
+    const kind = new ActorKind(name, options as unknown as AnyOptions)
+    const { store, world, keeper } = this
+    const actors = new OpenActors({ store, world, keeper, program: this.#program, kind }, () =>
+      this.held.delete(actors),
+    )
+    this.held.set(actors, () => actors.close())
+    return actors as Actors<Methods>
+  }
+
+  /** Every kind that has been used, with its hosts, in the order of the names. */
+  async overview(options: CallOptions = {}): Promise<ActorKindOverview[]> {
+    assertKnownOptions(options, ['signal', 'timeoutMs'])
+    return await this.whileOpen(options.signal, async (signal) => {
+      const { readOverview } = await lateModule(() => import('./actor-overview.ts'))
+      return await readOverview(this.store, { ...options, signal })
+    })
+  }
+}
+
+/** Most programs have no actors, so the code behind this loads at the first call. */
+class OpenActors {
+  readonly name: string
+  readonly #parts: ActorParts
+  readonly #onClosed: () => void
+  #caller: Caller | undefined
+  #loading: Promise<Caller> | undefined
+  #host: Promise<ActorHost> | undefined
+  #closed: Promise<void> | undefined
+
+  constructor(parts: ActorParts, onClosed: () => void) {
+    this.name = parts.kind.name
+    this.#parts = parts
+    this.#onClosed = onClosed
+  }
+
+  /** A span costs more than a whole call. So a call is an operation only in the course of another one, and this is no method for `traceMethods`. */
+  readonly call = (
+    id: string,
+    method: string,
+    input?: unknown,
+    options?: ActorCallOptions,
+  ): Promise<unknown> => {
+    if (!isTraced() || currentOperation() === undefined) return this.#call(id, method, input, options)
+    const attributes = { 'althing.actor.id': id, 'althing.actor.method': method }
+    return traceOperation({ name: 'althing.actors.call', subject: this.name, attributes }, () =>
+      this.#call(id, method, input, options),
+    )
+  }
+
+  async host(options: ActorHostOptions = {}): Promise<ActorHost> {
+    if (this.#host !== undefined)
+      throw refusal('conflict', `this process hosts the actors '${this.name}' already; close that host first`)
+    const forget = (): void => {
+      if (this.#host === starting) this.#host = undefined
+    }
+    const starting = this.#load().then(async (caller) => {
+      const { Host } = await lateModule(() => import('./hosting/host.ts'))
+      return await detached(() => Host.start(this.#parts, caller, options, forget))
+    })
+    this.#host = starting
+    starting.catch(forget)
+    return await starting
+  }
+
+  /** For `althing.drain()`: hands the actors over. Calls go on. */
+  async drain(): Promise<void> {
+    await (await this.#host?.catch(() => undefined))?.close()
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close()
+    return this.#closed
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  #call(id: string, method: string, input: unknown, options: ActorCallOptions | undefined): Promise<unknown> {
+    if (this.#caller !== undefined) return this.#caller.call(id, method, input, options)
+    return this.#load().then((caller) => caller.call(id, method, input, options))
+  }
+
+  async #close(): Promise<void> {
+    const caller = await this.#loading?.catch(() => undefined)
+    caller?.refuseHosts()
+    await (await this.#host?.catch(() => undefined))?.close()
+    caller?.close()
+    this.#onClosed()
+  }
+
+  #load(): Promise<Caller> {
+    if (this.#closed !== undefined)
+      return Promise.reject(refusal('closed', `the actors '${this.name}' were closed`))
+    this.#loading ??= lateModule(() => import('./calling/caller.ts')).then(({ Caller }) => {
+      this.#caller = new Caller(this.#parts)
+      return this.#caller
+    })
+    return this.#loading
+  }
+}

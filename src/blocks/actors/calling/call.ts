@@ -1,0 +1,102 @@
+import { captureContext } from '../../../core/base/async-context.ts'
+import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
+import { currentOperation } from '../../../core/contracts/tracing.ts'
+import type { Request } from '../actor-parts.ts'
+
+export interface CallOwner {
+  readonly name: string
+  park(call: Call): void
+  forget(call: Call): void
+}
+
+/** One call, over all its attempts. A call that is answered at once needs no clock, no timer and only a settled promise. */
+export class Call implements Request {
+  readonly number: number
+  readonly id: string
+  readonly method: string
+  readonly input: unknown
+  readonly key: string | undefined
+  readonly operation = currentOperation()
+  /** The method runs in its own caller's context, whichever call came before it. */
+  readonly around = captureContext()
+  isRepeat = false
+  deadlineMs = Infinity
+  /** A host has it now. */
+  isOut = false
+  isOver = false
+  /** Undoes what listens to the caller's signal. */
+  unlisten: (() => void) | undefined
+  readonly #owner: CallOwner
+  #settled: Promise<unknown> | undefined
+  #resolve: ((result: unknown) => void) | undefined
+  #reject: ((error: unknown) => void) | undefined
+
+  constructor(
+    owner: CallOwner,
+    number: number,
+    id: string,
+    method: string,
+    input: unknown,
+    key: string | undefined,
+  ) {
+    this.#owner = owner
+    this.number = number
+    this.id = id
+    this.method = method
+    this.input = input
+    this.key = key
+  }
+
+  /** Asked for once, after the first attempt has started. */
+  promise(): Promise<unknown> {
+    return (
+      this.#settled ??
+      new Promise((resolve, reject) => {
+        this.#resolve = resolve
+        this.#reject = reject
+      })
+    )
+  }
+
+  get isAwaitedHere(): boolean {
+    return !this.isOver
+  }
+
+  serial(): string {
+    return `${this.#owner.name}.${this.number}`
+  }
+
+  succeed(result: unknown): void {
+    if (!this.#end()) return
+    if (this.#resolve === undefined) this.#settled = Promise.resolve(result)
+    else this.#resolve(result)
+  }
+
+  fail(error: unknown): void {
+    if (!this.#end()) return
+    if (this.#reject === undefined) this.#settled = Promise.reject(error)
+    else this.#reject(error)
+  }
+
+  refuse(error: unknown): void {
+    this.fail(isAlthingError(error) ? withOutcome(error, this.isRepeat ? 'unknown' : 'none') : error)
+  }
+
+  again(mayBeStored: boolean): void {
+    this.isOut = false
+    this.isRepeat ||= mayBeStored
+    if (!this.isOver) this.#owner.park(this)
+  }
+
+  #end(): boolean {
+    if (this.isOver) return false
+    this.isOver = true
+    if (this.#resolve !== undefined) {
+      // If it still waits for its actor, it does not start.
+      this.deadlineMs = 0
+      this.unlisten?.()
+      this.#owner.forget(this)
+    }
+    return true
+  }
+}

@@ -1,0 +1,228 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { abortedError } from '../../../core/contracts/waiting.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { checkedName, randomId } from '../../../core/block/names.ts'
+import { partitionOf } from '../actor-keys.ts'
+import { actorLimits, type ActorParts, type Receiver } from '../actor-parts.ts'
+import type { ActorCallOptions } from '../actor-types.ts'
+import { followViews, type LiveHost, type View } from '../directory.ts'
+import { Call, type CallOwner } from './call.ts'
+import { HostLink } from './host-link.ts'
+
+/** The host in this process, as its caller sees it. */
+export interface LocalHost {
+  readonly receiver: Receiver | undefined
+  viewChanged(view: View): void
+  /** The directory cannot be followed, and trying again at once would not help. */
+  viewFailed(error: unknown): void
+}
+
+const defaultTimeoutMs = 15_000
+const optionNames = ['key', 'timeoutMs', 'signal']
+const retryMs = { min: 10, max: 200 }
+/** Calls that are due within this time of each other time out together. */
+const sweepMsMin = 10
+
+/** Brings each call to the host of its actor, and tries again while the actor moves. */
+export class Caller implements CallOwner {
+  readonly name: string
+  local: LocalHost | undefined
+  view: View | undefined
+  readonly #parts: ActorParts
+  readonly #closing = sharedAbortController()
+  readonly #ending = sharedAbortController()
+  readonly #calls = new Set<Call>()
+  readonly #links = new Map<string, HostLink>()
+  #parked: Call[] = []
+  #retry: Timer | undefined
+  #retryMs = retryMs.min
+  #sweep: Timer | undefined
+  #sweepAtMs = Infinity
+  #count = 0
+  #isFollowing = false
+  #isClosed = false
+
+  constructor(parts: ActorParts) {
+    this.#parts = parts
+    this.name = Buffer.from(randomId(parts.world, 9), 'hex').toString('base64url')
+  }
+
+  /** Fires when no more hosts may start. */
+  get ending(): AbortSignal {
+    return this.#ending.signal
+  }
+
+  call(id: string, method: string, input: unknown, options: ActorCallOptions | undefined): Promise<unknown> {
+    try {
+      this.#check(id, method, options)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+    const call = new Call(this, ++this.#count, id, method, input, options?.key)
+    const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs
+    this.#send(call, timeoutMs)
+    if (!call.isOver) this.#watch(call, timeoutMs, options?.signal)
+    return call.promise()
+  }
+
+  follow(): void {
+    if (this.#isFollowing || this.#isClosed) return
+    this.#isFollowing = true
+    detached(() => followViews(this.#parts, this.#closing.signal, (view) => this.#onView(view))).catch(
+      (error: unknown) => {
+        this.#isFollowing = false
+        this.view = undefined
+        for (const call of this.#parked.splice(0)) call.refuse(error)
+        this.local?.viewFailed(error)
+      },
+    )
+  }
+
+  park(call: Call): void {
+    this.#parked.push(call)
+    this.#retry ??= this.#parts.world.timers.after(this.#retryMs, () => {
+      this.#retryMs = Math.min(retryMs.max, this.#retryMs * 2)
+      this.#sendParked()
+    })
+  }
+
+  forget(call: Call): void {
+    this.#calls.delete(call)
+    if (this.#calls.size > 0) return
+    this.#retryMs = retryMs.min
+    this.#sweepAt(Infinity)
+  }
+
+  refuseHosts(): void {
+    this.#ending.abort(this.#closedError())
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#closing.abort()
+    for (const call of this.#calls)
+      this.#giveUp(call, 'closed', 'was not answered before the actors were closed')
+    for (const link of this.#links.values()) link.close()
+    this.#retry?.cancel()
+  }
+
+  #check(id: string, method: string, options: ActorCallOptions | undefined): void {
+    if (this.#isClosed) throw this.#closedError()
+    checkedName('id', id)
+    this.#parts.kind.assertMethod(method)
+    if (options !== undefined) checkOptions(options)
+    if (this.#calls.size >= actorLimits.callsMax)
+      throw refusal('overloaded', `${actorLimits.callsMax} calls of actors wait for their answers already`)
+  }
+
+  #closedError(): AlthingError {
+    return refusal('closed', `the actors '${this.#parts.kind.name}' were closed`)
+  }
+
+  #send(call: Call, leftMs: number): void {
+    const owners = this.view?.owners
+    if (owners === undefined) this.follow()
+    const partition = partitionOf(call.id, owners?.length ?? 1)
+    const owner = owners?.[partition]
+    if (owner === undefined) return this.park(call)
+    call.isOut = true
+    const receiver = this.local?.receiver
+    if (receiver?.id === owner.host.id) receiver.receive(call, partition, owner.token)
+    else this.#linkTo(owner.host).send(call, partition, owner.token, leftMs)
+  }
+
+  #linkTo(host: LiveHost): HostLink {
+    let link = this.#links.get(host.id)
+    if (link === undefined) {
+      link = new HostLink(this.#parts.world, this.name, host)
+      this.#links.set(host.id, link)
+    }
+    return link
+  }
+
+  #onView(view: View): void {
+    this.view = view
+    for (const [id, link] of this.#links) {
+      if (view.hosts.some((host) => host.id === id)) continue
+      this.#links.delete(id)
+      link.close()
+    }
+    this.local?.viewChanged(view)
+    this.#retryMs = retryMs.min
+    this.#sendParked()
+  }
+
+  #sendParked(): void {
+    this.#retry?.cancel()
+    this.#retry = undefined
+    const parked = this.#parked
+    this.#parked = []
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    for (const call of parked) if (call.deadlineMs > nowMs) this.#send(call, call.deadlineMs - nowMs)
+  }
+
+  #watch(call: Call, timeoutMs: number, signal: AbortSignal | undefined): void {
+    call.deadlineMs = this.#parts.world.clock.monotonicMs() + timeoutMs
+    this.#calls.add(call)
+    if (call.deadlineMs < this.#sweepAtMs) this.#sweepAt(call.deadlineMs)
+    if (signal === undefined) return
+    const abort = (): void => this.#giveUp(call, 'aborted', 'was aborted by its signal', signal.reason)
+    signal.addEventListener('abort', abort, { once: true })
+    call.unlisten = () => signal.removeEventListener('abort', abort)
+  }
+
+  /** One timer serves all calls. */
+  #sweepAt(atMs: number): void {
+    const { timers, clock } = this.#parts.world
+    this.#sweep?.cancel()
+    this.#sweepAtMs = atMs
+    this.#sweep =
+      atMs === Infinity ? undefined : timers.after(atMs - clock.monotonicMs(), () => this.#timeOut(), true)
+  }
+
+  #timeOut(): void {
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    let nextMs = Infinity
+    for (const call of this.#calls) {
+      if (call.deadlineMs <= nowMs)
+        this.#giveUp(call, 'timeout', `was not answered in time: ${this.#whyLate(call)}`)
+      else nextMs = Math.min(nextMs, call.deadlineMs)
+    }
+    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin))
+  }
+
+  #whyLate(call: Call): string {
+    if (this.view === undefined) return 'the store cannot be reached'
+    if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'
+    const host = this.view.owners[partitionOf(call.id, this.view.owners.length)]?.host
+    const trouble = host && this.#links.get(host.id)?.trouble
+    if (trouble !== undefined) return `its host at ${host?.address} cannot be reached (${trouble})`
+    if (!call.isOut) return 'the actor is moving to another host'
+    return 'the store or a method is slow, or actors wait for each other in a cycle (use tell for the way back)'
+  }
+
+  #giveUp(call: Call, code: ErrorCode, what: string, cause?: unknown): void {
+    const outcome = call.isOut || call.isRepeat ? 'unknown' : 'none'
+    const message = `the call of '${call.method}' on '${call.id}' of the actors '${this.#parts.kind.name}' ${what}`
+    call.fail(new AlthingError(code, message, { outcome, cause }))
+  }
+}
+
+function checkOptions(options: ActorCallOptions): void {
+  assertKnownOptions(options, optionNames)
+  const { key, timeoutMs, signal } = options
+  const { timeoutMsMax } = actorLimits
+  if (key !== undefined) checkedName('key', key)
+  if (
+    timeoutMs !== undefined &&
+    !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= timeoutMsMax)
+  )
+    throw invalidArgument('timeoutMs', timeoutMs, `more than 0 and at most ${timeoutMsMax}`)
+  if (signal === undefined) return
+  if (typeof signal?.addEventListener !== 'function')
+    throw invalidArgument('signal', signal, 'an AbortSignal')
+  if (signal.aborted) throw abortedError(signal)
+}

@@ -1,0 +1,170 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { bytesFromText } from '../../../core/base/bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
+import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
+import type { LiveHost } from '../directory.ts'
+import {
+  answers,
+  Channel,
+  derive,
+  errorOfWire,
+  isProof,
+  messageJson,
+  nonceBytes,
+  type WireReply,
+  wireVersion,
+} from '../wire.ts'
+import type { Call } from './call.ts'
+
+const checkMs = 1_000
+/** Checks in a row without a frame, after which a connection is given up. Idle ones end before the host would end them. */
+const silentChecksMax = 5
+const redialMs = 100
+const queuedBytesMax = 32 * 1024 * 1024
+
+/** The connection to one host. It is made when a call needs it, and ends when it is idle or silent. */
+export class HostLink {
+  /** Why the last connection failed, until the next one stands. */
+  trouble: string | undefined
+  readonly #world: World
+  readonly #caller: Uint8Array
+  readonly #host: LiveHost
+  readonly #sent = new Map<number, Call>()
+  /** Nothing is sent before the welcome, at which the host has ended this caller's older connections. So no attempt overtakes a later one. */
+  #unsent: { readonly call: Call; readonly json: string }[] = []
+  #dial: AbortController | undefined
+  #connection: Connection | undefined
+  #channel: Channel | undefined
+  #check: Timer | undefined
+  #silentChecks = 0
+  #dialAtMs = 0
+
+  constructor(world: World, caller: string, host: LiveHost) {
+    this.#world = world
+    this.#caller = bytesFromText(caller)
+    this.#host = host
+  }
+
+  send(call: Call, partition: number, token: number, leftMs: number): void {
+    if (this.#dial === undefined && this.#world.clock.monotonicMs() < this.#dialAtMs) return call.again(false)
+    if ((this.#connection?.queuedBytes ?? 0) > queuedBytesMax)
+      return call.refuse(
+        refusal('overloaded', `the host at ${this.#host.address} does not keep up with the calls`),
+      )
+    let json: string
+    try {
+      json = requestJson(call, partition, token, leftMs)
+    } catch (error) {
+      return call.refuse(error)
+    }
+    if (this.#channel !== undefined) {
+      // The host had no reason to speak while nothing was asked.
+      if (this.#sent.size === 0) this.#silentChecks = 0
+      this.#sent.set(call.number, call)
+      this.#channel.send(json)
+    } else {
+      this.#unsent.push({ call, json })
+      if (this.#dial === undefined) detached(() => void this.#connect())
+    }
+  }
+
+  /** Gives all calls back to the caller. */
+  close(trouble?: string): void {
+    const connection = this.#connection
+    this.#dial?.abort()
+    this.#check?.cancel()
+    this.#dial = undefined
+    this.#connection = undefined
+    this.#channel = undefined
+    connection?.close()
+    this.trouble = trouble
+    if (trouble !== undefined) this.#dialAtMs = this.#world.clock.monotonicMs() + redialMs
+    for (const call of this.#sent.values()) call.again(true)
+    this.#sent.clear()
+    for (const { call } of this.#unsent.splice(0)) call.again(false)
+  }
+
+  async #connect(): Promise<void> {
+    const dial = new AbortController()
+    this.#dial = dial
+    this.#silentChecks = 0
+    this.#checkLater()
+    try {
+      const connection = await this.#world.network.connect(this.#host.address, { signal: dial.signal })
+      if (dial.signal.aborted) return connection.close()
+      this.#connection = connection
+      let nonces: Uint8Array | undefined
+      connection.handle({
+        frame: (frame) => {
+          if (dial.signal.aborted) return
+          this.#silentChecks = 0
+          if (this.#channel !== undefined) this.#onReplies(this.#channel.read(frame))
+          else if (nonces === undefined) nonces = this.#greet(connection, frame)
+          else this.#onWelcome(connection, frame, nonces)
+        },
+        closed: (error) => {
+          if (!dial.signal.aborted) this.close(error?.message ?? 'it closed the connection')
+        },
+      })
+    } catch (error) {
+      if (!dial.signal.aborted) this.close(errorText(error))
+    }
+  }
+
+  #greet(connection: Connection, challenge: Uint8Array): Uint8Array {
+    const own = this.#world.random.bytes(nonceBytes)
+    const nonces = Buffer.concat([challenge, own])
+    const proof = derive(this.#host.secret, 'hello', nonces, this.#caller)
+    connection.send(Buffer.concat([Uint8Array.of(wireVersion), own, proof, this.#caller]))
+    return nonces
+  }
+
+  #onWelcome(connection: Connection, proof: Uint8Array, nonces: Uint8Array): void {
+    const { secret, isSealed } = this.#host
+    if (!isProof(proof, derive(secret, 'welcome', nonces))) return this.close('another program answers there')
+    const key = isSealed ? derive(secret, 'key', nonces) : undefined
+    this.#channel = new Channel(connection, this.#world.timers, 'caller', key)
+    this.trouble = undefined
+    for (const { call, json } of this.#unsent.splice(0)) {
+      if (call.isOver) continue
+      this.#sent.set(call.number, call)
+      this.#channel.send(json)
+    }
+  }
+
+  #onReplies(replies: readonly (readonly unknown[])[] | undefined): void {
+    if (replies === undefined) return this.close('it sent a damaged frame')
+    for (const [number, answer, value] of replies as readonly WireReply[]) {
+      const call = this.#sent.get(number)
+      if (call === undefined) continue
+      this.#sent.delete(number)
+      if (answer === answers.succeeded) call.succeed(value)
+      else if (answer === answers.failed) call.fail(errorOfWire(value))
+      else if (answer === answers.refused) call.refuse(errorOfWire(value))
+      else call.again(answer !== answers.again)
+    }
+  }
+
+  #checkLater(): void {
+    this.#check = this.#world.timers.after(checkMs, () => {
+      const isAwaited = this.#sent.size + this.#unsent.length > 0
+      if (++this.#silentChecks > silentChecksMax) return this.close(isAwaited ? 'it is silent' : undefined)
+      if (isAwaited) this.#channel?.ping()
+      this.#checkLater()
+    })
+  }
+}
+
+/** A `WireRequest`. */
+function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
+  const input = messageJson('input', call.input)
+  const trace = call.operation?.context
+  const key = call.key === undefined ? 0 : JSON.stringify(call.key)
+  return (
+    `[${call.number},${partition},${token},${JSON.stringify(call.id)},${JSON.stringify(call.method)},${key},` +
+    `${call.isRepeat ? 1 : 0},${Math.ceil(leftMs)},${trace === undefined ? 0 : `"${formatTraceparent(trace)}"`}` +
+    `${input === '' ? '' : ','}${input}]`
+  )
+}

@@ -1,0 +1,14 @@
+import { isTraced, type Operation } from '../../../core/contracts/tracing.ts'
+import type { Request } from '../actor-parts.ts'
+
+/** A batch serves many calls, but a span has one parent. So the store's work shows in one of their traces, a sampled one if there is any. */
+export function inTraceOf<T>(requests: () => readonly Pick<Request, 'operation'>[], work: () => T): T {
+  if (!isTraced()) return work()
+  let chosen: Operation | undefined
+  for (const { operation } of requests()) {
+    if (operation?.context === undefined || operation.outcome !== undefined) continue
+    if ((operation.context.flags & 1) === 1) return operation.run(work)
+    chosen ??= operation
+  }
+  return chosen === undefined ? work() : chosen.run(work)
+}

@@ -1,0 +1,202 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { byteStringFromBytes } from '../../../core/base/bytes.ts'
+import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
+import { beginOperation, type Operation } from '../../../core/contracts/tracing.ts'
+import type { Connection, Timer } from '../../../core/contracts/world.ts'
+import type { HostRecord } from '../actor-keys.ts'
+import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
+import {
+  answers,
+  Channel,
+  derive,
+  errorJson,
+  isProof,
+  messageJson,
+  nonceBytes,
+  proofBytes,
+  type WireRequest,
+  wireVersion,
+} from '../wire.ts'
+
+interface Guest {
+  readonly connection: Connection
+  readonly challenge: Uint8Array
+  readonly kind: string
+  heardMs: number
+  name?: string
+  channel?: Channel
+}
+
+const guestsMax = 4_096
+const helloBytesMax = 128
+const helloMsMax = 5_000
+const queuedBytesMax = 64 * 1024 * 1024
+
+/** The connections of other processes to a host, for the time of one lease. Only those who know the host's secret may call. */
+export class HostPort {
+  readonly #parts: ActorParts
+  readonly #record: HostRecord
+  readonly #receiver: Receiver
+  readonly #guests = new Set<Guest>()
+  #sweep: Timer | undefined
+
+  constructor(parts: ActorParts, record: HostRecord, receiver: Receiver) {
+    this.#parts = parts
+    this.#record = record
+    this.#receiver = receiver
+  }
+
+  accept(connection: Connection): void {
+    const { world, kind } = this.#parts
+    const challenge = world.random.bytes(nonceBytes)
+    const guest: Guest = { connection, challenge, kind: kind.name, heardMs: world.clock.monotonicMs() }
+    this.#guests.add(guest)
+    connection.handle({
+      frame: (frame) => this.#onFrame(guest, frame),
+      closed: () => void this.#guests.delete(guest),
+    })
+    if (this.#guests.size > guestsMax) {
+      // Strangers that hold connections open must not keep callers out.
+      this.#drop([...this.#guests].find(({ channel }) => channel === undefined) ?? guest)
+    }
+    connection.send(challenge)
+    this.#sweepLater()
+  }
+
+  close(): void {
+    this.#sweep?.cancel()
+    for (const guest of this.#guests) {
+      guest.channel?.flush()
+      this.#drop(guest)
+    }
+  }
+
+  #drop(guest: Guest): void {
+    this.#guests.delete(guest)
+    guest.connection.close()
+  }
+
+  #sweepLater(): void {
+    const { timers, clock } = this.#parts.world
+    this.#sweep ??= timers.after(helloMsMax, () => {
+      this.#sweep = undefined
+      const nowMs = clock.monotonicMs()
+      for (const guest of this.#guests) if (isSilent(guest, nowMs)) this.#drop(guest)
+      if (this.#guests.size > 0) this.#sweepLater()
+    })
+  }
+
+  #onFrame(guest: Guest, frame: Uint8Array): void {
+    if (!this.#guests.has(guest)) return
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    if (isSilent(guest, nowMs) || guest.connection.queuedBytes > queuedBytesMax) return this.#drop(guest)
+    guest.heardMs = nowMs
+    const { channel } = guest
+    if (channel === undefined) return this.#onHello(guest, frame)
+    const requests = channel.read(frame)
+    if (requests === undefined || !requests.every(isRequest)) return this.#drop(guest)
+    if (requests.length === 0) channel.ping()
+    for (const request of requests)
+      this.#receiver.receive(new RemoteRequest(guest, channel, request, nowMs), request[1], request[2])
+  }
+
+  #onHello(guest: Guest, hello: Uint8Array): void {
+    const { secret, isSealed } = this.#record
+    if (hello[0] !== wireVersion || hello.length > helloBytesMax) return this.#drop(guest)
+    const proofAt = 1 + nonceBytes
+    const nonces = Buffer.concat([guest.challenge, hello.subarray(1, proofAt)])
+    const name = hello.subarray(proofAt + proofBytes)
+    if (!isProof(hello.subarray(proofAt, proofAt + proofBytes), derive(secret, 'hello', nonces, name)))
+      return this.#drop(guest)
+    guest.name = byteStringFromBytes(name)
+    // The caller repeats what it sent on an older connection. The first attempts must not arrive after that.
+    for (const other of this.#guests) if (other !== guest && other.name === guest.name) this.#drop(other)
+    const key = isSealed ? derive(secret, 'key', nonces) : undefined
+    guest.channel = new Channel(guest.connection, this.#parts.world.timers, 'host', key)
+    guest.connection.send(derive(secret, 'welcome', nonces))
+  }
+}
+
+function isSilent({ heardMs, channel }: Guest, nowMs: number): boolean {
+  return nowMs - heardMs > (channel === undefined ? helloMsMax : actorLimits.silenceMsMax)
+}
+
+export function isRequest(fields: readonly unknown[]): fields is WireRequest {
+  return (
+    Number.isSafeInteger(fields[0]) &&
+    typeof fields[1] === 'number' &&
+    typeof fields[3] === 'string' &&
+    typeof fields[4] === 'string' &&
+    (fields[5] === 0 || typeof fields[5] === 'string') &&
+    typeof fields[7] === 'number'
+  )
+}
+
+class RemoteRequest implements Request {
+  readonly id: string
+  readonly method: string
+  readonly input: unknown
+  readonly key: string | undefined
+  readonly isRepeat: boolean
+  readonly deadlineMs: number
+  readonly operation: Operation | undefined
+  readonly #guest: Guest
+  readonly #channel: Channel
+  readonly #number: number
+
+  constructor(guest: Guest, channel: Channel, wire: WireRequest, nowMs: number) {
+    this.#guest = guest
+    this.#channel = channel
+    this.#number = wire[0]
+    this.id = wire[3]
+    this.method = wire[4]
+    this.key = wire[5] === 0 ? undefined : wire[5]
+    this.isRepeat = wire[6] === 1
+    this.deadlineMs = nowMs + wire[7]
+    this.input = wire[9]
+    if (typeof wire[8] !== 'string') return
+    const remote = parseTraceparent(wire[8])
+    this.operation = beginOperation({
+      name: 'althing.actors.serve',
+      subject: guest.kind,
+      kind: 'server',
+      remote,
+    })
+  }
+
+  serial(): string {
+    return `${this.#guest.name}.${this.#number}`
+  }
+
+  around(work: () => unknown): unknown {
+    const { operation } = this
+    return detached(operation === undefined ? work : () => operation.run(work))
+  }
+
+  succeed(result: unknown, json: string | undefined): void {
+    try {
+      this.#reply(answers.succeeded, json ?? messageJson('the result', result))
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  fail(error: unknown): void {
+    this.operation?.end('failed', error)
+    this.#reply(answers.failed, errorJson(error))
+  }
+
+  refuse(error: unknown): void {
+    this.operation?.end('failed', error)
+    this.#reply(answers.refused, errorJson(error))
+  }
+
+  again(mayBeStored: boolean): void {
+    this.#reply(mayBeStored ? answers.mayBeStored : answers.again, '')
+  }
+
+  #reply(answer: number, json: string): void {
+    this.operation?.end('succeeded')
+    this.#channel.send(json === '' ? `[${this.#number},${answer}]` : `[${this.#number},${answer},${json}]`)
+  }
+}

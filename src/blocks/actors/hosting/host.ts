@@ -1,0 +1,239 @@
+import { anySignal } from '../../../core/base/any-signal.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { abortedError, pause, pollUntil, untilFired } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { Connection, Listener } from '../../../core/contracts/world.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import { leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import type { HostRecord, PartsRecord } from '../actor-keys.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
+import type { Caller, LocalHost } from '../calling/caller.ts'
+import type { View } from '../directory.ts'
+import { HostPort } from './host-port.ts'
+import { Tenure, type TenureSettings } from './tenure.ts'
+
+interface Settings extends TenureSettings {
+  readonly listen: string
+  readonly advertise: string | undefined
+  readonly ttlMs: number
+}
+
+interface Term {
+  readonly lease: KeptLease
+  readonly tenure: Tenure
+  readonly port: HostPort
+}
+
+const rejoinMs = 250
+const startMsMax = 5_000
+
+/** Hosts actors until it is closed. After the loss of a lease it joins again as a new host. */
+export class Host implements ActorHost, LocalHost {
+  address = ''
+  readonly #parts: ActorParts
+  readonly #caller: Caller
+  readonly #settings: Settings
+  readonly #onClosed: () => void
+  readonly #closing = new AbortController()
+  #listener: Listener | undefined
+  #term: Term | undefined
+  #viewError: unknown
+  #serving: Promise<void> | undefined
+  #closed: Promise<void> | undefined
+
+  private constructor(parts: ActorParts, caller: Caller, settings: Settings, onClosed: () => void) {
+    this.#parts = parts
+    this.#caller = caller
+    this.#settings = settings
+    this.#onClosed = onClosed
+  }
+
+  /** Resolves when the store lists the host, and it has taken the partitions that were free. */
+  static async start(
+    parts: ActorParts,
+    caller: Caller,
+    options: ActorHostOptions,
+    onClosed: () => void,
+  ): Promise<Host> {
+    const host = new Host(parts, caller, settingsOf(options), onClosed)
+    const { signal } = options
+    const throwIfEnded = (): void => {
+      if (signal?.aborted === true) throw abortedError(signal)
+      caller.ending.throwIfAborted()
+      if (host.#viewError !== undefined) throw host.#viewError
+    }
+    try {
+      throwIfEnded()
+      await host.#start(throwIfEnded)
+    } catch (error) {
+      await host.close()
+      throw error
+    }
+    if (signal !== undefined)
+      void untilFired(anySignal([signal, host.#closing.signal])).then(() => host.close())
+    return host
+  }
+
+  get receiver(): Tenure | undefined {
+    return this.#term?.tenure
+  }
+
+  get awake(): number {
+    return this.receiver?.awake ?? 0
+  }
+
+  get partitions(): number {
+    return this.receiver?.partitions ?? 0
+  }
+
+  viewChanged(view: View): void {
+    this.receiver?.viewChanged(view)
+  }
+
+  viewFailed(error: unknown): void {
+    this.#viewError = error
+    this.receiver?.end(errorText(error))
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close()
+    return this.#closed
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  async #start(throwIfEnded: () => void): Promise<void> {
+    const { world } = this.#parts
+    const { listen, advertise } = this.#settings
+    const until = (isSo: () => boolean) =>
+      pollUntil(
+        world,
+        () => {
+          throwIfEnded()
+          return isSo()
+        },
+        { everyMs: 2, timeoutMs: startMsMax },
+      )
+    this.#listener = await world.network.listen(listen, (connection) => this.#accept(connection))
+    const bound = parseAddress(this.#listener.address)
+    const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
+    this.address = formatAddress(host, port === 0 ? bound.port : port)
+    this.#caller.local = this
+    this.#caller.follow()
+    // A host with the wrong settings must not be listed, or others would hand actors to it.
+    await until(() => this.#caller.view !== undefined)
+    await this.#join()
+    this.#serving = this.#serve()
+    await until(() => this.receiver?.isSettled === true)
+  }
+
+  #accept(connection: Connection): void {
+    if (this.#term !== undefined) return this.#term.port.accept(connection)
+    connection.handle({ frame: () => {}, closed: () => {} })
+    connection.close()
+  }
+
+  async #join(): Promise<void> {
+    const { store, world, keeper, kind, program } = this.#parts
+    const { signal } = this.#closing
+    const lease = await keeper.keep(this.#settings.ttlMs, { signal })
+    const isSealed = ![this.#settings.listen, this.address].every(isLoopback)
+    const record: HostRecord = { address: this.address, program, secret: randomId(world, 32), isSealed }
+    const tenure = new Tenure(this.#parts, lease, this.#settings)
+    this.#term = { lease, tenure, port: new HostPort(this.#parts, record, tenure) }
+    const key = kind.keys.hosts + tenure.id
+    const then = [
+      { op: 'put', key, value: jsonBytes(record), lease: lease.id },
+      {
+        op: 'put',
+        key: kind.keys.parts,
+        value: jsonBytes({ parts: [...kind.parts.keys()] } satisfies PartsRecord),
+      },
+    ] as const
+    await store.txn({ then }, { signal })
+  }
+
+  async #serve(): Promise<void> {
+    const { world, kind } = this.#parts
+    const { signal } = this.#closing
+    let isFailureLogged = false
+    for (;;) {
+      const tenure = this.receiver
+      if (tenure !== undefined) await untilFired(anySignal([signal, tenure.ended]))
+      if (signal.aborted) return
+      if (tenure !== undefined)
+        world.logger.log('warn', 'a host has lost its actors, and joins again', {
+          actors: kind.name,
+          cause: tenure.ended.reason,
+        })
+      await this.#endTerm()
+      await pause(world, rejoinMs * (0.5 + world.random.float()), signal)
+      if (signal.aborted) return
+      try {
+        this.#caller.follow()
+        if (this.#caller.view === undefined) continue
+        await this.#join()
+        isFailureLogged = false
+      } catch (error) {
+        await this.#endTerm()
+        if (signal.aborted || isAlthingError(error, 'closed')) return
+        if (!isFailureLogged)
+          world.logger.log('warn', 'a host cannot join again, and keeps trying', {
+            actors: kind.name,
+            error: errorText(error),
+          })
+        isFailureLogged = true
+      }
+    }
+  }
+
+  async #endTerm(): Promise<void> {
+    const term = this.#term
+    this.#term = undefined
+    term?.tenure.end('the host was closed')
+    term?.port.close()
+    // If the store cannot be reached, the lease ends by itself.
+    await term?.lease.release({ timeoutMs: Math.min(startMsMax, this.#settings.ttlMs) }).catch(() => {})
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort()
+    await this.#serving
+    await this.receiver?.leave()
+    await this.#endTerm()
+    await this.#listener?.close()
+    if (this.#caller.local === this) this.#caller.local = undefined
+    this.#onClosed()
+  }
+}
+
+function settingsOf(options: ActorHostOptions): Settings {
+  assertKnownOptions(options, ['listen', 'advertise', 'ttl', 'idle', 'awakeMax', 'linger', 'signal'])
+  const { listen = '127.0.0.1:0', advertise, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options
+  const lingerMs = durationArgument('linger', options.linger ?? '8ms')
+  if (lingerMs > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
+  const bound = parseAddress(listen, 'listen')
+  const { host } = advertise === undefined ? bound : parseAddress(advertise, 'advertise')
+  if (host === '0.0.0.0' || host === '::')
+    throw invalidArgument(
+      'advertise',
+      advertise,
+      "an address that other machines can dial, such as '10.0.0.5:7600'",
+    )
+  return {
+    listen,
+    advertise,
+    ttlMs: leaseTtlMs('ttl', ttl),
+    idleMs: durationArgument('idle', idle, 10),
+    lingerMs,
+    awakeMax: wholeNumber('awakeMax', awakeMax, 1, 10_000_000),
+  }
+}

@@ -1,0 +1,105 @@
+import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { type KeyValue, limitsOf } from '../../../core/contracts/store.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { type AnyState, frozenJson } from '../actor-kind.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import { inTraceOf } from './batch-trace.ts'
+import { Batcher } from './batcher.ts'
+import type { Cell } from './cell.ts'
+
+export interface LoaderOptions {
+  readonly signal: AbortSignal
+  readonly lingerMs: number
+  loaded(cell: Cell, state: AnyState): void
+  failed(cell: Cell, error: unknown): void
+}
+
+/** Reads the parts of waking actors, many in one transaction. */
+export class Loader {
+  readonly #parts: ActorParts
+  readonly #options: LoaderOptions
+  readonly #batcher: Batcher<Cell>
+
+  constructor(parts: ActorParts, options: LoaderOptions) {
+    this.#parts = parts
+    this.#options = options
+    const { txnOperationsMax } = limitsOf(parts.store.capabilities)
+    const fullCount = Math.max(1, Math.floor(txnOperationsMax / Math.max(1, parts.kind.parts.size)))
+    this.#batcher = new Batcher({
+      world: parts.world,
+      fullCount,
+      lingerMs: options.lingerMs,
+      fit: () => fullCount,
+      run: (cells) => this.#load(cells.filter(({ phase }) => phase === 'waking')),
+    })
+  }
+
+  add(cell: Cell): void {
+    this.#batcher.add(cell)
+  }
+
+  close(): void {
+    this.#batcher.clear()
+  }
+
+  async #load(cells: readonly Cell[]): Promise<void> {
+    const keys = cells.flatMap((cell) => this.#keysOf(cell))
+    const requests = () => cells.flatMap(({ mailbox = [] }) => mailbox)
+    const found = await inTraceOf(requests, () => this.#readTogether(keys)).catch(() => undefined)
+    const partCount = this.#parts.kind.parts.size
+    for (const [index, cell] of cells.entries()) {
+      if (cell.phase !== 'waking') continue
+      let state: AnyState
+      try {
+        // One actor that is too large or forbidden does not keep the others asleep.
+        const kvs = found?.slice(index * partCount, (index + 1) * partCount) ?? (await this.#readSingly(cell))
+        state = this.#stateOf(kvs)
+      } catch (error) {
+        this.#options.failed(cell, error)
+        continue
+      }
+      this.#options.loaded(cell, state)
+    }
+  }
+
+  #keysOf({ id }: Cell): string[] {
+    const bytes = byteStringFromText(id)
+    return [...this.#parts.kind.parts.values()].map((start) => start + bytes)
+  }
+
+  /** `undefined` when the reply was cut. */
+  async #readTogether(keys: readonly string[]): Promise<(KeyValue | undefined)[] | undefined> {
+    if (keys.length === 0) return []
+    const { store, world } = this.#parts
+    const then = keys.map((key) => ({ op: 'range', key }) as const)
+    const { replies } = await insist(world, this.#options.signal, () => store.txn({ then }))
+    if (replies.some((reply) => reply.op !== 'range' || reply.more)) return undefined
+    return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+  }
+
+  /** Only this host writes these keys, so they need not be read at one revision. */
+  async #readSingly(cell: Cell): Promise<(KeyValue | undefined)[]> {
+    const { store, world } = this.#parts
+    const read = (key: string) => insist(world, this.#options.signal, () => store.range({ key }))
+    return (await Promise.all(this.#keysOf(cell).map(read))).map(({ kvs }) => kvs[0])
+  }
+
+  #stateOf(kvs: readonly (KeyValue | undefined)[]): AnyState {
+    const { defaults, parts } = this.#parts.kind
+    if (kvs.every((kv) => kv === undefined)) return defaults
+    const state = { ...defaults }
+    let index = 0
+    for (const part of parts.keys()) {
+      const kv = kvs[index++]
+      if (kv === undefined) continue
+      try {
+        state[part] = frozenJson(part, parseExactJson(textFromBytes(kv.value)))
+      } catch {
+        throw refusal('corrupt', `the actor cannot wake, because the value of ${kv.key} is not JSON`)
+      }
+    }
+    return Object.freeze(state)
+  }
+}

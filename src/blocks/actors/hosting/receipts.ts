@@ -1,0 +1,83 @@
+// A receipt says that a call had its effect, and with which result. The store gets one record of them with each write: a line for each, `PARTITION NAME RESULT`, with tabs.
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
+
+/** Receipts are forgotten in steps of this length. */
+export const receiptStepMs = 15_000
+const stepCount = actorLimits.receiptMs / receiptStepMs + 1
+/** Small enough that a page does not hold up the event loop. */
+const pageRecords = 200
+
+/** The results of one partition's recent calls, as JSON. */
+export class Receipts {
+  readonly #steps = [new Map<string, string>()]
+
+  get(name: string): string | undefined {
+    for (const step of this.#steps) {
+      const result = step.get(name)
+      if (result !== undefined) return result
+    }
+    return undefined
+  }
+
+  set(name: string, result: string): void {
+    this.#steps[0]?.set(name, result)
+  }
+
+  delete(name: string): void {
+    for (const step of this.#steps) step.delete(name)
+  }
+
+  age(): void {
+    if (this.#steps.unshift(new Map()) > stepCount) this.#steps.pop()
+  }
+}
+
+/** Ids, methods and keys have no control characters. */
+export function receiptName(request: Request): string {
+  return request.key === undefined ? request.serial() : `${request.id}\v${request.method}\v${request.key}`
+}
+
+export function receiptLine(partition: number, name: string, result: string): string {
+  return `${partition}\t${name}\t${result}\n`
+}
+
+/** Reads what earlier owners stored for these partitions. They can add nothing more, so the pages need not be of one revision. */
+export async function recallReceipts(
+  { store, world, kind }: ActorParts,
+  wanted: ReadonlyMap<number, Receipts>,
+  signal: AbortSignal,
+): Promise<void> {
+  let range = prefixRange(kind.keys.receipts)
+  for (;;) {
+    const { kvs, more } = await insist(world, signal, () =>
+      store.range({ ...range, limit: pageRecords }, { signal }),
+    )
+    for (const { value } of kvs) readRecord(Buffer.from(value.buffer, value.byteOffset, value.length), wanted)
+    const last = kvs.at(-1)
+    if (!more || last === undefined) return
+    range = { ...range, key: `${last.key}\u0000` }
+  }
+}
+
+const tab = 9
+const newline = 10
+const zero = 48
+
+/** Most lines are of other partitions, so only the wanted ones become text. */
+export function readRecord(record: Buffer, wanted: ReadonlyMap<number, Receipts>): void {
+  for (let at = 0; at < record.length; ) {
+    const end = record.indexOf(newline, at)
+    if (end < 0) return
+    let partition = 0
+    for (; at < end && record[at] !== tab; at++) partition = partition * 10 + (record[at] as number) - zero
+    const receipts = wanted.get(partition)
+    if (receipts !== undefined) {
+      const line = record.toString('utf8', at + 1, end)
+      const split = line.indexOf('\t')
+      receipts.set(line.slice(0, split), line.slice(split + 1))
+    }
+    at = end + 1
+  }
+}

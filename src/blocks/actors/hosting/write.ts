@@ -1,0 +1,104 @@
+import type { StoreLimits } from '../../../core/contracts/store.ts'
+import type { Operation } from '../../../core/contracts/tracing.ts'
+import type { Request } from '../actor-parts.ts'
+import type { Cell } from './cell.ts'
+
+/** How a method ended. */
+export interface Answer {
+  readonly request: Request
+  readonly isThrown: boolean
+  readonly value: unknown
+  readonly json: string | undefined
+  /** The name of its receipt, if it has left one. */
+  readonly receipt: string | undefined
+  /** Its wait for the store, if the call is traced. */
+  readonly operation?: Operation | undefined
+}
+
+export function give({ request, isThrown, value, json, operation }: Answer): void {
+  operation?.end('succeeded')
+  if (isThrown) request.fail(value)
+  else request.succeed(value, json)
+}
+
+/** The sizes of a transaction, or of a share of one. */
+export interface Size {
+  operations: number
+  bytes: number
+  receiptBytes: number
+}
+
+/** The room that a transaction has for actors, beside its gate, its receipts and its comparisons. */
+export function roomOf({ txnOperationsMax, txnBytesMax, valueBytesMax }: StoreLimits): Size {
+  return {
+    operations: txnOperationsMax - 2,
+    bytes: Math.floor(txnBytesMax * 0.9),
+    receiptBytes: valueBytesMax,
+  }
+}
+
+export function fitsBeside(a: Size, b: Size, room: Size): boolean {
+  return (
+    a.operations + b.operations <= room.operations &&
+    a.bytes + b.bytes <= room.bytes &&
+    a.receiptBytes + b.receiptBytes <= room.receiptBytes
+  )
+}
+
+/** For the comparison of the owner, and the framing of an operation. */
+const overheadBytes = 128
+
+/** Changes of one actor that are stored together: those of one call, or of several in a row. */
+export class Write implements Size {
+  readonly cell: Cell
+  /** By key; `undefined` deletes. */
+  readonly values = new Map<string, Uint8Array | undefined>()
+  readonly answers: Answer[] = []
+  receipts = ''
+  bytes = 0
+  receiptBytes = 0
+  /** It has been sent, and takes no more changes. */
+  isSealed = false
+  /** It sets a part whose every value must reach the store. */
+  isWatched = false
+  /** The same actor's next write, which starts when this one is stored. */
+  next: Write | undefined
+
+  constructor(cell: Cell) {
+    this.cell = cell
+  }
+
+  /** At least one, for the comparison of its owner. */
+  get operations(): number {
+    return Math.max(1, this.values.size)
+  }
+
+  put(key: string, value: Uint8Array | undefined): void {
+    if (this.values.has(key)) this.bytes -= this.values.get(key)?.length ?? 0
+    else this.bytes += key.length + overheadBytes
+    this.bytes += value?.length ?? 0
+    this.values.set(key, value)
+  }
+
+  /** For a record that must not make a call fail that fits without it. */
+  putIfRoom(key: string, value: Uint8Array, room: Size): void {
+    const size = { operations: 1, bytes: key.length + overheadBytes + value.length, receiptBytes: 0 }
+    if (fitsBeside(this, size, room)) this.put(key, value)
+  }
+
+  addReceipts(lines: string, bytes: number): void {
+    this.receipts += lines
+    this.receiptBytes += bytes
+    this.bytes += bytes
+  }
+
+  mayAbsorb(later: Write): boolean {
+    return !this.isSealed && !(this.isWatched && later.isWatched)
+  }
+
+  absorb(later: Write): void {
+    this.isWatched ||= later.isWatched
+    for (const [key, value] of later.values) this.put(key, value)
+    this.addReceipts(later.receipts, later.receiptBytes)
+  }
+}

@@ -1,0 +1,194 @@
+import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { limitsOf } from '../../../core/contracts/store.ts'
+import { beginOperation } from '../../../core/contracts/tracing.ts'
+import type { ActorParts, Request } from '../actor-parts.ts'
+import { messageJson } from '../wire.ts'
+import { inTraceOf } from './batch-trace.ts'
+import { Batcher } from './batcher.ts'
+import type { Cell } from './cell.ts'
+import { Committer, type CommitterOptions } from './committer.ts'
+import { keptKeyOf } from './kept-keys.ts'
+import { receiptLine, receiptName } from './receipts.ts'
+import { type Answer, fitsBeside, give, roomOf, type Size, type Write } from './write.ts'
+
+export interface WriterOptions extends CommitterOptions {
+  readonly lingerMs: number
+  /** The state of this actor in memory is ahead of the store for good. */
+  refused(cell: Cell): void
+  /** This host cannot know any more what the store holds. */
+  lost(why: string): void
+}
+
+const storeWait = {
+  name: 'althing.actors.store',
+  kind: 'client',
+  attributes: { 'peer.service': 'the store' },
+} as const
+const nothing: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+
+/** Stores the changes of many actors in one transaction, and then gives the answers that waited for them. */
+export class Writer {
+  /** Answers that wait for a write. */
+  waitingCount = 0
+  unstoredBytes = 0
+  readonly #kind: ActorParts['kind']
+  readonly #room: Size
+  readonly #options: WriterOptions
+  readonly #batcher: Batcher<Write>
+  /** The oldest write of each actor that has any. */
+  readonly #heads = new Set<Write>()
+  readonly #committer: Committer
+
+  constructor(parts: ActorParts, options: WriterOptions) {
+    this.#committer = new Committer(parts, options)
+    this.#kind = parts.kind
+    this.#options = options
+    this.#room = roomOf(limitsOf(parts.store.capabilities))
+    this.#batcher = new Batcher({
+      world: parts.world,
+      fullCount: Math.ceil(this.#room.operations / 2),
+      lingerMs: options.lingerMs,
+      fit: (writes) => this.#fit(writes),
+      run: (writes, lane) => this.#store(writes, lane),
+    })
+  }
+
+  /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
+  keep(write: Write, request: Request, value: unknown): Answer {
+    const { index, receipts } = write.cell.partition
+    const json = request.mailKey === undefined ? messageJson('the result', value) : ''
+    const receipt = request.mailKey === undefined ? receiptName(request) : undefined
+    if (receipt === undefined) write.put(request.mailKey as string, undefined)
+    else {
+      const line = receiptLine(index, receipt, json)
+      write.addReceipts(line, Buffer.byteLength(line))
+    }
+    const room = this.#room
+    if (!fitsBeside(write, nothing, room)) {
+      throw refusal(
+        'too-large',
+        `'${request.method}' stores ${write.operations} parts and tells in ${write.bytes} bytes, its result included; ` +
+          `one call may store ${room.operations} in ${room.bytes} bytes, with a result of ${room.receiptBytes}`,
+      )
+    }
+    if (receipt !== undefined) receipts.set(receipt, json)
+    const keptKey = keptKeyOf(this.#kind, request)
+    if (keptKey !== undefined) write.putIfRoom(keptKey, Buffer.from(json), room)
+    this.#add(write)
+    return { request, isThrown: false, value, json, receipt }
+  }
+
+  /** Gives the answer once all changes of the actor so far are stored. */
+  answer(cell: Cell, answer: Answer): void {
+    if (cell.lastWrite === undefined) return give(answer)
+    this.waitingCount++
+    const cause = answer.request.operation
+    // The write may show in another trace. Without a span of its own, this wait would count as work of the host.
+    const operation = cause && beginOperation({ ...storeWait, subject: cause.subject, cause })
+    cell.lastWrite.answers.push(operation === undefined ? answer : { ...answer, operation })
+  }
+
+  /** Sends all waiting calls to the next owner. */
+  close(): void {
+    this.#batcher.clear()
+    for (const head of this.#heads)
+      for (let write: Write | undefined = head; write !== undefined; write = write.next)
+        for (const { request, operation } of write.answers) {
+          operation?.end('failed')
+          request.again(true)
+        }
+    this.#heads.clear()
+  }
+
+  #add(write: Write): void {
+    const { cell } = write
+    const last = cell.lastWrite
+    if (last?.mayAbsorb(write) === true && fitsBeside(last, write, this.#room)) {
+      this.unstoredBytes -= last.bytes
+      last.absorb(write)
+      this.unstoredBytes += last.bytes
+      return
+    }
+    this.unstoredBytes += write.bytes
+    cell.lastWrite = write
+    if (last !== undefined) last.next = write
+    else {
+      cell.partition.unstoredCount++
+      this.#enqueue(write)
+    }
+  }
+
+  #enqueue(write: Write): void {
+    this.#heads.add(write)
+    this.#batcher.add(write)
+  }
+
+  #fit(writes: readonly Write[]): number {
+    const sum: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+    let count = 0
+    for (const write of writes) {
+      if (count > 0 && !fitsBeside(sum, write, this.#room)) break
+      count++
+      sum.operations += write.operations
+      sum.bytes += write.bytes
+      sum.receiptBytes += write.receiptBytes
+    }
+    return count
+  }
+
+  async #store(writes: readonly Write[], lane: number): Promise<void> {
+    for (const write of writes) write.isSealed = true
+    const requests = () => writes.flatMap(({ answers }) => answers)
+    const end = await inTraceOf(requests, () => this.#committer.commit(writes, lane))
+    if (this.#options.signal.aborted) return
+    if (end === 'stored') for (const write of writes) this.#onStored(write)
+    else if (typeof end === 'string') this.#options.lost(end)
+    else if (writes.length === 1 || (end.code === 'no-space' && !writes.some(deletes)))
+      for (const write of writes) this.#onRefused(write, end)
+    else {
+      // Halving finds the writes that the store objects to, and lets the others through.
+      const half = Math.ceil(writes.length / 2)
+      await this.#store(writes.slice(0, half), lane)
+      await this.#store(writes.slice(half), lane)
+    }
+  }
+
+  #onStored(write: Write): void {
+    this.#takeOff(write)
+    if (write.next !== undefined) this.#enqueue(write.next)
+    else this.#settle(write.cell)
+    for (const answer of write.answers) give(answer)
+  }
+
+  /** The calls that made this write fail. Those that only saw it, or came after it, run again on the stored state. */
+  #onRefused(first: Write, error: AlthingError): void {
+    const { cell } = first
+    this.#settle(cell)
+    this.#options.refused(cell)
+    for (let write: Write | undefined = first; write !== undefined; write = write.next) {
+      this.#takeOff(write)
+      for (const { request, receipt, operation } of write.answers) {
+        operation?.end('failed', error)
+        if (receipt !== undefined) cell.partition.receipts.delete(receipt)
+        if (write === first && (receipt ?? request.mailKey) !== undefined) request.refuse(error)
+        else request.again(false)
+      }
+    }
+  }
+
+  #takeOff(write: Write): void {
+    this.#heads.delete(write)
+    this.unstoredBytes -= write.bytes
+    this.waitingCount -= write.answers.length
+  }
+
+  #settle(cell: Cell): void {
+    cell.lastWrite = undefined
+    cell.partition.unstoredCount--
+  }
+}
+
+/** A full store may take such a write alone. */
+function deletes({ values }: Write): boolean {
+  return [...values.values()].includes(undefined)
+}

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest'
+import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { TransactionService } from '../transactions/transaction-service.ts'
+import { openCounters, spawnHost } from './actors.test-support.ts'
+
+const results = '/althing/actors/counters/results/'
+
+test('a step and a compensation that are repeated minutes later, at another host, each count once', () =>
+  simulate(async (app, bed) => {
+    await spawnHost(bed, 'host0')
+    const counters = openCounters(app)
+    const seen: number[] = []
+    let hosts = 0
+    const add = async (by: number, { key, attempt }: { key: string; attempt: number }) => {
+      seen.push(await counters.call('ada', 'add', by, { key }))
+      if (attempt > 1) return
+      bed.process(`host${hosts}`).crash()
+      await sleep(app.world, 120_000)
+      await spawnHost(bed, `host${++hosts}`)
+      throw new Error('an outage')
+    }
+    const order = new TransactionService(app).saga('order', async (saga) => {
+      await saga.step('charge', (context) => add(-30, context), {
+        compensate: (_, context) => add(30, context),
+      })
+      throw new Error('sold out')
+    })
+    await expect(order.run(null)).rejects.toThrow('sold out')
+    expect(seen).toEqual([-30, -30, 0, 0])
+  }))
+
+test('with keepKeysFor, every key lasts that long and then leaves the store; calls keep their order', () =>
+  simulate(async (app) => {
+    const counters = openCounters(app, { keepKeysFor: '4m' })
+    await counters.host()
+    const add = (key?: string) => counters.call('ada', 'add', 1, { key })
+    expect(await Promise.all([add('a'), add('a'), add(), add('b')])).toEqual([1, 1, 2, 3])
+    await sleep(app.world, 235_000)
+    expect(await Promise.all([add('a'), add('c')])).toEqual([1, 4])
+    await sleep(app.world, 300_000)
+    expect(await keysUnder(app.store, results)).toEqual([])
+  }))
+
+test('other keys cost no record of their own', () =>
+  simulate(async (app) => {
+    const counters = openCounters(app)
+    await counters.host()
+    await counters.call('ada', 'add', 1, { key: 'a' })
+    expect(await keysUnder(app.store, results)).toEqual([])
+    expect(() => openCounters(app, { keepKeysFor: 'long' })).toThrow('keepKeysFor')
+  }))

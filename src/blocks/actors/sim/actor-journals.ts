@@ -1,0 +1,144 @@
+// Each simulated actor keeps a journal of the changes made to it. The store's log says what the journals truly were.
+import { textFromBytes } from '../../../core/base/bytes.ts'
+import type { WatchEvent } from '../../../core/contracts/store.ts'
+import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+
+/** Two parts, which every change writes together. */
+export interface JournalState {
+  /** The numbers of the changes, in their order. */
+  readonly journal: readonly number[]
+  readonly head: JournalHead
+}
+
+export interface JournalHead {
+  readonly length: number
+  /** Of the copy that made the last change. */
+  readonly token: number
+}
+
+/** What a method saw, or left behind. */
+export interface JournalView {
+  readonly length: number
+  readonly last: number
+}
+
+export const journalPrefix = '/journals/'
+
+/** Follows the committed log, and judges by it what actors store and answer. Each check throws an {@link InvariantViolation}. */
+export class ActorJournals {
+  readonly #log: CommittedLog
+  readonly #journals = new Map<string, readonly number[]>()
+  readonly #heads = new Map<string, JournalHead>()
+  readonly #stored = new Set<number>()
+  readonly #forbidden = new Set<number>()
+  /** By a change that is told: the change that tells it. */
+  readonly #causes = new Map<number, number>()
+  /** In the revision that is being read. */
+  readonly #told: [told: number, cause: number][] = []
+  #commandsRead = 0
+
+  constructor(log: CommittedLog) {
+    this.#log = log
+  }
+
+  /** Changes that a stored change has told of, and that are not stored yet. */
+  get owed(): readonly number[] {
+    this.follow()
+    const isOwed = ([told, cause]: [number, number]) => this.#stored.has(cause) && !this.#stored.has(told)
+    return [...this.#causes].filter(isOwed).map(([told]) => told)
+  }
+
+  lengthOf(id: string): number {
+    this.follow()
+    return this.#journals.get(id)?.length ?? 0
+  }
+
+  /** `told` must be stored if `cause` is, and only then. */
+  tells(cause: number, told: number): void {
+    this.#causes.set(told, cause)
+  }
+
+  /** Its method throws, or its caller was told that nothing has changed. */
+  forbid(change: number): void {
+    this.follow()
+    this.#forbidden.add(change)
+    if (this.#stored.has(change)) throw failedButStored(change)
+  }
+
+  /** `lengthBefore` was stored when the call began. */
+  checkAnswer(id: string, { length, last }: JournalView, lengthBefore: number, change?: number): void {
+    this.follow()
+    const stored = length === 0 ? 0 : this.#journals.get(id)?.[length - 1]
+    if (stored !== last || (change ?? last) !== last)
+      throw new InvariantViolation(
+        change === undefined ? 'reads-are-stored' : 'acknowledged-writes',
+        `${id} answered that its change ${length} is ${last}, and the store has ${stored ?? 'none'}`,
+      )
+    if (length < lengthBefore)
+      throw new InvariantViolation(
+        'reads-are-current',
+        `${id} answered with ${length} changes, and ${lengthBefore} were stored before the call`,
+      )
+  }
+
+  follow(): void {
+    const { commands } = this.#log
+    while (this.#commandsRead < commands.length) {
+      const events = commands[this.#commandsRead++]?.change?.events ?? []
+      for (const id of new Set(events.flatMap((event) => this.#take(event)))) this.#checkParts(id)
+    }
+  }
+
+  /** Gives the id of the actor that the event is about. */
+  #take(event: WatchEvent): string[] {
+    if (event.type !== 'put' || !event.kv.key.startsWith(journalPrefix)) return []
+    const [part, id = ''] = event.kv.key.slice(journalPrefix.length).split('/')
+    const value: unknown = JSON.parse(textFromBytes(event.kv.value))
+    if (part === 'head') this.#takeHead(id, value as JournalHead)
+    else this.#takeJournal(id, value as readonly number[])
+    return [id]
+  }
+
+  #takeHead(id: string, head: JournalHead): void {
+    const before = this.#heads.get(id)?.token ?? 0
+    if (head.token < before)
+      throw new InvariantViolation('no-stale-write', `${id} wrote under token ${head.token} after ${before}`)
+    this.#heads.set(id, head)
+  }
+
+  #takeJournal(id: string, journal: readonly number[]): void {
+    const before = this.#journals.get(id) ?? []
+    const lost = before.find((change, place) => journal[place] !== change)
+    if (lost !== undefined)
+      throw new InvariantViolation('no-stale-write', `${id} has overwritten its stored change ${lost}`)
+    for (const change of journal.slice(before.length)) {
+      const cause = this.#causes.get(change)
+      if (this.#stored.has(change))
+        throw new InvariantViolation('effects-once', `${id} has made change ${change} twice`)
+      if (this.#forbidden.has(change)) throw failedButStored(change)
+      this.#stored.add(change)
+      if (cause !== undefined) this.#told.push([change, cause])
+    }
+    this.#journals.set(id, journal)
+  }
+
+  #checkParts(id: string): void {
+    const [inJournal, inHead] = [this.#journals.get(id)?.length, this.#heads.get(id)?.length]
+    if (inJournal !== inHead)
+      throw new InvariantViolation(
+        'parts-together',
+        `the journal of ${id} has ${inJournal} changes, and its head says ${inHead}`,
+      )
+    for (const [told, cause] of this.#told.splice(0))
+      if (!this.#stored.has(cause))
+        throw new InvariantViolation(
+          'told-once-stored',
+          `change ${told} was told by ${cause}, which is not stored`,
+        )
+  }
+}
+
+function failedButStored(change: number): InvariantViolation {
+  return new InvariantViolation('failed-calls-change-nothing', `change ${change} failed, and is stored`)
+}

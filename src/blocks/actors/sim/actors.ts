@@ -1,0 +1,227 @@
+import { ActorKeys } from '../actor-keys.ts'
+import { actorLimits } from '../actor-parts.ts'
+import { ActorService } from '../actor-service.ts'
+import type { Actor, ActorHost } from '../actor-types.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { ActorJournals, journalPrefix, type JournalState, type JournalView } from './actor-journals.ts'
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+interface Change {
+  readonly number: number
+  /** The method waits so long between reading its state and changing it. */
+  readonly waitMs: number
+  /** The method throws after its changes. */
+  readonly fails: boolean
+  readonly tell?: { readonly id: string; readonly change: Change }
+}
+
+type Self = Actor<JournalState>
+type Journals = ReturnType<ActorWorkload['open']>
+
+const keys = new ActorKeys('journals')
+const ids = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
+/** Well within the minute for which a key is remembered. */
+const repeatMsMax = 25_000
+/** What was told arrives within this time, once all faults have ended. */
+const toldMsMax = 12_000
+
+/** Hosts come, go and die, while users change and read actors that tell each other of further changes. */
+class ActorWorkload extends Workload {
+  readonly leavesNothingUnder = [keys.live, keys.figures, keys.gates, keys.receipts, keys.mail]
+  override readonly unrenewedMs = actorLimits.receiptMs
+  readonly counts = { wakes: 0, moves: 0, tells: 0, repeats: 0, unanswered: 0, thrown: 0, hostsClosed: 0 }
+  readonly #journals = new ActorJournals(this.stage.log)
+  readonly #partitions = this.stage.random('partitions').pick([1, 3, 8])
+  /** The copy of each actor that has answered under the highest token. */
+  readonly #newest = new Map<string, { readonly token: number; readonly user: string }>()
+  #lastNumber = 0
+
+  async take(user: User): Promise<void> {
+    await this.#serveAll(user)
+    const endMs = user.nowMs() + toldMsMax
+    const mail = { ...prefixRange(keys.mail), countOnly: true }
+    while (this.stage.log.model.range(mail).count > 0 && user.nowMs() < endMs) await pause(user.world, 100)
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const actors = await this.#serveAll(user)
+    while (ids.some((id) => this.#newest.get(id)?.user !== user.name))
+      await Promise.all([pause(user.world, 50), ...ids.map((id) => this.#read(user, actors, id))])
+  }
+
+  override get takeOverMs(): number {
+    return this.stage.configuration.ttlMs + 1_500
+  }
+
+  async use(user: User): Promise<void> {
+    const service = new ActorService(user)
+    const actors = this.open(service, user)
+    const callers = Array.from({ length: 2 }, () => this.#keepCalling(user, actors))
+    await Promise.all([this.#keepHosting(user, actors), ...callers])
+    await service.close()
+  }
+
+  override look(): void {
+    this.#check(() => this.#journals.follow())
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const [owed] = this.#journals.owed
+    if (owed === undefined) return undefined
+    return new InvariantViolation('tells-arrive', `change ${owed} was told, and never made`)
+  }
+
+  open(service: ActorService, user: User) {
+    const state: JournalState = { journal: [], head: { length: 0, token: 0 } }
+    return service.open('journals', {
+      state,
+      prefix: journalPrefix,
+      partitions: this.#partitions,
+      wake: async () => {
+        this.counts.wakes++
+        if (user.random.chance(0.2)) await pause(user.world, user.random.exponential(20))
+        return undefined
+      },
+      methods: {
+        read: (self: Self) => this.#viewOf(user, self),
+        change: (self: Self, change: Change) => {
+          const { journal } = self.state
+          this.#viewOf(user, self)
+          if (user.random.chance(0.01)) this.#strikeSoon(user)
+          if (change.waitMs === 0) return applied(self, journal, change)
+          return pause(user.world, change.waitMs).then(() => applied(self, journal, change))
+        },
+      },
+    })
+  }
+
+  async #serveAll(user: User): Promise<Journals> {
+    const actors = this.open(new ActorService(user), user)
+    await insisted(user, () => actors.host({ ttl: user.configuration.ttlMs }))
+    await Promise.all(ids.map((id) => this.#read(user, actors, id)))
+    return actors
+  }
+
+  async #keepHosting(user: User, actors: Journals): Promise<void> {
+    const { random, configuration, world } = user
+    while (!user.isStopping()) {
+      const host: ActorHost | undefined = await tried(user, () =>
+        actors.host({
+          ttl: configuration.ttlMs,
+          idle: random.pick([200, 60_000]),
+          awakeMax: random.pick([2, 1_000]),
+        }),
+      )
+      const endMs = user.nowMs() + random.exponential(4 * configuration.holdMsMean)
+      while (host !== undefined && user.nowMs() < endMs && !user.isStopping()) await pause(world, 100)
+      await host?.close()
+      this.counts.hostsClosed++
+      await rest(user)
+    }
+  }
+
+  async #keepCalling(user: User, actors: Journals): Promise<void> {
+    const { random } = user
+    while (!user.isStopping()) {
+      // A burst meets at few actors, so that reads see changes that are not stored yet.
+      const some = [random.pick(ids), random.pick(ids)]
+      const calls = Array.from({ length: random.pick([1, 2, 6]) }, () =>
+        random.chance(0.4)
+          ? this.#read(user, actors, random.pick(some))
+          : this.#change(user, actors, random.pick(some)),
+      )
+      await Promise.all(calls)
+      await pause(user.world, 60)
+      await rest(user)
+    }
+  }
+
+  async #read(user: User, actors: Journals, id: string): Promise<void> {
+    const before = this.#check(() => this.#journals.lengthOf(id)) ?? 0
+    const view = await tried(user, () => actors.call(id, 'read', undefined, { timeoutMs: 5_000 }))
+    if (view !== undefined) this.#check(() => this.#journals.checkAnswer(id, view, before))
+  }
+
+  /** With a key of its own, the call is sometimes made again, whatever became of it. */
+  async #change(user: User, actors: Journals, id: string): Promise<void> {
+    const { random } = user
+    const change = this.#drawChange(user)
+    const key = random.chance(0.4) ? `key${change.number}` : undefined
+    const options = { timeoutMs: random.pick([300, 5_000, 5_000]), ...(key !== undefined && { key }) }
+    const beganMs = user.nowMs()
+    const call = (): Promise<JournalView> =>
+      actors.call(id, 'change', change, options).catch((error: unknown) => {
+        const { code, outcome } = asAlthingError(error)
+        this.counts[code === 'conflict' ? 'thrown' : 'unanswered']++
+        if (outcome === 'none' && key === undefined) this.#check(() => this.#journals.forbid(change.number))
+        throw error
+      })
+    for (;;) {
+      const view = await tried(user, call, change.fails ? ['conflict'] : [])
+      if (view !== undefined) {
+        this.#check(() => this.#journals.checkAnswer(id, view, 0, change.number))
+        this.rounds++
+      }
+      if (key === undefined || !random.chance(0.4)) return
+      await pause(user.world, random.exponential(200))
+      if (user.isStopping() || user.nowMs() - beganMs > repeatMsMax) return
+      this.counts.repeats++
+    }
+  }
+
+  #drawChange(user: User): Change {
+    const { random } = user
+    const number = ++this.#lastNumber
+    const change = { number, waitMs: random.pick([0, 0, 0, 0, 1, 30]), fails: random.chance(0.05) }
+    if (change.fails) this.#check(() => this.#journals.forbid(number))
+    if (!random.chance(0.3)) return change
+    const told = this.#drawChange(user)
+    if (!told.fails) this.#journals.tells(number, told.number)
+    this.counts.tells++
+    return { ...change, tell: { id: random.pick(ids), change: told } }
+  }
+
+  /** Kills the host, or stops it beyond its ttl, about when its write is stored and not yet answered. */
+  #strikeSoon(user: User): void {
+    const pauseMs = user.random.pick([undefined, user.configuration.ttlMs + 1_000])
+    this.stage.after(user.random.integer(1, 12), () => this.stage.strike(user, pauseMs))
+  }
+
+  /** No method begins in a copy after one has begun in its successor. */
+  #viewOf(user: User, { id, token, state: { journal } }: Self): JournalView {
+    const newest = this.#newest.get(id) ?? { token, user: user.name }
+    if (token < newest.token || (token === newest.token && newest.user !== user.name))
+      user.observations.violated(
+        'one-active-copy',
+        `${user.name} runs ${id} under token ${token}, after ${newest.user} under ${newest.token}`,
+      )
+    if (token > newest.token) this.counts.moves++
+    this.#newest.set(id, { token, user: user.name })
+    return { length: journal.length, last: journal.at(-1) ?? 0 }
+  }
+
+  #check<T>(check: () => T): T | undefined {
+    try {
+      return check()
+    } catch (error) {
+      if (!(error instanceof InvariantViolation)) throw error
+      this.stage.observations.report(error)
+      return undefined
+    }
+  }
+}
+
+function applied(self: Self, journal: readonly number[], { number, fails, tell }: Change): JournalView {
+  const length = journal.length + 1
+  self.set('journal', [...journal, number])
+  if (tell !== undefined) self.tell(tell.id, 'change', tell.change)
+  self.set('head', { length, token: self.token })
+  if (fails) throw refusal('conflict', `change ${number} fails on purpose`)
+  return { length, last: number }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new ActorWorkload(stage)

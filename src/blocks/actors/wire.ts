@@ -1,0 +1,160 @@
+// How calls travel between processes.
+//
+//     host    challenge: 16 random bytes
+//     caller  hello:     version, 16 random bytes, proof, its name
+//     host    welcome:   proof
+//     then JSON arrays of requests and of replies; an empty array asks for a sign of life, and is one
+//
+// Both proofs and the key of the connection come from the host's secret, which travels only through the store.
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { parseExactJson } from '../../core/base/exact-json.ts'
+import { type ErrorJson, errorFromJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { valueJson, resultJson } from '../../core/contracts/values.ts'
+import type { Connection, Timers } from '../../core/contracts/world.ts'
+import { actorLimits } from './actor-parts.ts'
+
+export const wireVersion = 1
+export const nonceBytes = 16
+export const proofBytes = 32
+
+/** Absent fields are 0. */
+export type WireRequest = readonly [
+  number: number,
+  partition: number,
+  token: number,
+  id: string,
+  method: string,
+  key: string | 0,
+  isRepeat: 0 | 1,
+  leftMs: number,
+  traceparent: string | 0,
+  input?: unknown,
+]
+
+export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeStored: 4 } as const
+
+export type WireReply = readonly [number: number, answer: number, value?: unknown]
+
+const frameCharsMax = 256 * 1024
+const cipher = new NodeAesGcm()
+const nothing = new Uint8Array()
+
+export function derive(
+  secret: string,
+  purpose: 'hello' | 'welcome' | 'key',
+  ...parts: Uint8Array[]
+): Uint8Array {
+  const hmac = createHmac('sha256', secret).update(purpose)
+  for (const part of parts) hmac.update(part)
+  return hmac.digest()
+}
+
+export function isProof(given: Uint8Array, expected: Uint8Array): boolean {
+  return given.length === expected.length && timingSafeEqual(given, expected)
+}
+
+/** One end of a connection after the handshake. All that is sent in one turn of the loop leaves as one frame. */
+export class Channel {
+  readonly #connection: Connection
+  readonly #timers: Timers
+  readonly #key: Uint8Array | undefined
+  readonly #side: 0 | 1
+  #text = ''
+  #sentCount = 0
+  #heardCount = 0
+
+  constructor(connection: Connection, timers: Timers, side: 'caller' | 'host', key: Uint8Array | undefined) {
+    this.#connection = connection
+    this.#timers = timers
+    this.#side = side === 'caller' ? 0 : 1
+    this.#key = key
+  }
+
+  send(json: string): void {
+    if (this.#text === '') {
+      this.#text = json
+      this.#timers.immediate(this.flush)
+    } else this.#text += `,${json}`
+    if (this.#text.length > frameCharsMax) this.flush()
+  }
+
+  readonly flush = (): void => {
+    if (this.#text !== '') this.ping()
+  }
+
+  /** Sends a frame, even an empty one. */
+  ping(): void {
+    const plain = Buffer.from(`[${this.#text}]`)
+    this.#text = ''
+    this.#connection.send(
+      this.#key === undefined
+        ? plain
+        : cipher.seal(this.#key, nonceOf(this.#side, this.#sentCount++), plain, nothing),
+    )
+  }
+
+  /** `undefined` for a frame that is not a list of messages. */
+  read(frame: Uint8Array): readonly (readonly unknown[])[] | undefined {
+    const plain =
+      this.#key === undefined
+        ? frame
+        : cipher.open(this.#key, nonceOf(1 - this.#side, this.#heardCount++), frame, nothing)
+    if (plain === undefined) return undefined
+    try {
+      const list: unknown = parseExactJson(
+        Buffer.from(plain.buffer, plain.byteOffset, plain.length).toString(),
+      )
+      return Array.isArray(list) && list.every(Array.isArray) ? list : undefined
+    } catch {
+      return undefined
+    }
+  }
+}
+
+function nonceOf(side: number, count: number): Uint8Array {
+  const nonce = Buffer.alloc(12)
+  nonce[0] = side
+  nonce.writeUIntBE(count, 6, 6)
+  return nonce
+}
+
+/** Empty for `undefined`. Throws `invalid-argument` or `too-large`. */
+export function messageJson(field: 'input' | 'the result' | 'error', value: unknown): string {
+  const json = field === 'input' ? valueJson(field, value) : resultJson(field, value)
+  if (json.length <= actorLimits.messageCharsMax) return json
+  throw refusal(
+    'too-large',
+    `${field} has ${json.length} characters as JSON, but at most ${actorLimits.messageCharsMax} are allowed`,
+  )
+}
+
+interface WireError {
+  readonly althing?: ErrorJson
+  readonly name?: string
+  readonly message?: string
+  readonly fields?: object
+}
+
+/** An error keeps its name, its message, and those of its own fields that are JSON. */
+export function errorJson(error: unknown): string {
+  const name = error instanceof Error ? error.name : 'Error'
+  const message = errorText(error).slice(0, 10_000)
+  try {
+    const fields = typeof error === 'object' ? { ...error } : {}
+    const wire: WireError = isAlthingError(error) ? { althing: error.toJSON() } : { name, message, fields }
+    return messageJson('error', wire)
+  } catch {
+    return JSON.stringify({ name, message } satisfies WireError)
+  }
+}
+
+export function errorOfWire(value: unknown): Error {
+  const { althing, name = 'Error', message, fields } = (value ?? {}) as WireError
+  if (althing) return errorFromJson(althing)
+  return Object.defineProperty(Object.assign(new Error(message), fields), 'name', {
+    value: name,
+    writable: true,
+  })
+}

@@ -1,0 +1,283 @@
+import { hostname } from 'node:os'
+import { detached } from '../core/base/async-context.ts'
+import type { Duration } from '../core/base/duration.ts'
+import { lateModule } from '../core/base/late-module.ts'
+import type { Blobs } from '../core/contracts/blobs.ts'
+import { durationArgument } from '../core/contracts/duration-argument.ts'
+import type { Store } from '../core/contracts/store.ts'
+import { keepingAlive } from '../core/contracts/waiting.ts'
+import type { World } from '../core/contracts/world.ts'
+import { Service } from '../core/block/service.ts'
+import { AcceptanceNotices } from '../core/block/accepted-weaknesses.ts'
+import type { MasterKey } from './config/secret-box.ts'
+import { assertGuarantees, type Guarantee, missingGuarantees } from '../core/block/guarantees.ts'
+import { LeaseKeeper } from '../core/leases/lease-keeper.ts'
+import { type BlockName, type BlockParts, type Blocks, blocks } from './list.ts'
+import { masterKeysOf } from './config/adapters/config-keys.ts'
+import { credentialsOf, tlsOf } from '../engines/open/client-security.ts'
+import { ownLog, type ProgramLog } from './telemetry/adapters/own-log.ts'
+import type { ProgramLogs } from './telemetry/adapters/program-logs.ts'
+import type { ProgramTracerParts, TraceOptions } from './telemetry/adapters/program-tracer.ts'
+import { engineKindOf, type EngineOptions, simulatedPlaceOf } from '../engines/open/open-engine.ts'
+import type { BlobPlace, PairedBlobs } from './files/adapters/paired-blobs.ts'
+import type { LogPlace, PairedLog } from './topics/adapters/paired-log.ts'
+import { plainCodec } from '../core/store/codecs.ts'
+import { TypedStore } from '../core/store/typed-store.ts'
+import { NodeAesGcm } from '../core/base/aes-gcm.ts'
+import { NodeDisk } from '../world/disk.ts'
+import { NodeHttpClient } from '../world/http-client.ts'
+import { simulatedPlace } from '../world/simulated-place.ts'
+
+export interface OpenOptions extends EngineOptions {
+  /** A loop that hangs for longer loses its locks and registrations (default '30s'). */
+  readonly maxStall?: Duration
+  /**
+   * Guarantees that the engine lacks (`store.capabilities`) and that locks, elections and discovery shall do without. Default none: what lacks one refuses to start.
+   * What is accepted, and lacking, is told in the store for as long as this is open (`althing doctor` shows it), and logged as a warning.
+   */
+  readonly accept?: readonly Guarantee[]
+  /**
+   * Master keys for the secrets of configurations: a file with a line `ID:BASE64` for each, the one that seals first, or the keys themselves. Default: those of `ALTHING_CONFIG_KEYS`
+   * (the lines) or `ALTHING_CONFIG_KEYS_FILE`, else none.
+   */
+  readonly configKeys?: string | readonly MasterKey[]
+  /**
+   * Where `topics` are kept: a URL that begins with `kafka://` (needs the package `kafkajs`), `redis://`, `nats://` or `althing://`, or that URL with a login of its own.
+   * Default: with the store, which etcd and PostgreSQL cannot do.
+   */
+  readonly log?: string | LogPlace
+  /**
+   * Where the bytes of `files` are kept: a URL that {@link openBlobs} takes, or that URL with a login of its own. Default: with the store, which only `memory:`, `file:` and
+   * `althing://` can do.
+   */
+  readonly blobs?: string | BlobPlace
+  /** Traces what this program does, for the console and for any OpenTelemetry back end. Default: it does not. */
+  readonly traces?: boolean | TraceOptions
+  /** Sends what is logged with `althing.logs` where traces go, under the same names. Default false. */
+  readonly logs?: boolean
+}
+
+interface Observers {
+  startLogs?(parts: Pick<ProgramTracerParts, 'store' | 'world'>): ProgramLogs
+  startTracer?(parts: Omit<ProgramTracerParts, 'system'>): { close(): Promise<void> }
+}
+
+/**
+ * Opens an engine by its URL:
+ *
+ * - `memory:` this process, nothing kept;
+ * - `file:./data` (or `file:///var/lib/app`, `file:~/data` in the home folder) this process, every acknowledged write on the disk; where a world is given, in a folder of its disk;
+ * - `althing://host:port,host:port` a cluster; with `/name` the store of one of its groups; with `?shards=name` a sharded store;
+ * - `etcd://host:port,host:port` an etcd, 3.4 or later; needs the package `@grpc/grpc-js`;
+ * - `postgres://user:password@host:port/database` a PostgreSQL, 13 or later, with `?schema=name` where the store's is not `althing`; needs the package `pg`;
+ * - `redis://user:password@host:port/database` (`rediss:` with TLS, `valkey:`, `valkeys:`) a Redis 7 or Valkey, with `?prefix=NAME` where the store is not named `althing`; needs the package `ioredis`;
+ * - `nats://user:password@host:port,host:port/name` NATS with JetStream, 2.9 or later, with `?replicas=3` for streams on three servers; needs the packages `@nats-io/transport-node` and
+ *   `@nats-io/jetstream`.
+ *
+ * Rejects with `invalid-argument` (the URL), `unavailable` (no node answers), `unauthenticated`, `not-found` (a package that the engine needs), `incompatible-peer`,
+ * `corrupt` or `conflict` (the folder).
+ */
+export async function open(url: string, options: OpenOptions = {}): Promise<Althing> {
+  const kind = engineKindOf(url)
+  // Before anything is opened: what is open must be closed by someone.
+  maxStallMsOf(options)
+  const observers = await observersOf(kind.schemes[0], options)
+  const pairedLog = await pairedLogOf(options)
+  let pairedBlobs: PairedBlobs | undefined
+  try {
+    pairedBlobs = await pairedBlobsOf(options)
+    const { store, world } = await detached(() => kind.open(url, options))
+    return new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs })
+  } catch (error) {
+    await Promise.all([pairedLog?.close(), pairedBlobs?.close()])
+    throw error
+  }
+}
+
+/**
+ * Opens blobs by their URL, without a store:
+ *
+ * - `memory:` this process, nothing kept;
+ * - `file:./data` a folder, the same blobs as those of the store there;
+ * - `althing://host:port,host:port` the nodes of a cluster;
+ * - `s3://bucket/prefix`, with `?region=NAME` and, for other servers than Amazon's, `endpoint=URL`; needs the package `@aws-sdk/client-s3`.
+ *
+ * Rejects as {@link open} does.
+ */
+export async function openBlobs(url: string, options: EngineOptions = {}): Promise<Blobs> {
+  const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
+  return await openOwnBlobs(url, options)
+}
+
+async function pairedBlobsOf({ blobs, ...options }: OpenOptions): Promise<PairedBlobs | undefined> {
+  if (blobs === undefined) return undefined
+  const { openPairedBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
+  return await openPairedBlobs(blobs, options)
+}
+
+async function pairedLogOf({ log, ...options }: OpenOptions): Promise<PairedLog | undefined> {
+  if (log === undefined) return undefined
+  const { openPairedLog } = await lateModule(() => import('./topics/adapters/paired-log.ts'))
+  return await openPairedLog(log, options)
+}
+
+async function observersOf(
+  system: string,
+  { traces = false, logs = false, ...options }: OpenOptions,
+): Promise<Observers> {
+  // A tracer listens to the whole real process: it would hear every simulated one, and outlive its own.
+  if ((traces === false && !logs) || simulatedPlaceOf(options) !== undefined) return {}
+  const rules = typeof traces === 'boolean' ? {} : traces
+  const { startTracing, traceRules } = await lateModule(
+    () => import('./telemetry/adapters/program-tracer.ts'),
+  )
+  const { to, ...origin } = traceRules(rules, thisProgram)
+  const { ProgramLogs } = await lateModule(() => import('./telemetry/adapters/program-logs.ts'))
+  const shown = { system, credentials: credentialsOf(options), tls: tlsOf(options) }
+  return {
+    ...(traces === false ? {} : { startTracer: (parts) => startTracing({ ...parts, ...shown }, rules) }),
+    ...(logs ? { startLogs: (parts) => new ProgramLogs({ ...parts, ...shown, to }, origin) } : {}),
+  }
+}
+
+const thisProgram = `${hostname()}, process ${process.pid}`
+
+// eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- a getter for each block is defined below
+export interface Althing extends Blocks {}
+
+/** A store and the blocks above it, for one application process. Close it when done. */
+export class Althing {
+  /** JSON values under text keys. */
+  readonly store: TypedStore
+  /** The engine itself: byte keys, byte values. */
+  readonly raw: Store
+  readonly world: World
+  /** For the program's own lines. */
+  readonly logs: ProgramLog
+  readonly #parts: BlockParts
+  /** The blocks used so far, in the order of their first use. */
+  readonly #made = new Map<BlockName, { close(): Promise<void> }>()
+  #notices: AcceptanceNotices | undefined
+  readonly #tracing: { close(): Promise<void> } | undefined
+  readonly #sentLogs: ProgramLogs | undefined
+  readonly #pairedLog: PairedLog | undefined
+  readonly #pairedBlobs: PairedBlobs | undefined
+  #closing: Promise<void> | undefined
+  #isLeaving = false
+
+  static {
+    for (const name of Object.keys(blocks) as BlockName[])
+      Object.defineProperty(Althing.prototype, name, {
+        get(this: Althing) {
+          return this.#block(name)
+        },
+      })
+  }
+
+  constructor(
+    raw: Store,
+    given: World,
+    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys'> &
+      Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs } = {},
+  ) {
+    const { pairedLog, pairedBlobs } = options
+    this.raw = raw
+    this.#pairedLog = pairedLog
+    this.#pairedBlobs = pairedBlobs
+    this.#sentLogs = options.startLogs?.({ store: raw, world: given })
+    this.logs = this.#sentLogs ?? ownLog(given.logger)
+    const world = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
+    this.world = world
+    this.store = new TypedStore(raw, plainCodec, world.clock)
+    this.#parts = {
+      store: raw,
+      world,
+      keeper: new LeaseKeeper(raw, world, { maxStall: maxStallMsOf(options) }),
+      accept: options.accept ?? [],
+      program: simulatedPlace()?.name ?? thisProgram,
+      secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(options.configKeys) }),
+      http: simulatedPlace()?.http ?? new NodeHttpClient(),
+      openMachine:
+        world.isSimulated === true
+          ? undefined
+          : async (machine) =>
+              (await import('./compute/adapters/node-machine.ts')).openNodeMachine(world, machine),
+      openLog: pairedLog && (() => pairedLog.openLog()),
+      openBlobs: pairedBlobs && (() => pairedBlobs.openBlobs()),
+      topics: () => this.#block('topics') as Blocks['topics'],
+      files: () => this.#block('files') as Blocks['files'],
+      openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
+      resilience: () => this.#block('resilience') as Blocks['resilience'],
+    }
+    this.#tracing = options.startTracer?.(this.#parts)
+  }
+
+  #block(name: BlockName): { close(): Promise<void> } {
+    const made = this.#made.get(name) ?? this.#make(blocks[name])
+    this.#made.set(name, made)
+    return made
+  }
+
+  #make({ needs, create }: (typeof blocks)[BlockName]): { close(): Promise<void> } {
+    assertGuarantees(this.raw, needs, this.#parts)
+    const missing = missingGuarantees(this.raw.capabilities, needs)
+    if (missing.length > 0 && this.#closing === undefined) {
+      this.#notices ??= detached(() => new AcceptanceNotices(this.#parts))
+      detached(() => this.#notices?.publish(needs.recipe, missing))
+    }
+    const made = detached(() => create(this.#parts))
+    if (this.#closing !== undefined) void made.close()
+    return made
+  }
+
+  /** Since {@link leave} or {@link drain}. `/readyz` of the middleware then says 503. */
+  get isLeaving(): boolean {
+    return this.#isLeaving
+  }
+
+  /** Tells balancers to send nothing new: `/readyz` says 503, and registrations become `draining`. All work goes on. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true
+    await this.#drain(this.#made.get('discovery'))
+  }
+
+  /** Takes no more jobs, messages, runs, tasks or sessions, and resolves when those at work are done. They can still use every block. `shutdown` calls it. */
+  async drain(): Promise<void> {
+    const others = [...this.#made].filter(([name]) => name !== 'discovery')
+    // Jobs do not wait for a store that cannot take the note.
+    if (!this.#isLeaving) this.leave().catch(() => {})
+    const ends = await Promise.allSettled(others.map(([, block]) => this.#drain(block)))
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+
+  async #drain(block: object | undefined): Promise<void> {
+    if (block instanceof Service && this.#closing === undefined)
+      await keepingAlive(this.world, Service.drain(block))
+  }
+
+  /** Gives up what is held (locks, leaderships, registrations), then closes the engine. Idempotent. */
+  close(): Promise<void> {
+    this.#closing ??= keepingAlive(this.world, this.#close())
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    const made = [...this.#made.values()].reverse()
+    await Promise.allSettled([...made, this.#notices].map(async (each) => each?.close()))
+    try {
+      await this.#parts.keeper.close()
+      await this.#tracing?.close()
+      await this.#sentLogs?.close()
+    } finally {
+      await Promise.all([this.raw.close(), this.#pairedLog?.close(), this.#pairedBlobs?.close()])
+    }
+  }
+}
+
+function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {
+  return maxStall === undefined ? undefined : durationArgument('maxStall', maxStall, 1)
+}

@@ -1,0 +1,10 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const busInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/bus/', lifetime: 'process' },
+    { prefix: '/althing/bus/exchanges/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/message-types/', lifetime: 'durable', decode: recordIn },
+  ],
+}

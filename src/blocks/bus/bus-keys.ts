@@ -1,0 +1,17 @@
+import { keySegment } from '../../core/block/names.ts'
+
+/**
+ * Where the bus is in the store:
+ *
+ *     messages/MEMBER   the last message of a program, on its lease: only where the engine cannot broadcast
+ *     repliers/ID       the pattern that somebody replies to, on its lease
+ *     exchanges/NAME    the kind of an exchange, and its bindings
+ */
+export const busPrefix = '/althing/bus/'
+export const messagesPrefix = `${busPrefix}messages/`
+export const repliersPrefix = `${busPrefix}repliers/`
+export const exchangesPrefix = `${busPrefix}exchanges/`
+
+export function exchangeKey(name: string): string {
+  return exchangesPrefix + keySegment('exchange', name)
+}

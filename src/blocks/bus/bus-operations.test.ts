@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest'
+import type { Desk } from '../../core/block/operation.ts'
+import { eventually, keysUnder, withBed } from '../../core/block/test-bed.test-support.ts'
+import { BusService } from './bus.ts'
+import { busPrefix } from './bus-keys.ts'
+import { operations } from './bus-operations.ts'
+
+test('operators publish, ask and bind, and leave nothing of their own behind', async () => {
+  await withBed(async (app) => {
+    const desk: Desk = { ...app, signer: () => undefined, secrets: () => Promise.reject() as never }
+    const seen: unknown[] = []
+    const bus = new BusService({ ...app, program: 'shop' })
+    await bus.subscribe('orders.*', ({ data }) => seen.push(data))
+    await bus.reply('price', ({ data }) => ({ of: data, is: 7 }))
+    await operations.publish.run(desk, { subject: 'orders.placed', data: '{"id":7}' }, {})
+    await eventually(app.world, () => expect(seen).toEqual([{ id: 7 }]))
+    expect(await operations.request.run(desk, { subject: 'price', data: '"figs"' }, {})).toEqual({
+      answer: { of: 'figs', is: 7 },
+    })
+    expect(await operations.repliers.run(desk, {}, {})).toEqual([{ pattern: 'price', program: 'shop' }])
+    await bus.close()
+    const pdf = { name: 'x', queue: 'q', rule: '{"any":{"format":"pdf"}}' }
+    expect(await operations.bind.run(desk, { ...pdf, kind: 'headers' }, {})).toEqual({ bound: true })
+    expect(await operations.bind.run(desk, { ...pdf, kind: undefined }, {})).toEqual({ bound: false })
+    const bindings = [{ queue: 'q', rule: { any: { format: 'pdf' } } }]
+    expect(await operations.exchanges.run(desk, {}, {})).toEqual([{ name: 'x', kind: 'headers', bindings }])
+    expect(await operations.unbind.run(desk, pdf, {})).toEqual({ unbound: true })
+    expect(await operations.unbind.run(desk, { ...pdf, rule: undefined }, {})).toEqual({ unbound: false })
+    expect(await keysUnder(app.store, busPrefix)).toEqual([])
+  })
+})

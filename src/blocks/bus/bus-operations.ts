@@ -1,0 +1,142 @@
+import { z } from 'zod'
+import { formatTable } from '../../core/base/format-table.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { jsonFrom, text } from '../../core/block/operation-fields.ts'
+import { BusOverview, type ExchangeSummary } from './bus-overview.ts'
+import type { ReplierRecord } from './repliers.ts'
+import { type BindingRule, exchangeKinds } from './routes.ts'
+
+export const about = 'publish messages, ask who replies, and bind queues to exchanges'
+
+const headers = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
+const kind = z.enum(exchangeKinds)
+
+const exchange = z
+  .object({
+    name: z.string(),
+    kind,
+    bindings: z.array(
+      z.object({
+        queue: z.string(),
+        rule: z
+          .union([z.string(), z.object({ all: headers }), z.object({ any: headers })])
+          .optional()
+          .describe('a subject, a pattern or headers, as the kind asks for'),
+      }),
+    ),
+  })
+  .meta({ id: 'Exchange' }) satisfies Describes<ExchangeSummary>
+
+const replier = z
+  .object({ pattern: z.string(), program: z.string() })
+  .meta({ id: 'Replier' }) satisfies Describes<ReplierRecord>
+
+const subject = text(1_024).describe('such as orders.eu.placed')
+const data = z.string().describe('JSON')
+const binding = {
+  name: text(256).describe('of the exchange'),
+  queue: text(256),
+  rule: z
+    .string()
+    .optional()
+    .describe(
+      'a subject or pattern; for kind headers JSON such as {"all":{"format":"pdf"}}; none for fanout',
+    ),
+}
+const messageBytesMax = 1_024 * 1_024
+
+const { read, change } = operationsOn(({ store, world }) => new BusOverview(store, world))
+
+export const operations = {
+  exchanges: read({
+    http: 'GET /bus/exchanges',
+    summary: 'show each exchange, and the queues that are bound to it',
+    answer: z.array(exchange),
+    run: (bus, _, call) => bus.exchanges(call),
+    show: (found) =>
+      found.length === 0
+        ? 'nothing is bound to an exchange\n'
+        : formatTable([
+            ['EXCHANGE', 'KIND', 'QUEUE', 'RULE'],
+            ...found.flatMap(({ name, kind, bindings }) =>
+              bindings.map(({ queue, rule }) => [name, kind, queue, shownRule(rule)]),
+            ),
+          ]),
+  }),
+  repliers: read({
+    http: 'GET /bus/repliers',
+    summary: 'show which programs answer requests, and for which subjects',
+    answer: z.array(replier),
+    run: (bus, _, call) => bus.repliers(call),
+    show: (found) =>
+      found.length === 0
+        ? 'nobody answers requests\n'
+        : formatTable([['PATTERN', 'PROGRAM'], ...found.map(({ pattern, program }) => [pattern, program])]),
+  }),
+  publish: change({
+    http: 'POST /bus/publish',
+    summary: 'publish a message to all who subscribe to its subject now',
+    input: { subject, data },
+    answer: z.object({ published: z.boolean() }),
+    isAudited: false,
+    bytesMax: messageBytesMax,
+    run: async (bus, { subject, data }, call) => {
+      await bus.publish(subject, jsonFrom('data', data), call)
+      return { published: true }
+    },
+    show: (_, { subject }) => textLines([`published to ${subject}`]),
+  }),
+  request: change({
+    http: 'POST /bus/request',
+    summary: 'ask who replies to a subject, and show the answer',
+    input: { subject, data },
+    answer: z.object({ answer: z.any() }),
+    isAudited: false,
+    bytesMax: messageBytesMax,
+    run: async (bus, { subject, data }, { signal }) => ({
+      answer: await bus.request(subject, jsonFrom('data', data), { signal }),
+    }),
+  }),
+  bind: change({
+    http: 'POST /bus/exchanges/{name}/bind',
+    summary: 'have an exchange put messages into a queue',
+    input: { ...binding, kind: kind.optional().describe('of a new exchange; default topic') },
+    answer: z.object({ bound: z.boolean().describe('false: it was bound so already') }),
+    run: async (bus, { name, queue, rule, kind: given }, call) => {
+      const kind = given ?? (await bus.kindOf(name)) ?? 'topic'
+      const bound = await bus.withExchange(name, kind, (exchange) =>
+        exchange.bind(queue, ruleFrom(kind, rule), call),
+      )
+      return { bound }
+    },
+    show: ({ bound }, { name, queue }) =>
+      textLines([bound ? `${queue} is bound to ${name}` : `${queue} was bound to ${name} so already`]),
+  }),
+  unbind: change({
+    http: 'POST /bus/exchanges/{name}/unbind',
+    summary: 'end a binding; what is in the queue stays there',
+    input: binding,
+    answer: z.object({ unbound: z.boolean().describe('false: there was no such binding') }),
+    run: async (bus, { name, queue, rule }, call) => {
+      const kind = await bus.kindOf(name)
+      if (kind === undefined) return { unbound: false }
+      const unbound = await bus.withExchange(name, kind, (exchange) =>
+        exchange.unbind(queue, ruleFrom(kind, rule), call),
+      )
+      return { unbound }
+    },
+    show: ({ unbound }, { name, queue }) =>
+      textLines([
+        unbound ? `${queue} is not bound to ${name} any more` : `${queue} was not bound to ${name} so`,
+      ]),
+  }),
+}
+
+function ruleFrom(kind: string, rule: string | undefined): BindingRule {
+  return kind === 'headers' && rule !== undefined ? (jsonFrom('rule', rule) as BindingRule) : rule
+}
+
+function shownRule(rule: unknown): string {
+  return rule === undefined ? '' : typeof rule === 'string' ? rule : JSON.stringify(rule)
+}

@@ -1,0 +1,268 @@
+import { detached } from '../../core/base/async-context.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import type { Broadcast, CallOptions } from '../../core/contracts/store.ts'
+import { abortedError, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { randomId } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { encodeRecord } from '../queues/job-record.ts'
+import { handleTraced } from '../../core/messages/traced-handler.ts'
+import {
+  dataText,
+  type MessageHeader,
+  messageHeader,
+  type MessageOptions,
+  sendOptionNames,
+} from '../../core/messages/message.ts'
+import { QueueService } from '../queues/queue-service.ts'
+import { type BusHeader, type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
+import { Exchange, type ExchangeOptions } from './exchange.ts'
+import { Inbox } from './inbox.ts'
+import { Repliers } from './repliers.ts'
+import { Requests } from './requests.ts'
+import { StoredBroadcast } from './stored-broadcast.ts'
+import { SubjectTree, wordsOf } from './subject-tree.ts'
+import { Subscription } from './subscription.ts'
+
+export const busRequirements: Requirements = { recipe: 'bus', needs: [] }
+
+export interface BusOptions extends ServiceOptions {
+  /** Shown to operators where this program replies. */
+  readonly program?: string
+}
+
+export interface PublishOptions extends Omit<MessageOptions, 'subject'>, CallOptions {}
+
+export interface SubscribeOptions {
+  /** Handlers at a time. Default 1: one message after the other. */
+  readonly concurrency?: number
+  /** That may wait for the handler: more are dropped. Default 1,000. */
+  readonly messagesMax?: number
+  /** Ends the wait for the subscription, not the subscription. */
+  readonly signal?: AbortSignal
+}
+
+export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
+  /** Default '5s'. */
+  readonly timeout?: Duration
+}
+
+const requestOptionNames = ['timeout', ...sendOptionNames]
+const listenMsMax = 10_000
+
+/** Messages to whoever listens now, in any process on the same store: each subscriber gets one at most once. */
+export class BusService extends Service {
+  readonly #options: BusOptions
+  /** Of this program: its messages have ids that begin with it. */
+  readonly #self: string
+  #ids = 0
+  readonly #stored: StoredBroadcast | undefined
+  readonly #broadcast: Broadcast
+  readonly #subscribers = new SubjectTree<Inbox>()
+  readonly #repliers: Repliers
+  readonly #requests: Requests
+  #listening: Promise<void> | undefined
+  /** By kind and name: programs may ask for one with each message. */
+  readonly #exchanges = new Map<string, Exchange>()
+  #queues: QueueService | undefined
+
+  constructor(options: BusOptions) {
+    super('bus', busRequirements, options, [Exchange])
+    const { store, world, keeper, closing } = this
+    this.#options = options
+    this.#self = randomId(world)
+    if (store.broadcast === undefined) this.#stored = new StoredBroadcast(store, world, keeper)
+    this.#broadcast = store.broadcast ?? (this.#stored as StoredBroadcast)
+    this.#repliers = new Repliers({ store, world, keeper, program: options.program ?? '', closing })
+    this.#requests = new Requests({
+      world,
+      self: this.#self,
+      newId: () => this.#newId(),
+      repliers: this.#repliers,
+      send: (header, data, signal) => this.#send(header, data, { signal }),
+    })
+    if (this.#stored !== undefined) this.held.set(this.#stored, () => this.#stored?.close())
+  }
+
+  /** Sends a message to all who subscribe to its subject at the moment. Resolves when it is on its way. */
+  async publish(subject: string, data: unknown, options: PublishOptions = {}): Promise<void> {
+    warnOfUnknownOptions(options, sendOptionNames)
+    const header = this.#header(subject, options)
+    const { signal, timeoutMs } = options
+    await this.#send({ ...header, id: this.#newId() }, dataText(data), { signal, timeoutMs })
+  }
+
+  /** Calls `handler` with each message whose subject fits. Resolves once all that is published from now on will come. */
+  async subscribe<Data = unknown>(
+    pattern: string,
+    handler: (message: Message<Data>) => unknown,
+    options: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    const inbox = this.#inbox(pattern, options, (message) => handler(shownMessage<Data>(message)))
+    const remove = this.#subscribers.add(pattern, inbox)
+    try {
+      await this.#listen(options.signal)
+    } catch (error) {
+      remove()
+      throw error
+    }
+    return this.#subscription(pattern, inbox, async () => remove())
+  }
+
+  /**
+   * Asks one of those who reply to the subject. Rejects at once (`unavailable`) when nobody does, with `timeout` when no answer comes, and with the error that the replier's handler
+   * threw.
+   */
+  async request<Answer = unknown>(
+    subject: string,
+    data: unknown,
+    options: RequestOptions = {},
+  ): Promise<Answer> {
+    warnOfUnknownOptions(options, requestOptionNames)
+    const { timeout, signal } = withDefaults({ timeout: '5s' }, options)
+    const question = {
+      header: this.#header(subject, options),
+      data: dataText(data),
+      timeoutMs: durationArgument('timeout', timeout),
+      signal,
+    }
+    return await this.whileOpen(signal, async (either) => {
+      await this.#listen(either)
+      return (await this.#requests.ask({ ...question, signal: either })) as Answer
+    })
+  }
+
+  /** Answers requests whose subject fits with what `handler` returns. Of several repliers each request goes to one. */
+  async reply<Data = unknown>(
+    pattern: string,
+    handler: (message: Message<Data>) => unknown,
+    options: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    wordsOf('pattern', pattern, true)
+    if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
+    const inbox = this.#inbox(pattern, options, (message) =>
+      this.#requests.answer(message, () => handler(shownMessage<Data>(message))),
+    )
+    await this.#listen(options.signal)
+    const { id, stop } = this.#requests.serve(inbox)
+    try {
+      const takeBack = await this.#within(options.signal, (signal) =>
+        this.#repliers.announce(id, pattern, signal),
+      )
+      return this.#subscription(pattern, inbox, async () => {
+        await takeBack()
+        stop()
+      })
+    } catch (error) {
+      stop()
+      throw error
+    }
+  }
+
+  /** Puts messages into queues, as they are bound. It publishes only where the store can carry queues (`missing-guarantee`). */
+  exchange(name: string, options: ExchangeOptions = {}): Exchange {
+    this.assertOpen()
+    warnOfUnknownOptions(options, ['kind'])
+    const exchange = new Exchange(this.store, name, options, (queue) => this.#queueService().open(queue))
+    const key = `${exchange.kind} ${name}`
+    const known = this.#exchanges.get(key) ?? exchange
+    this.#exchanges.set(key, known)
+    return known
+  }
+
+  #queueService(): QueueService {
+    if (this.#queues !== undefined) return this.#queues
+    const queues = new QueueService({ ...this.#options, keeper: this.keeper })
+    this.held.set(queues, () => queues.close())
+    this.#queues = queues
+    return queues
+  }
+
+  #newId(): string {
+    return `${this.#self}.${++this.#ids}`
+  }
+
+  #header(subject: string, options: PublishOptions | RequestOptions): MessageHeader & { subject: string } {
+    this.assertOpen()
+    if (options.signal?.aborted === true) throw abortedError(options.signal)
+    wordsOf('subject', subject, false)
+    return { ...messageHeader(options, this.world.clock.wallMs()), subject }
+  }
+
+  async #send(header: BusHeader, data: string, options: CallOptions): Promise<void> {
+    await this.#broadcast.send(encodeRecord(header, data), options)
+  }
+
+  #inbox(pattern: string, options: SubscribeOptions, handle: (message: BusMessage) => unknown): Inbox {
+    this.assertOpen()
+    warnOfUnknownOptions(options, ['concurrency', 'messagesMax', 'signal'])
+    const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
+    return new Inbox({
+      world: this.world,
+      pattern,
+      handle: (message) => {
+        const { header } = message
+        return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message))
+      },
+      concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
+      messagesMax: wholeNumber('messagesMax', messagesMax, 1, 1_000_000),
+    })
+  }
+
+  #subscription(pattern: string, inbox: Inbox, end: () => Promise<void>): Subscription {
+    const subscription = new Subscription(pattern, inbox, async () => {
+      this.held.delete(subscription)
+      await end()
+    })
+    this.held.set(subscription, () => subscription.close())
+    return subscription
+  }
+
+  /** Once for all that subscribe here. */
+  async #listen(signal: AbortSignal | undefined): Promise<void> {
+    this.#listening ??= detached(() => this.#startListening()).catch((error: unknown) => {
+      this.#listening = undefined
+      throw error
+    })
+    await this.whileOpen(signal, (either) => untilAborted(this.#listening as Promise<void>, either))
+  }
+
+  async #startListening(): Promise<void> {
+    const stop = await this.#within(undefined, (signal) =>
+      this.#broadcast.listen((record) => this.#hear(record), { signal, timeoutMs: listenMsMax }),
+    )
+    this.held.set(stop, stop)
+    if (this.closing.aborted) stop()
+  }
+
+  async #within<T>(signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const late = (): AlthingError =>
+      new AlthingError('timeout', `the store did not answer within ${listenMsMax} ms`)
+    const limit = new WaitLimit()
+      .endWith(signal)
+      .endWith(this.closing, ({ reason }) => reason)
+      .endAfter(this.world, listenMsMax, late)
+    try {
+      return await work(limit.signal)
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  #hear(record: Uint8Array): void {
+    try {
+      const message = decodeMessage(record)
+      if (message.header.to !== undefined) this.#requests.take(message)
+      else for (const inbox of this.#subscribers.matching(message.header.subject)) inbox.offer(message)
+    } catch (error) {
+      this.world.logger.log('warn', 'what came over the bus is no message', { error: errorText(error) })
+    }
+  }
+}

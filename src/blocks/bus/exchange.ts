@@ -1,0 +1,156 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { checkedHeaders } from '../../core/messages/message.ts'
+import type { JobOptions } from '../queues/job-options.ts'
+import type { JobWrites, Queue } from '../queues/queue.ts'
+import { exchangeKey } from './bus-keys.ts'
+import { changeBindings, exchangeIn } from './exchange-record.ts'
+import {
+  type Binding,
+  type BindingRule,
+  checkRule,
+  type ExchangeKind,
+  exchangeKinds,
+  type Routes,
+  routesOf,
+} from './routes.ts'
+import { wordsOf } from './subject-tree.ts'
+
+export interface ExchangeOptions {
+  /** `direct`: queues bound to the very subject; `topic`: to a pattern that fits; `fanout`: all; `headers`: to headers that the message has. Default `topic`. */
+  readonly kind?: ExchangeKind
+}
+
+/** An exchange of kind `headers` goes by the `headers`. */
+export type RouteOptions = Omit<JobOptions, 'after' | 'afterAny' | 'subject'>
+
+/** What became of a message. */
+export type Routed =
+  /** It is a job in each of these queues. */
+  | { readonly status: 'added'; readonly jobs: readonly { readonly queue: string; readonly id: string }[] }
+  /** No queue is bound to what it is: it was not stored. */
+  | { readonly status: 'unroutable' }
+  /** A job with its `id` was there already: nothing was added. */
+  | { readonly status: 'duplicate' }
+
+interface Known {
+  readonly modRevision: number
+  readonly routes: Routes
+}
+
+/** Puts messages into the queues that are bound to it: into all of them, or none. */
+export class Exchange {
+  readonly name: string
+  readonly kind: ExchangeKind
+  readonly #store: Store
+  readonly #open: (queue: string) => Queue
+  readonly #queues = new Map<string, Queue>()
+  #known: Known | undefined
+
+  constructor(
+    store: Store,
+    name: string,
+    { kind = 'topic' }: ExchangeOptions,
+    open: (queue: string) => Queue,
+  ) {
+    if (!exchangeKinds.includes(kind))
+      throw invalidArgument('kind', kind, `one of ${exchangeKinds.join(', ')}`)
+    keySegment('exchange', name)
+    this.name = name
+    this.kind = kind
+    this.#store = store
+    this.#open = open
+  }
+
+  /** Resolves with false when the queue was bound so already. Every message that is published afterwards goes there. */
+  async bind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
+    const isSame = this.#comparison(queue, rule)
+    const binding: Binding = rule === undefined ? { queue } : { queue, rule }
+    return await changeBindings(
+      this.#store,
+      this.name,
+      this.kind,
+      (bindings) => (bindings.some(isSame) ? bindings : [...bindings, binding]),
+      options,
+    )
+  }
+
+  /** Resolves with false when the queue was not bound so. */
+  async unbind(queue: string, rule?: BindingRule, options?: CallOptions): Promise<boolean> {
+    const isSame = this.#comparison(queue, rule)
+    return await changeBindings(
+      this.#store,
+      this.name,
+      this.kind,
+      (bindings) => bindings.filter((each) => !isSame(each)),
+      options,
+    )
+  }
+
+  /** Adds a message to each queue that is bound to it, in one transaction. Its jobs say the subject in their header. */
+  async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
+    const { headers = {}, signal, timeoutMs, fence } = options
+    wordsOf('subject', subject, false)
+    checkedHeaders('headers', headers)
+    const key = exchangeKey(this.name)
+    let isNewest = this.#known === undefined
+    let known = this.#known ?? (await this.#read({ signal, timeoutMs }))
+    for (;;) {
+      const queues = known.routes(subject, headers)
+      if (queues.length === 0) {
+        if (isNewest) return { status: 'unroutable' }
+        isNewest = true
+        known = await this.#read({ signal, timeoutMs })
+        continue
+      }
+      const writes: (JobWrites & { readonly queue: string })[] = []
+      for (const queue of queues)
+        writes.push({
+          queue,
+          ...(await this.#queue(queue).writes(data, { ...options, subject, fence: undefined })),
+        })
+      const isSame = writtenAt(key, known.modRevision)
+      const { succeeded, replies } = await writeTxn(
+        this.#store,
+        {
+          compare: [isSame, ...writes.flatMap(({ compare }) => compare)],
+          then: writes.flatMap(({ then }) => then),
+          else: [{ op: 'range', key }],
+        },
+        { signal, timeoutMs, fence },
+      )
+      if (succeeded) return { status: 'added', jobs: writes.map(({ queue, id }) => ({ queue, id })) }
+      const [found] = replies
+      const before = known.modRevision
+      known = this.#learn(found?.op === 'range' ? found.kvs[0] : undefined)
+      if (known.modRevision === before) return { status: 'duplicate' }
+      isNewest = true
+    }
+  }
+
+  #queue(name: string): Queue {
+    const queue = this.#queues.get(name) ?? this.#open(name)
+    this.#queues.set(name, queue)
+    return queue
+  }
+
+  #comparison(queue: string, rule: BindingRule): (binding: Binding) => boolean {
+    keySegment('queue', queue)
+    checkRule(this.kind, rule)
+    const text = JSON.stringify(rule)
+    return (binding) => binding.queue === queue && JSON.stringify(binding.rule) === text
+  }
+
+  async #read(options: CallOptions): Promise<Known> {
+    return this.#learn((await this.#store.range({ key: exchangeKey(this.name) }, options)).kvs[0])
+  }
+
+  #learn(kv: KeyValue | undefined): Known {
+    const bindings = exchangeIn(kv, this.name, this.kind)?.bindings ?? []
+    this.#known = { modRevision: kv?.modRevision ?? 0, routes: routesOf(this.kind, bindings) }
+    return this.#known
+  }
+}

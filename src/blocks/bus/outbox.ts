@@ -1,0 +1,109 @@
+import { detached } from '../../core/base/async-context.ts'
+import { Batcher } from '../../core/base/batcher.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+export interface OutboxOptions {
+  readonly world: World
+  /** Of one batch. */
+  readonly bytesMax: number
+  /** Rejects with an `AlthingError`. */
+  readonly write: (batch: Uint8Array) => Promise<void>
+}
+
+interface Waiting {
+  readonly message: Uint8Array
+  readonly written: Deferred<void>
+  state: 'waiting' | 'sent' | 'given-up'
+}
+
+const headBytes = 4
+/** Of what waits. Past it: `overloaded`. */
+const waitingBytesMax = 64 * 1024 * 1024
+const timeoutMsDefault = 5_000
+
+/** What gathers while a batch is being written goes out together in the next: so many messages cost one write, and keep their order. */
+export class Outbox {
+  readonly #options: OutboxOptions
+  readonly #waiting: Batcher<Waiting>
+
+  constructor(options: OutboxOptions) {
+    this.#options = options
+    this.#waiting = new Batcher({
+      lanes: 1,
+      bytesMax: options.bytesMax,
+      bytesOf: ({ message }) => headBytes + message.length,
+      countMax: (waiting) => waiting.length,
+      defer: (start) => detached(() => void Promise.resolve().then(start)),
+      run: (taken) => this.#write(taken.filter(({ state }) => state === 'waiting')),
+    })
+  }
+
+  async send(message: Uint8Array, { signal, timeoutMs = timeoutMsDefault }: CallOptions): Promise<void> {
+    const limit = this.#options.bytesMax - headBytes
+    if (message.length > limit)
+      throw refusal(
+        'too-large',
+        `the message has ${message.length} bytes, but at most ${limit} are allowed`,
+        {
+          limit,
+        },
+      )
+    const bytes = this.#waiting.bytes - headBytes * this.#waiting.length
+    if (bytes + message.length > waitingBytesMax)
+      throw refusal('overloaded', `${bytes} bytes of messages wait for the store already`, {
+        limit: waitingBytesMax,
+      })
+    const waiting: Waiting = { message, written: createDeferred(), state: 'waiting' }
+    const failure = (code: 'aborted' | 'timeout', text: string): AlthingError => {
+      const outcome = waiting.state === 'sent' ? 'unknown' : 'none'
+      waiting.state = 'given-up'
+      return new AlthingError(code, text, { outcome })
+    }
+    const wait = new WaitLimit()
+      .endWith(signal, () => failure('aborted', 'the call was aborted by its signal'))
+      .endAfter(this.#options.world, timeoutMs, () =>
+        failure('timeout', `the message could not be written within ${timeoutMs} ms`),
+      )
+    try {
+      wait.throwIfEnded()
+      this.#waiting.add(waiting)
+      await untilAborted(waiting.written.promise, wait.signal, ({ reason }) => reason)
+    } finally {
+      wait.dispose()
+    }
+  }
+
+  async #write(batch: readonly Waiting[]): Promise<void> {
+    if (batch.length === 0) return
+    for (const each of batch) each.state = 'sent'
+    try {
+      await this.#options.write(batchOf(batch.map(({ message }) => message)))
+      for (const { written } of batch) written.resolve()
+    } catch (error) {
+      for (const { written } of batch) written.reject(error)
+    }
+  }
+}
+
+/** Each message after its length. */
+function batchOf(messages: readonly Uint8Array[]): Uint8Array {
+  const parts = messages.flatMap((message) => {
+    const head = Buffer.alloc(headBytes)
+    head.writeUInt32BE(message.length)
+    return [head, message]
+  })
+  return Buffer.concat(parts)
+}
+
+export function* messagesIn(batch: Uint8Array): Generator<Uint8Array> {
+  const view = new DataView(batch.buffer, batch.byteOffset, batch.length)
+  for (let at = 0; at + headBytes <= batch.length; ) {
+    const end = at + headBytes + view.getUint32(at)
+    yield batch.subarray(at + headBytes, end)
+    at = end
+  }
+}

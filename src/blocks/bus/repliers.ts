@@ -1,0 +1,126 @@
+import { anySignal } from '../../core/base/any-signal.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { onOwnLease } from '../../core/leases/own-lease.ts'
+import { followRange } from '../../core/block/range-follower.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { repliersPrefix } from './bus-keys.ts'
+import { SubjectTree } from './subject-tree.ts'
+
+export interface ReplierRecord {
+  readonly pattern: string
+  /** Who it is, in its own words: host and process. */
+  readonly program: string
+}
+
+export interface RepliersParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly program: string
+  /** Fires when the service is closed. */
+  readonly closing: AbortSignal
+}
+
+const ttl = '10s'
+const retryMs = 500
+
+/** Who replies to what, as the store says it: so an asker knows at once when nobody does, and asks one of them alone. */
+export class Repliers {
+  readonly #parts: RepliersParts
+  #known: SubjectTree<string> | undefined
+  #following: Promise<void> | undefined
+
+  constructor(parts: RepliersParts) {
+    this.#parts = parts
+  }
+
+  /** Resolves once others can find it, with what takes it back. */
+  async announce(id: string, pattern: string, signal: AbortSignal | undefined): Promise<() => Promise<void>> {
+    const { closing } = this.#parts
+    const ending = new AbortController()
+    const told = createDeferred<void>()
+    const running = this.#tell(id, pattern, told, anySignal([closing, ending.signal]))
+    const end = async (): Promise<void> => {
+      ending.abort()
+      await running
+    }
+    try {
+      await untilAborted(told.promise, signal, ({ reason }) => reason)
+    } catch (error) {
+      await end()
+      throw error
+    }
+    return end
+  }
+
+  /** The ids of those who reply to a subject now, without those that are known to have left. */
+  async find(subject: string, gone: ReadonlySet<string>, options: CallOptions): Promise<readonly string[]> {
+    this.#following ??= this.#follow()
+    await untilAborted(this.#following, options.signal)
+    const without = (tree: SubjectTree<string>): string[] =>
+      [...tree.matching(subject)].filter((id) => !gone.has(id))
+    const known = this.#known === undefined ? [] : without(this.#known)
+    if (known.length > 0) return known
+    // The newest may not have been heard of yet.
+    const { kvs } = await readWholeRange(this.#parts.store, prefixRange(repliersPrefix), options)
+    return without(treeOf(kvs))
+  }
+
+  async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
+    const { store, world, keeper, program } = this.#parts
+    const value = jsonBytes({ pattern, program } satisfies ReplierRecord)
+    const lasting = { world, keeper, ttl, retryMs, what: 'who replies' }
+    await onOwnLease(lasting, signal, async (lease, ended) => {
+      try {
+        const put = { op: 'put', key: repliersPrefix + id, value, lease: lease.id } as const
+        await store.txn({ then: [put] }, { signal })
+        told.resolve()
+      } catch (cause) {
+        const error = asAlthingError(cause)
+        if (!error.retryable) told.reject(error)
+        throw error
+      }
+      await untilAborted(new Promise(() => {}), ended)
+    })
+  }
+
+  /** Resolves when the first state is there. */
+  #follow(): Promise<void> {
+    const { store, world, closing: signal } = this.#parts
+    const first = createDeferred<void>()
+    const onState = ({ kvs }: { readonly kvs: ReadonlyMap<string, KeyValue> }): void => {
+      this.#known = treeOf([...kvs.values()])
+      first.resolve()
+    }
+    followRange({ store, world, range: prefixRange(repliersPrefix), signal, onState }).then(
+      () => first.resolve(),
+      (error: unknown) => {
+        this.#following = undefined
+        this.#known = undefined
+        first.reject(error)
+      },
+    )
+    return first.promise
+  }
+}
+
+export function replierIn({ value }: KeyValue): ReplierRecord | undefined {
+  const { pattern, program } = objectFromBytes<ReplierRecord>(value) ?? {}
+  return typeof pattern === 'string' && typeof program === 'string' ? { pattern, program } : undefined
+}
+
+function treeOf(kvs: readonly KeyValue[]): SubjectTree<string> {
+  const tree = new SubjectTree<string>()
+  for (const kv of kvs) {
+    const replier = replierIn(kv)
+    if (replier !== undefined) tree.add(replier.pattern, kv.key.slice(repliersPrefix.length))
+  }
+  return tree
+}

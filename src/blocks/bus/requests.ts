@@ -1,0 +1,144 @@
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import {
+  AlthingError,
+  asAlthingError,
+  errorFromJson,
+  isAlthingError,
+  refusal,
+} from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { resultJson } from '../../core/contracts/values.ts'
+import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { currentScope } from '../../core/block/call-scope.ts'
+import type { MessageHeader } from '../../core/messages/message.ts'
+import { type BusHeader, type BusMessage, dataOf } from './bus-message.ts'
+import type { Inbox } from './inbox.ts'
+import type { Repliers } from './repliers.ts'
+
+export interface RequestsParts {
+  readonly world: World
+  /** Of this program; its ids begin with it. */
+  readonly self: string
+  newId(): string
+  readonly repliers: Repliers
+  readonly send: (header: BusHeader, data: string, signal?: AbortSignal) => Promise<void>
+}
+
+export interface Question {
+  readonly header: MessageHeader & { readonly subject: string }
+  readonly data: string
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
+}
+
+type AnswerFailure = Pick<BusHeader, 'error' | 'hasLeft'>
+
+/** Questions to one of those who reply to a subject, and their answers. */
+export class Requests {
+  readonly #parts: RequestsParts
+  readonly #asked = new Map<string, Deferred<BusMessage>>()
+  readonly #inboxes = new Map<string, Inbox>()
+  #turn = 0
+
+  constructor(parts: RequestsParts) {
+    this.#parts = parts
+  }
+
+  async ask({ header, data, signal, ...question }: Question): Promise<unknown> {
+    const { world, repliers, send, self, newId } = this.#parts
+    const { subject } = header
+    const scope = currentScope()
+    const askedMs = world.clock.monotonicMs()
+    const scopeLeftMs = Math.max(0, (scope?.deadlineMs ?? Number.POSITIVE_INFINITY) - askedMs)
+    const timeoutMs = Math.min(question.timeoutMs, Math.ceil(scopeLeftMs))
+    const id = newId()
+    let outcome: 'none' | 'unknown' = 'none'
+    const late = (): AlthingError =>
+      new AlthingError('timeout', `${subject} was not answered within ${timeoutMs} ms`, { outcome })
+    const limit = new WaitLimit().endWith(signal).endWith(scope?.signal).endAfter(world, timeoutMs, late)
+    let answered = createDeferred<BusMessage>()
+    this.#asked.set(id, answered)
+    const gone = new Set<string>()
+    const retriesLeft = Number.isFinite(scope?.retriesLeft) ? scope?.retriesLeft : undefined
+    const work = async (): Promise<BusMessage> => {
+      for (;;) {
+        const found = await repliers.find(subject, gone, { signal: limit.signal })
+        if (found.length === 0) throw refusal('unavailable', `nobody replies to ${subject}`, { subject })
+        const to = found[this.#turn++ % found.length] as string
+        outcome = 'unknown'
+        const leftMs = Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
+        const asked = { ...header, id, to, from: self, timeoutMs: Math.max(0, leftMs), retriesLeft }
+        await send(asked, data, limit.signal)
+        const answer = await answered.promise
+        if (answer.header.hasLeft !== true) return answer
+        outcome = 'none'
+        gone.add(to)
+        answered = createDeferred()
+        this.#asked.set(id, answered)
+      }
+    }
+    try {
+      const answer = await untilAborted(work(), limit.signal, ({ reason }) => reason)
+      if (answer.header.error !== undefined) throw errorFromJson(answer.header.error)
+      return dataOf(answer)
+    } finally {
+      limit.dispose()
+      this.#asked.delete(id)
+    }
+  }
+
+  /** Gives an inbox what is sent to an id of its own, with what ends it. */
+  serve(inbox: Inbox): { readonly id: string; stop(): void } {
+    const id = this.#parts.newId()
+    this.#inboxes.set(id, inbox)
+    return { id, stop: () => this.#inboxes.delete(id) }
+  }
+
+  /** A question to somebody here, or an answer. Those for others are passed over. */
+  take(message: BusMessage): void {
+    const { id, to = '', from } = message.header
+    const { self } = this.#parts
+    if (from === undefined) {
+      if (to === self) this.#asked.get(id)?.resolve(message)
+      return
+    }
+    if (!to.startsWith(`${self}.`)) return
+    const inbox = this.#inboxes.get(to)
+    if (inbox === undefined) void this.#answer(message, '', { hasLeft: true })
+    else inbox.offer(message, () => void this.#answer(message, '', { error: tooMany().toJSON() }))
+  }
+
+  /** Sends what `reply` returns, or what it fails with, to who has asked. */
+  async answer(question: BusMessage, reply: () => unknown): Promise<void> {
+    try {
+      await this.#answer(question, resultJson('data', await reply()))
+    } catch (error) {
+      const { subject, id } = question.header
+      logUserError(this.#parts.world, 'warn', 'a replier failed', error, { subject, id })
+      await this.#answer(question, '', { error: sentError(error).toJSON() })
+    }
+  }
+
+  async #answer({ header }: BusMessage, data: string, failure?: AnswerFailure): Promise<void> {
+    const { world, send } = this.#parts
+    const { id, subject, from: to, traceparent } = header
+    const atMs = world.clock.wallMs()
+    try {
+      await send({ id, subject, to, atMs, traceparent, ...failure }, data)
+    } catch (cause) {
+      // Too large, say: the asker is told of it.
+      if (failure === undefined && asAlthingError(cause).outcome === 'none') throw cause
+      world.logger.log('warn', 'an answer could not be sent', { subject, error: errorText(cause) })
+    }
+  }
+}
+
+function tooMany(): AlthingError {
+  return refusal('overloaded', 'too many requests wait for the replier')
+}
+
+function sentError(error: unknown): AlthingError {
+  return isAlthingError(error) ? error : new AlthingError('failed', errorText(error), { outcome: 'unknown' })
+}

@@ -1,0 +1,51 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkedHeaders, type Headers } from '../../core/messages/message.ts'
+import { SubjectTree, wordsOf } from './subject-tree.ts'
+
+/** How an exchange chooses queues: by the same subject, by a pattern, all of them, or by headers. */
+export const exchangeKinds = ['direct', 'topic', 'fanout', 'headers'] as const
+export type ExchangeKind = (typeof exchangeKinds)[number]
+
+/** All of these headers, or any of them. */
+export type HeaderRule = { readonly all: Headers } | { readonly any: Headers }
+
+/** Which messages a queue gets: a subject, a pattern or headers, as the kind of the exchange asks for; nothing where all are for all. */
+export type BindingRule = string | HeaderRule | undefined
+
+export interface Binding {
+  readonly queue: string
+  readonly rule?: BindingRule
+}
+
+/** Throws `invalid-argument`. */
+export function checkRule(kind: ExchangeKind, rule: BindingRule): void {
+  if (kind === 'fanout') {
+    if (rule !== undefined) throw invalidArgument('rule', rule, 'absent: a fanout exchange gives all to all')
+  } else if (kind === 'headers') checkHeaderRule(rule)
+  else wordsOf(kind === 'topic' ? 'pattern' : 'subject', rule as string, kind === 'topic')
+}
+
+function checkHeaderRule(rule: BindingRule): void {
+  const [[kind, headers] = []] = typeof rule === 'object' ? Object.entries(rule ?? {}) : []
+  const isRight = (kind === 'all' || kind === 'any') && Object.keys(rule ?? {}).length === 1
+  if (!isRight || Object.keys(checkedHeaders(kind, headers as Headers)).length === 0)
+    throw invalidArgument('rule', rule, '{ all: HEADERS } or { any: HEADERS }, with one header or more')
+}
+
+/** Which queues a message goes to, each once. */
+export type Routes = (subject: string, headers: Headers) => readonly string[]
+
+export function routesOf(kind: ExchangeKind, bindings: readonly Binding[]): Routes {
+  if (kind === 'headers')
+    return (_, headers) => [
+      ...new Set(bindings.filter(({ rule }) => fits(rule as HeaderRule, headers)).map(({ queue }) => queue)),
+    ]
+  const tree = new SubjectTree<string>()
+  for (const { queue, rule } of bindings) tree.add(kind === 'fanout' ? '>' : (rule as string), queue)
+  return (subject) => [...tree.matching(subject)]
+}
+
+function fits(rule: HeaderRule, headers: Headers): boolean {
+  const has = ([name, value]: [string, unknown]): boolean => headers[name] === value
+  return 'all' in rule ? Object.entries(rule.all).every(has) : Object.entries(rule.any).some(has)
+}

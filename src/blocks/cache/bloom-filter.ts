@@ -1,0 +1,77 @@
+import { keyText } from '../../core/base/key-text.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { textHash } from '../../core/base/text-hash.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+
+export interface BloomFilterOptions {
+  /** How many different keys are expected. With more, `mayHave` is wrong more often. 1..100,000,000. */
+  readonly keys: number
+  /** How often `mayHave` may be wrong about a key that was not added: from 0.000001 to 0.5. Default 0.01, which takes 1.2 bytes a key. */
+  readonly falsePositiveRate?: number | undefined
+}
+
+/** Before the bits: the version of the format, and the number of bits that a key sets. */
+const headBytes = 2
+const version = 1
+const bitsPerKeyMax = 20
+
+/** Remembers which keys exist in little memory. It knows each key that was added, and takes few others for one. Keys cannot be taken out. */
+export class BloomFilter {
+  #bytes: Uint8Array
+
+  constructor(options: BloomFilterOptions) {
+    const { keys, falsePositiveRate = 0.01 } = options
+    wholeNumber('keys', keys, 1, 100_000_000)
+    if (!(falsePositiveRate >= 0.000_001 && falsePositiveRate <= 0.5)) {
+      throw invalidArgument('falsePositiveRate', falsePositiveRate, 'a number from 0.000001 to 0.5')
+    }
+    const bitsPerKey = -Math.log2(falsePositiveRate)
+    this.#bytes = new Uint8Array(headBytes + Math.ceil((keys * bitsPerKey) / Math.LN2 / 8))
+    this.#bytes.set([version, Math.round(bitsPerKey)])
+  }
+
+  /** The filter that `toBytes` was asked of. */
+  static fromBytes(bytes: Uint8Array): BloomFilter {
+    const [itsVersion, bitsPerKey = 0] = bytes
+    if (itsVersion !== version || bitsPerKey < 1 || bitsPerKey > bitsPerKeyMax || bytes.length <= headBytes) {
+      throw invalidArgument('bytes', `${bytes.length} bytes`, 'what `toBytes` of a BloomFilter returned')
+    }
+    const filter = new BloomFilter({ keys: 1 })
+    // Not `slice`, which on a Buffer shares the memory.
+    filter.#bytes = new Uint8Array(bytes)
+    return filter
+  }
+
+  toBytes(): Uint8Array {
+    return this.#bytes.slice()
+  }
+
+  add(key: string): void {
+    this.#visit(keyText(key), (at, bit) => {
+      this.#bytes[at] = (this.#bytes[at] as number) | bit
+      return true
+    })
+  }
+
+  /** False: the key was not added. True: it was, or the filter is wrong. */
+  mayHave(key: string): boolean {
+    const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
+    // A filter that an older release saved holds every number as the empty text.
+    return this.#visit(keyText(key), isSet) || (typeof key !== 'string' && this.#visit('', isSet))
+  }
+
+  /**
+   * Shows the bits of a key until `visitor` returns false. Two hashes give all of them (Kirsch and Mitzenmacher, "Less Hashing, Same Performance", 2006).
+   */
+  #visit(key: string, visitor: (at: number, bit: number) => boolean): boolean {
+    const bits = (this.#bytes.length - headBytes) * 8
+    const step = textHash(key, 1)
+    let hash = textHash(key)
+    for (let left = this.#bytes[1] as number; left > 0; left--) {
+      const place = Math.floor(((hash >>> 0) / 2 ** 32) * bits)
+      if (!visitor(headBytes + Math.floor(place / 8), 1 << (place % 8))) return false
+      hash = (hash + step) | 0
+    }
+    return true
+  }
+}

@@ -1,0 +1,13 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const cacheInventory: BlockData = {
+  toFree: 'althing caches clear NAME',
+  keys: [
+    { prefix: '/althing/caches/changes', lifetime: 'durable' },
+    { prefix: '/althing/caches/entries/', lifetime: 'expiring', decode: recordIn },
+    { prefix: '/althing/caches/tags/', lifetime: 'expiring' },
+    { prefix: '/althing/caches/loads/', lifetime: 'process' },
+    { prefix: '/althing/caches/reports/', lifetime: 'process' },
+  ],
+}

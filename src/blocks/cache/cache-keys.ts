@@ -1,0 +1,95 @@
+import { createHash } from 'node:crypto'
+import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { nameRank } from '../../core/base/name-rank.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { keySegment } from '../../core/block/names.ts'
+
+const root = '/althing/caches/'
+
+export const entriesPrefix = `${root}entries/`
+/** Who loads or writes a value now. */
+export const loadsPrefix = `${root}loads/`
+export const reportsPrefix = `${root}reports/`
+/** Written with each change of any cache: its version numbers them. */
+export const changesKey: ByteString = `${root}changes`
+
+const keyCharsMax = 8_192
+const segmentCharsMax = 256
+const control = /(?=\p{ASCII})\p{Cc}/u
+
+/** Where one cache has its things in the store. */
+export class CacheKeys {
+  readonly entries: KeySpan
+  readonly loads: KeySpan
+  readonly tags: KeySpan
+  readonly #name: string
+
+  constructor(name: string) {
+    this.#name = `${keySegment('name', name)}/`
+    this.entries = prefixRange(entriesPrefix + this.#name)
+    this.loads = prefixRange(loadsPrefix + this.#name)
+    this.tags = prefixRange(`${root}tags/${this.#name}`)
+  }
+
+  entry(key: string): ByteString {
+    return this.entries.key + segmentOf(key)
+  }
+
+  load(key: string): ByteString {
+    return this.loads.key + segmentOf(key)
+  }
+
+  /** The entries with a tag: each value is the entry's key as its user gave it. */
+  tag(tag: string): KeySpan {
+    return prefixRange(`${this.tags.key}${keySegment('tag', tag)}/`)
+  }
+
+  tagged(tag: string, key: string): ByteString {
+    return this.tag(tag).key + segmentOf(key)
+  }
+}
+
+/** A key that is long or has control characters, such as a URL or a query, is there by its hash. Names have no colon once they are encoded. */
+function segmentOf(key: string): string {
+  if (typeof key !== 'string' || (key.length <= segmentCharsMax && !control.test(key)))
+    return keySegment('key', key)
+  if (key.length > keyCharsMax || /\p{Surrogate}/u.test(key))
+    throw invalidArgument('key', key, `1..${keyCharsMax} characters of well-formed text`)
+  return `sha256:${createHash('sha256').update(key).digest('hex')}`
+}
+
+/** The key of a call of a wrapped function. Plain JSON would give every `Set`, `Map` or pattern the same one. */
+export function keyOfArguments(...given: readonly unknown[]): string {
+  return JSON.stringify(given, (_, value: unknown) => {
+    if (typeof value === 'bigint' || value instanceof RegExp)
+      return { [value.constructor.name]: String(value) }
+    if (typeof value === 'number' && !Number.isFinite(value)) return { Number: String(value) }
+    const hasEntries = value instanceof Map || value instanceof Set || value instanceof URLSearchParams
+    return hasEntries ? { [value.constructor.name]: [...value] } : value
+  })
+}
+
+/** The first function that a cache wraps has its arguments as the key. Others add a hash of their code, so they share no results with it. */
+export function defaultKeyOf(cache: object, call: (...given: never) => unknown): typeof keyOfArguments {
+  const code = `${call.name} ${String(call)}`
+  if (nameRank(cache, 'wrap', code) === 0) return keyOfArguments
+  const prefix = createHash('sha256').update(code).digest('hex').slice(0, 16)
+  return (...given) => prefix + keyOfArguments(...given)
+}
+
+/** What changed of a cache, told to all that have it open. */
+export interface CacheChange {
+  readonly cache: string
+  readonly keys?: readonly string[]
+  /** Every load that began before is outdated. */
+  readonly loads?: true
+  readonly all?: true
+  /** A load of this key ended without a value. */
+  readonly freed?: string
+}
+
+export function decodeChange(value: Uint8Array): CacheChange | undefined {
+  const change = objectFromBytes<CacheChange>(value)
+  return typeof change?.cache === 'string' ? (change as CacheChange) : undefined
+}

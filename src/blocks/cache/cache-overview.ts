@@ -1,0 +1,118 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { storedNames } from '../../core/messages/stored-names.ts'
+import { CacheKeys, entriesPrefix, reportsPrefix } from './cache-keys.ts'
+import { reportIn } from './cache-report.ts'
+import type { CacheStatistics, HotKey } from './cache-types.ts'
+import { StoredEntries } from './stored-entries.ts'
+
+/** One cache, summed over the processes that have it open. */
+export interface CacheSummary extends CacheStatistics {
+  readonly name: string
+  readonly processes: number
+}
+
+export interface ShownEntry {
+  /** Absent: it is known that there is none. */
+  readonly value?: unknown
+  readonly ageMs: number
+  readonly ttlMs: number
+}
+
+const none: Omit<CacheSummary, 'name'> = {
+  processes: 0,
+  entries: 0,
+  hits: 0,
+  sharedHits: 0,
+  misses: 0,
+  loads: 0,
+  loadsAlone: 0,
+  loadsFailed: 0,
+  staleHits: 0,
+  stalenessMsMax: 0,
+  hotKeys: [],
+}
+const hotKeysMax = 10
+
+/** The caches as operators see and change them. */
+export class CacheOverview {
+  readonly #store: Store
+  readonly #world: World
+
+  constructor(store: Store, world: World) {
+    this.#store = store
+    this.#world = world
+  }
+
+  /** By name: those with entries in the store, and those that a process has open. */
+  async list(options: CallOptions = {}): Promise<readonly CacheSummary[]> {
+    const caches = new Map<string, Omit<CacheSummary, 'name'>>()
+    const { kvs } = await readWholeRange(this.#store, prefixRange(reportsPrefix), options)
+    for (const kv of kvs)
+      for (const { name, ...each } of reportIn(kv)?.caches ?? [])
+        caches.set(name, sumOf(caches.get(name) ?? none, each))
+    for (const name of await storedNames(this.#store, entriesPrefix, options))
+      if (!caches.has(name)) caches.set(name, none)
+    const summaries = [...caches].map(async ([name, summary]) => {
+      const { count } = await this.#store.range({ ...new CacheKeys(name).entries, countOnly: true }, options)
+      return { name, ...summary, entries: count }
+    })
+    return (await Promise.all(summaries)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** Rejects with `not-found`. */
+  async get(name: string, key: string, options?: CallOptions): Promise<ShownEntry> {
+    const { found } = await this.#entries(name).read(key, options)
+    if (found === undefined)
+      throw refusal('not-found', `the cache "${name}" has no entry "${key}"`, { name, key })
+    const { value, ageMs, ttlMs } = found
+    return value === undefined ? { ageMs, ttlMs } : { value, ageMs, ttlMs }
+  }
+
+  /** False when there was none. */
+  async delete(name: string, key: string, options?: CallOptions): Promise<boolean> {
+    return (await this.#entries(name).delete(key, options)).deleted > 0
+  }
+
+  /** Returns how many entries were deleted. */
+  async invalidateTag(name: string, tag: string, options?: CallOptions): Promise<number> {
+    return await this.#entries(name).deleteTagged(tag, options)
+  }
+
+  /** Returns how many entries were deleted. */
+  async clear(name: string, options?: CallOptions): Promise<number> {
+    return await this.#entries(name).clear(options)
+  }
+
+  #entries(name: string): StoredEntries<unknown> {
+    return new StoredEntries({ store: this.#store, world: this.#world }, name)
+  }
+}
+
+function sumOf(sum: Omit<CacheSummary, 'name'>, each: CacheStatistics): Omit<CacheSummary, 'name'> {
+  return {
+    processes: sum.processes + 1,
+    entries: 0,
+    hits: sum.hits + each.hits,
+    sharedHits: sum.sharedHits + each.sharedHits,
+    misses: sum.misses + each.misses,
+    loads: sum.loads + each.loads,
+    loadsAlone: sum.loadsAlone + each.loadsAlone,
+    loadsFailed: sum.loadsFailed + each.loadsFailed,
+    staleHits: sum.staleHits + each.staleHits,
+    stalenessMsMax: Math.max(sum.stalenessMsMax, each.stalenessMsMax),
+    hotKeys: hottest([...sum.hotKeys, ...each.hotKeys]),
+  }
+}
+
+function hottest(keys: readonly HotKey[]): readonly HotKey[] {
+  const sums = new Map<string, number>()
+  for (const { key, perSecond } of keys) sums.set(key, (sums.get(key) ?? 0) + perSecond)
+  return [...sums]
+    .map(([key, perSecond]) => ({ key, perSecond }))
+    .sort((a, b) => b.perSecond - a.perSecond)
+    .slice(0, hotKeysMax)
+}

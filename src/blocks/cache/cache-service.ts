@@ -1,0 +1,109 @@
+import type { Duration } from '../../core/base/duration.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { leaseTtlMs } from '../../core/block/names.ts'
+import { ProcessReporter } from '../../core/block/process-reporter.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { QueueService } from '../queues/queue-service.ts'
+import type { Cache, CacheOptions } from './cache-types.ts'
+import { CacheOverview } from './cache-overview.ts'
+import { reportsPrefix } from './cache-keys.ts'
+import { shortened } from './cache-report.ts'
+import { ChangeFeed } from './change-feed.ts'
+import { EntryLeases } from '../../core/leases/entry-leases.ts'
+import { SharedEntries } from './shared-entries.ts'
+import { TwoLevelCache } from './two-level-cache.ts'
+import { WriteBehind } from './write-behind.ts'
+
+export const cacheRequirements: Requirements = { recipe: 'cache', needs: ['linearizable'] }
+
+export interface CacheServiceOptions extends ServiceOptions {
+  /** Shown to operators. */
+  readonly program?: string
+  /** After the death of a process its loads go to others within this time. Default '10s'. */
+  readonly ttl?: Duration
+}
+
+/** The caches of a store: each has a level in every process, and one that all share. */
+export class CacheService extends Service {
+  readonly #options: CacheServiceOptions
+  #queues: QueueService | undefined
+  readonly #program: string
+  readonly #claimTtlMs: number
+  readonly #leases: EntryLeases
+  readonly #open = new Set<TwoLevelCache<unknown>>()
+  #feed: ChangeFeed | undefined
+
+  constructor(options: CacheServiceOptions) {
+    super('caches', cacheRequirements, options, [TwoLevelCache])
+    this.#options = options
+    const { program, ttl } = withDefaults({ program: '', ttl: '10s' }, options)
+    this.#program = program
+    this.#claimTtlMs = leaseTtlMs('ttl', ttl)
+    this.#leases = new EntryLeases(this.store, this.world)
+  }
+
+  /** A cache. Open each once in a process, with the same options everywhere. */
+  open<Value = unknown>(name: string, options: CacheOptions<Value> = {}): Cache<Value> {
+    this.assertOpen()
+    const { store, world, keeper } = this
+    const parts = { store, world, keeper, leases: this.#leases, claimTtlMs: this.#claimTtlMs }
+    const shared = new SharedEntries<Value>(parts, name)
+    this.#feed ??= this.#follow()
+    const leave = (closed: object): void => {
+      this.#open.delete(closed as TwoLevelCache<unknown>)
+      this.held.delete(closed)
+    }
+    const openBehind = () => this.#writeBehind(name, options, shared)
+    const cache = new TwoLevelCache<Value>(
+      name,
+      { world, feed: this.#feed, shared, openBehind, leave },
+      options,
+    )
+    this.#open.add(cache as unknown as TwoLevelCache<unknown>)
+    this.held.set(cache, () => cache.close())
+    return cache
+  }
+
+  /** What is in all caches, and ways to put it right: for operators, and for pages of your own. */
+  get overview(): CacheOverview {
+    this.assertOpen()
+    return new CacheOverview(this.store, this.world)
+  }
+
+  #writeBehind<Value>(
+    name: string,
+    { behind, save }: CacheOptions<Value>,
+    shared: SharedEntries<Value>,
+  ): WriteBehind<Value> | undefined {
+    if (behind !== true) return undefined
+    if (save === undefined) throw invalidArgument('save', save, 'a function, where `behind` is set')
+    if (this.#queues === undefined) {
+      this.#queues = new QueueService({ ...this.#options, keeper: this.keeper })
+      this.held.set(this.#queues, () => this.#queues?.close())
+    }
+    return new WriteBehind<Value>({ name, queues: this.#queues, shared, save })
+  }
+
+  /** From the first cache on. */
+  #follow(): ChangeFeed {
+    const { store, world, keeper } = this
+    const report = () =>
+      shortened({
+        program: this.#program,
+        caches: [...this.#open].map(({ name, statistics }) => ({ name, ...statistics })),
+      })
+    const what = 'how caches do'
+    const reporter = new ProcessReporter({ store, world, keeper, prefix: reportsPrefix, what, report })
+    this.held.set(reporter, () => reporter.close())
+    return new ChangeFeed({
+      store,
+      world,
+      signal: this.closing,
+      hear: (change, revision) => {
+        for (const cache of this.#open) if (cache.name === change.cache) cache.hear(change, revision)
+      },
+    })
+  }
+}

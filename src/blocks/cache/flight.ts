@@ -1,0 +1,287 @@
+import { Backoff } from '../../core/base/backoff.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
+import { asStored } from '../../core/contracts/values.ts'
+import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
+import type { KeepOptions, Load } from './cache-types.ts'
+import type { ChangeFeed } from './change-feed.ts'
+import { type LocalEntries, type LocalEntry, notFollowed } from './local-entries.ts'
+import type { KeyClaim, SharedEntries } from './shared-entries.ts'
+import type { Reading } from './stored-entries.ts'
+
+export interface Fetched<Value> {
+  readonly value: Value | undefined
+  readonly from: 'shared' | 'load' | 'nowhere'
+  /** It is to be loaded anew in the background. */
+  readonly isDue?: boolean
+  /** It is past its ttl. */
+  readonly isStale?: boolean
+}
+
+export interface FlightParts<Value> {
+  readonly name: string
+  readonly world: World
+  readonly settings: CacheSettings<Value>
+  readonly feed: ChangeFeed
+  readonly shared: SharedEntries<Value>
+  readonly local: LocalEntries<Value>
+  readonly counts: Record<'loads' | 'loadsAlone' | 'loadsFailed', number>
+}
+
+export interface FlightRequest<Value> {
+  readonly key: string
+  readonly load: Load<Value | undefined> | undefined
+  readonly keep: KeepOptions
+  /** Nobody waits for it: it loads what is due, unless another does. */
+  readonly isRefresh: boolean
+}
+
+interface Loading<Value> {
+  /** `undefined`: the shared level or another's load took too long. */
+  readonly claim?: KeyClaim
+  /** What there is from before. */
+  readonly former?: LocalEntry<Value> | undefined
+}
+
+const looks = { minMs: 100, maxMs: 1_000 }
+/** After a failed load the source is left alone so long, if there is a value that can be served. */
+const restMs = 1_000
+
+/**
+ * One value on its way to all callers in this process that ask for it at the same time.
+ *
+ *     look --the store has it-------------------------------------> serve
+ *       |---another loads it--> wait for a change, and look again
+ *       |---claimed-----------> load --> keep in both levels -----> serve
+ *       '---waited too long---> load --> keep in this process ----> serve
+ */
+export class Flight<Value> {
+  readonly isRefresh: boolean
+  readonly result: Promise<Fetched<Value>>
+  readonly #parts: FlightParts<Value>
+  readonly #request: FlightRequest<Value>
+  readonly #ending = sharedAbortController()
+  readonly #startedMs: number
+  #waiting = 0
+  #loading: { readonly sinceMs: number; readonly closed: Deferred<never> } | undefined
+  /** Its value is not for callers that come later. */
+  #isOutdated = false
+  /** Its value is not for the local level either. */
+  #isDoubtful = false
+  #changed = createDeferred<void>()
+  #changedAt = 0
+
+  constructor(parts: FlightParts<Value>, request: FlightRequest<Value>) {
+    this.#parts = parts
+    this.#request = request
+    this.isRefresh = request.isRefresh
+    this.#startedMs = this.#nowMs()
+    this.result = this.#run()
+    this.result.catch(() => {})
+  }
+
+  /** Whether it serves one who comes now: if it can do as much, and hears of changes or is young. */
+  canBeJoined(canLoad: boolean): boolean {
+    if (this.isRefresh || this.#isOutdated || this.#ending.signal.aborted) return false
+    const { feed, settings } = this.#parts
+    // The load may never end.
+    if (this.#loading && this.#nowMs() - this.#loading.sinceMs > settings.waitTimeoutMs) return false
+    const knownAtMs = Math.max(this.#startedMs, feed.completeAtMs)
+    return (this.#canLoad || !canLoad) && this.#nowMs() - knownAtMs <= settings.maxStaleMs
+  }
+
+  /** Ends with the signal; the load ends when nobody waits any more. */
+  async join(signal: AbortSignal | undefined): Promise<Fetched<Value>> {
+    this.#waiting++
+    try {
+      return await untilAborted(this.result, signal)
+    } finally {
+      this.#waiting--
+      if (this.#waiting === 0 && signal?.aborted === true) this.#ending.abort()
+    }
+  }
+
+  /** Fails its callers, and frees the key without waiting for the load. */
+  close(reason: Error): void {
+    this.#loading?.closed.reject(reason)
+    this.#ending.abort(reason)
+  }
+
+  /** The entry was changed at this revision; or, where none is given, another's load has ended without a value. */
+  changed(revision = 0): void {
+    this.#changedAt = Math.max(this.#changedAt, revision)
+    if (this.#loading !== undefined) this.#isOutdated = true
+    this.#changed.resolve()
+  }
+
+  /** The entry may be changed at any moment. */
+  doubt(): void {
+    this.#isOutdated = true
+    this.#isDoubtful = true
+  }
+
+  get #canLoad(): boolean {
+    return this.#request.load !== undefined
+  }
+
+  async #run(): Promise<Fetched<Value>> {
+    const looked = await this.#look()
+    return 'from' in looked ? looked : await this.#load(looked)
+  }
+
+  /** Until there is a value, or it is ours to load. */
+  async #look(): Promise<Fetched<Value> | Loading<Value>> {
+    const { world, settings, feed, shared, local } = this.#parts
+    const { key, isRefresh } = this.#request
+    const { signal } = this.#ending
+    const endMs = this.#startedMs + settings.waitTimeoutMs
+    const backoff = new Backoff(world.random, looks)
+    let former: LocalEntry<Value> | undefined
+    try {
+      for (let canClaim = false; this.#nowMs() < endMs; ) {
+        const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
+        const call = { signal, timeoutMs: Math.ceil(endMs - asOfMs) }
+        this.#changed = createDeferred()
+        const reading: KeyClaim | Reading<Value> = canClaim
+          ? await shared.claimLoad(key, former?.revision ?? 0, call)
+          : await shared.read(key, call)
+        if ('token' in reading) {
+          if (reading.lease.isValid) return { claim: reading, former }
+          // It took so long to hear of the claim that another may have the key.
+          await shared.giveUp(reading)
+          continue
+        }
+        const { found, isTaken } = reading
+        former = found && local.entryOf(found, asOfMs, epoch)
+        // It was changed while the answer was on its way.
+        const isOutdated: boolean = reading.revision < this.#changedAt
+        canClaim = this.#canLoad && !isOutdated
+        if (isOutdated) continue
+        const served = former && this.#served(former)
+        if (served !== undefined) return served
+        if (!this.#canLoad || (isTaken && isRefresh)) return { value: undefined, from: 'nowhere' }
+        if (isTaken) await this.#nextChange(Math.min(backoff.nextMs(), endMs - this.#nowMs()))
+      }
+    } catch (error) {
+      signal.throwIfAborted()
+      if (!this.#canLoad || isAlthingError(error, 'invalid-argument')) throw error
+      world.logger.log('debug', 'the shared level of a cache cannot be reached', {
+        key,
+        error: String(error),
+      })
+    }
+    return {}
+  }
+
+  #served(entry: LocalEntry<Value>): Fetched<Value> | undefined {
+    const nowMs = this.#nowMs()
+    const isDue = this.#canLoad && nowMs >= entry.refreshAtMs
+    if (nowMs >= (this.#canLoad ? entry.staleUntilMs : entry.freshUntilMs)) return undefined
+    if (isDue && this.#request.isRefresh) return undefined
+    this.#putLocally(entry)
+    return { value: entry.value, from: 'shared', isDue, isStale: nowMs >= entry.freshUntilMs }
+  }
+
+  async #nextChange(withinMs: number): Promise<void> {
+    const { signal } = this.#ending
+    await settledWithin(this.#parts.world, untilAborted(this.#changed.promise, signal), withinMs)
+    if (signal.aborted) throw signal.reason
+  }
+
+  async #load({ claim, former }: Loading<Value>): Promise<Fetched<Value>> {
+    const { name, world, shared, counts } = this.#parts
+    const { key, load, isRefresh } = this.#request
+    if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
+    let keep = this.#request.keep
+    const startedMs = this.#nowMs()
+    const { signal } = this.#ending
+    const closed = createDeferred<never>()
+    closed.promise.catch(() => {})
+    this.#loading = { sinceMs: startedMs, closed }
+    let heedsSignal = false
+    counts.loads++
+    if (claim === undefined) counts.loadsAlone++
+    let value: Value | undefined
+    try {
+      const loaded = load(key, {
+        get signal() {
+          heedsSignal = true
+          return signal
+        },
+        token: claim?.token,
+        keep: (options) => {
+          keep = keptAs(keep, options)
+        },
+      })
+      value = await Promise.race([loaded, closed.promise])
+      // A load that was told to stop may have returned a part of the value, or nothing.
+      if (heedsSignal) signal.throwIfAborted()
+    } catch (error) {
+      counts.loadsFailed++
+      const spared = this.#spared(former, claim)
+      if (claim !== undefined) await shared.giveUp(claim)
+      const isUnseen = spared !== undefined || (this.#waiting === 0 && !isRefresh)
+      if (isUnseen && !isAbortOf(signal, error))
+        logUserError(world, 'warn', 'the loader of a cache failed', error, { cache: name, key })
+      if (spared !== undefined) return spared
+      throw error
+    }
+    value = asStored(value)
+    await this.#keep(value, keep, claim, startedMs)
+    return { value, from: 'load' }
+  }
+
+  /** What can be served in place of a value that could not be loaded. */
+  #spared(former: LocalEntry<Value> | undefined, claim: KeyClaim | undefined): Fetched<Value> | undefined {
+    const { local, settings } = this.#parts
+    const nowMs = this.#nowMs()
+    const isOutdated = claim === undefined || this.#changedAt > claim.token
+    if (former === undefined || isOutdated || local.stalenessMs(former, nowMs) > settings.maxStaleMs)
+      return undefined
+    const untilMs = Math.max(former.graceUntilMs, former.staleUntilMs)
+    if (nowMs >= untilMs) return undefined
+    const restUntilMs = Math.min(untilMs, nowMs + restMs)
+    this.#putLocally({ ...former, refreshAtMs: restUntilMs, staleUntilMs: restUntilMs })
+    return { value: former.value, from: 'load', isStale: true }
+  }
+
+  async #keep(
+    value: Value | undefined,
+    keep: KeepOptions,
+    claim: KeyClaim | undefined,
+    startedMs: number,
+  ): Promise<void> {
+    const { world, settings, feed, shared, local } = this.#parts
+    const { key } = this.#request
+    const entry = newEntry(world, settings, value, keep)
+    const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
+    const found = { value, ageMs: 0, ttlMs: entry.ttlMs }
+    if (entry.ttlMs < 1) {
+      if (claim !== undefined) await shared.giveUp(claim)
+    } else if (claim === undefined) {
+      if (this.#changedAt === 0)
+        local.put(key, local.entryOf({ ...found, revision: 0 }, startedMs, notFollowed))
+    } else {
+      try {
+        const revision = await shared.put(key, entry, claim)
+        if (revision !== undefined && revision >= this.#changedAt)
+          this.#putLocally(local.entryOf({ ...found, revision }, asOfMs, epoch))
+      } catch (error) {
+        if (isAlthingError(error, 'invalid-argument')) throw error
+        world.logger.log('warn', 'a value was loaded, but could not be kept', { key, error: String(error) })
+      }
+    }
+  }
+
+  #putLocally(entry: LocalEntry<Value>): void {
+    if (!this.#isDoubtful) this.#parts.local.put(this.#request.key, entry)
+  }
+
+  #nowMs(): number {
+    return this.#parts.world.clock.monotonicMs()
+  }
+}

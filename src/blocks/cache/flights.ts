@@ -1,0 +1,54 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { withoutDeadline } from '../../core/block/call-scope.ts'
+import { keptAs } from './cache-settings.ts'
+import type { KeepOptions, Load } from './cache-types.ts'
+import { Flight, type FlightParts, type FlightRequest } from './flight.ts'
+
+/** The flights of one cache. A key can have several: one that nobody can join any more must still hear of changes. */
+export class Flights<Value> {
+  readonly #parts: FlightParts<Value>
+  readonly #byKey = new Map<string, Set<Flight<Value>>>()
+
+  constructor(parts: FlightParts<Value>) {
+    this.#parts = parts
+  }
+
+  of(key: string): Iterable<Flight<Value>> {
+    return this.#byKey.get(key) ?? []
+  }
+
+  all(): readonly Flight<Value>[] {
+    return [...this.#byKey.values()].flatMap((flights) => [...flights])
+  }
+
+  /** One that a caller can join, started if need be. */
+  for(key: string, load: Load<Value | undefined> | undefined, keep: KeepOptions): Flight<Value> {
+    for (const flight of this.of(key)) if (flight.canBeJoined(load !== undefined)) return flight
+    return this.#start({ key, load, keep, isRefresh: false })
+  }
+
+  /** Loads the value in the background, unless that is under way. */
+  refresh(key: string, load: Load<Value | undefined> | undefined, options: KeepOptions): void {
+    if (load === undefined) return
+    for (const { isRefresh } of this.of(key)) if (isRefresh) return
+    const { name, world } = this.#parts
+    this.#start({ key, load, keep: keptAs({}, options), isRefresh: true }).result.catch((error: unknown) => {
+      if (isAlthingError(error, 'closed')) return
+      logUserError(world, 'warn', 'a cached value could not be loaded anew', error, { cache: name, key })
+    })
+  }
+
+  #start(request: FlightRequest<Value>): Flight<Value> {
+    const { key } = request
+    const flight = withoutDeadline(() => new Flight(this.#parts, request))
+    const flights = this.#byKey.get(key) ?? new Set()
+    this.#byKey.set(key, flights.add(flight))
+    const leave = (): void => {
+      flights.delete(flight)
+      if (flights.size === 0) this.#byKey.delete(key)
+    }
+    flight.result.then(leave, leave)
+    return flight
+  }
+}

@@ -1,0 +1,119 @@
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { withoutDeadline } from '../../../core/block/call-scope.ts'
+import type { HttpResponse } from './http-message.ts'
+import type { PageCache } from './page-cache.ts'
+import type { PageLoad } from './page-load.ts'
+
+/** As Hono's `app.fetch`. Frameworks pass more than the request. */
+export type FetchHandler<Rest extends readonly unknown[]> = (
+  request: Request,
+  ...rest: Rest
+) => Response | Promise<Response>
+
+export function fetchHandler<Rest extends readonly unknown[]>(
+  cache: PageCache,
+  handler: FetchHandler<Rest>,
+): (request: Request, ...rest: Rest) => Promise<Response> {
+  return async (request, ...rest) => {
+    const asked = { method: request.method, url: request.url, headers: headersOf(request.headers) }
+    const { reply, load } = await cache.answer(asked, true)
+    if (reply === undefined) return await loaded(cache, load, () => handler(changed(request, load), ...rest))
+    if (load !== undefined) {
+      const renewal = new Request(request.url, {
+        headers: listOf({ ...load.request.headers, ...load.changes }),
+      })
+      loaded(cache, load, () => withoutDeadline(() => handler(renewal, ...rest)))
+        .then((response) => response.arrayBuffer())
+        .catch((error: unknown) => cache.handlerFailed(request.url, error))
+    }
+    return responseOf(reply)
+  }
+}
+
+/** Tells `load` what the handler answers, and returns what its client gets. */
+async function loaded(
+  cache: PageCache,
+  load: PageLoad,
+  call: () => Response | Promise<Response>,
+): Promise<Response> {
+  let response: Response
+  try {
+    response = await call()
+  } catch (error) {
+    const reply = load.fail()
+    if (reply === undefined) throw error
+    cache.handlerFailed(load.request.url, error)
+    return responseOf(reply)
+  }
+  const isHeld = load.answered({ status: response.status, headers: headersOf(response.headers) }) === 'hold'
+  if (load.isOver) return response
+  if (isHeld) {
+    const body = await response.arrayBuffer().catch((error: unknown) => {
+      load.fail()
+      throw error
+    })
+    load.write(new Uint8Array(body))
+    const reply = load.end()
+    return reply === undefined ? response : responseOf(reply)
+  }
+  if (response.body !== null) return new Response(watched(response.body, load), response)
+  load.end()
+  return response
+}
+
+function watched(body: ReadableStream<Uint8Array>, load: PageLoad): ReadableStream<Uint8Array> {
+  const reader = body.getReader()
+  return new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      try {
+        const { done, value } = await reader.read()
+        if (value !== undefined) {
+          load.write(value)
+          controller.enqueue(value)
+        }
+        if (!done) return
+        load.end()
+        controller.close()
+      } catch (error) {
+        load.fail()
+        controller.error(error)
+      }
+    },
+    async cancel(reason) {
+      load.fail()
+      await reader.cancel(reason)
+    },
+  })
+}
+
+/** The client's request, with the headers by which the handler sees what is to be validated. */
+function changed(request: Request, load: PageLoad): Request {
+  const changes = Object.entries(load.changes).filter(
+    ([name, value]) => (request.headers.get(name) ?? undefined) !== value,
+  )
+  if (changes.length === 0) return request
+  const headers = new Headers(request.headers)
+  for (const [name, value] of changes) {
+    if (value === undefined) headers.delete(name)
+    else headers.set(name, value)
+  }
+  return new Request(request, { headers })
+}
+
+function headersOf(headers: Headers): HttpHeaders {
+  const all: Record<string, string | readonly string[]> = Object.fromEntries(headers)
+  const cookies = headers.getSetCookie()
+  if (cookies.length > 0) all['set-cookie'] = cookies
+  return all
+}
+
+function responseOf({ status, headers, body }: HttpResponse): Response {
+  const hasBody = body.length > 0 && ![204, 205, 304].includes(status)
+  return new Response(hasBody ? new Uint8Array(body) : null, { status, headers: listOf(headers) })
+}
+
+function listOf(headers: HttpHeaders): [string, string][] {
+  return Object.entries(headers).flatMap(([name, value]) =>
+    value === undefined ? [] : [value].flat().map((each): [string, string] => [name, each]),
+  )
+}

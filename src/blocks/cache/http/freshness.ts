@@ -1,0 +1,107 @@
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { type CacheDirectives, parseCacheControl, secondsOf } from './cache-directives.ts'
+import { parseHttpDate } from './http-date.ts'
+import { type HttpRequest, listOf, type ResponseHead, textOf } from './http-message.ts'
+
+/** How long a response may be used, as it says itself. All 0: it is to be validated at every use. */
+export interface Lifetime {
+  /** On the wall clock, when the response was 0 seconds old. */
+  readonly bornAtMs: number
+  readonly freshMs: number
+  /** After `freshMs`. */
+  readonly staleWhileRevalidateMs: number
+  /** After `freshMs`. */
+  readonly staleIfErrorMs: number
+  /** On the wall clock: until then it counts as fresh in any case. */
+  readonly trustedUntilMs?: number
+}
+
+/** So long after its lifetime a response with a validator is kept, to be confirmed by a 304. */
+const validatedMs = 3_600_000
+
+/** Send the stored response, send it and renew it meanwhile, or ask the handler first. */
+export type Verdict = 'fresh' | 'stale-while-revalidate' | 'validate'
+
+/**
+ * Whether the response may be kept and sent to others (RFC 9111, 3). It must say so itself, with a lifetime or as `public` or `no-cache`: there are no
+ * guesses from `Last-Modified`.
+ */
+export function mayStore(request: HttpRequest, { status, headers }: ResponseHead): boolean {
+  const control = controlOf(headers)
+  if (request.method !== 'GET' || status < 200 || status === 206 || status === 304) return false
+  if (control['no-store'] !== undefined || control.private !== undefined) return false
+  if (listOf(headers, 'vary').includes('*')) return false
+  // A cookie is most often for one user.
+  if (headers['set-cookie'] !== undefined && control.public === undefined) return false
+  if (request.headers.authorization !== undefined && !isForAuthorized(headers)) return false
+  const freshMs = explicitMs(headers, control, 0)
+  if (freshMs === undefined && control.public === undefined && control['no-cache'] === undefined) return false
+  return hasValidator(headers) || (freshMs !== undefined && freshMs > 0)
+}
+
+/** Whether a response may go from or to a request with `Authorization` (RFC 9111, 3.5). */
+export function isForAuthorized(headers: HttpHeaders): boolean {
+  const control = controlOf(headers)
+  return ['public', 's-maxage', 'must-revalidate'].some((name) => control[name] !== undefined)
+}
+
+function hasValidator(headers: HttpHeaders): boolean {
+  return headers.etag !== undefined || headers['last-modified'] !== undefined
+}
+
+/** Of a response that has just come (RFC 9111, 4.2). */
+export function lifetimeOf(headers: HttpHeaders, nowMs: number): Lifetime {
+  const control = controlOf(headers)
+  const mustValidate = control['no-cache'] !== undefined
+  const isNeverStale = ['must-revalidate', 'proxy-revalidate'].some((name) => control[name] !== undefined)
+  const staleMs = (permission: string) =>
+    mustValidate || isNeverStale ? 0 : (secondsOf(control[permission]) ?? 0) * 1_000
+  return {
+    bornAtMs: nowMs - initialAgeMs(headers, nowMs),
+    freshMs: mustValidate ? 0 : (explicitMs(headers, control, nowMs) ?? 0),
+    staleWhileRevalidateMs: staleMs('stale-while-revalidate'),
+    staleIfErrorMs: staleMs('stale-if-error'),
+  }
+}
+
+export function judge(lifetime: Lifetime, nowMs: number): Verdict {
+  const { bornAtMs, freshMs, staleWhileRevalidateMs, trustedUntilMs = 0 } = lifetime
+  const ageMs = nowMs - bornAtMs
+  if (ageMs < freshMs || nowMs < trustedUntilMs) return 'fresh'
+  return ageMs < freshMs + staleWhileRevalidateMs ? 'stale-while-revalidate' : 'validate'
+}
+
+/** Whether the response may stand in for an error of the handler (RFC 5861, 4). */
+export function mayReplaceError({ bornAtMs, freshMs, staleIfErrorMs }: Lifetime, nowMs: number): boolean {
+  return nowMs - bornAtMs < freshMs + staleIfErrorMs
+}
+
+/** Time from now until the response serves for nothing, not even to be confirmed. */
+export function usefulMs(stored: Lifetime & { readonly headers: HttpHeaders }, nowMs: number): number {
+  const { bornAtMs, freshMs, staleWhileRevalidateMs, staleIfErrorMs, headers } = stored
+  const staleMs = Math.max(hasValidator(headers) ? validatedMs : 0, staleWhileRevalidateMs, staleIfErrorMs)
+  return Math.max(0, bornAtMs + freshMs + staleMs - nowMs)
+}
+
+function controlOf(headers: HttpHeaders): CacheDirectives {
+  return parseCacheControl(textOf(headers, 'cache-control'))
+}
+
+/** `undefined`: the response does not say how long it is fresh. */
+function explicitMs(headers: HttpHeaders, control: CacheDirectives, nowMs: number): number | undefined {
+  const seconds = secondsOf(control['s-maxage'] ?? control['max-age'])
+  if (seconds !== undefined) return seconds * 1_000
+  if (headers.expires === undefined) return undefined
+  const expiresMs = parseHttpDate(textOf(headers, 'expires')) ?? 0
+  return Math.max(0, expiresMs - (dateMs(headers) ?? nowMs))
+}
+
+function initialAgeMs(headers: HttpHeaders, nowMs: number): number {
+  const [given = ''] = listOf(headers, 'age')
+  const ageMs = /^\d+$/.test(given) ? Number(given) * 1_000 : 0
+  return Math.max(ageMs, nowMs - (dateMs(headers) ?? nowMs))
+}
+
+function dateMs(headers: HttpHeaders): number | undefined {
+  return parseHttpDate(textOf(headers, 'date'))
+}

@@ -1,0 +1,64 @@
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { withDefaults } from '../../../core/base/with-defaults.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Cache } from '../cache-types.ts'
+import { type FetchHandler, fetchHandler } from './fetch-handler.ts'
+import { type NodeMiddleware, nodeMiddleware } from './node-middleware.ts'
+import { PageCache, type PageStatistics } from './page-cache.ts'
+import { memoryStorage, type SharedPage, sharedStorage } from './page-storage.ts'
+
+export interface HttpCacheOptions {
+  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
+  /** A cache of `althing.caches`, which all processes share. Default: the memory of this process. */
+  readonly cache?: Cache<SharedPage>
+  /** Of the memory of this process, where there is no `cache`. Default 64 MiB. */
+  readonly bytesMax?: number
+  /** A longer response is not kept. Default 1 MiB. */
+  readonly bodyBytesMax?: number
+  /** So long a request waits while another one loads the same page; then it goes to the handler itself. Default '10s'. */
+  readonly loadWait?: Duration
+}
+
+export const httpCacheDefaults = {
+  bytesMax: 64 * 1024 * 1024,
+  bodyBytesMax: 1024 * 1024,
+  loadWait: '10s',
+} as const
+
+/** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */
+export interface HttpCache {
+  readonly statistics: PageStatistics
+  /** `app.use(cache.middleware)`, before the handlers whose responses are to be kept. */
+  readonly middleware: NodeMiddleware
+  /** The same handler, asked only for what is not in the cache: `serve({ fetch: cache.fetch(app.fetch) })`. */
+  fetch<Rest extends readonly unknown[]>(
+    handler: FetchHandler<Rest>,
+  ): (request: Request, ...rest: Rest) => Promise<Response>
+  /** Deletes the responses of this URL, which begins with the protocol and the host. */
+  delete(url: string): Promise<void>
+}
+
+/** Throws `invalid-argument` where an option is not of its form. */
+export function createHttpCache(given: HttpCacheOptions): HttpCache {
+  const options = withDefaults(httpCacheDefaults, given)
+  const { world, cache } = options
+  const bytesMax = wholeNumber('bytesMax', options.bytesMax, 1, Number.MAX_SAFE_INTEGER)
+  const pages = new PageCache(
+    world,
+    cache === undefined ? memoryStorage(world, bytesMax) : sharedStorage(cache),
+    {
+      bodyBytesMax: wholeNumber('bodyBytesMax', options.bodyBytesMax, 0, 2 ** 30),
+      loadWaitMs: durationArgument('loadWait', options.loadWait),
+    },
+  )
+  return {
+    get statistics() {
+      return pages.statistics
+    },
+    middleware: nodeMiddleware(pages),
+    fetch: (handler) => fetchHandler(pages, handler),
+    delete: (url) => pages.delete(url),
+  }
+}

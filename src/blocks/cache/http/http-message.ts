@@ -1,0 +1,50 @@
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+
+export interface HttpRequest {
+  readonly method: string
+  /** With protocol and host. */
+  readonly url: string
+  readonly headers: HttpHeaders
+}
+
+/** A response without its body. */
+export interface ResponseHead {
+  readonly status: number
+  readonly headers: HttpHeaders
+}
+
+export interface HttpResponse extends ResponseHead {
+  readonly body: Uint8Array
+}
+
+const hopByHop = [
+  'connection',
+  'keep-alive',
+  'proxy-authenticate',
+  'proxy-authentication-info',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+]
+
+/** The value of a header as one text; `''` where it is absent. */
+export function textOf(headers: HttpHeaders, name: string): string {
+  const value = headers[name]
+  return typeof value === 'string' ? value : (value?.join(', ') ?? '')
+}
+
+/** The members of a header that is a list, without the space around them. */
+export function listOf(headers: HttpHeaders, name: string): readonly string[] {
+  return textOf(headers, name)
+    .split(',')
+    .map((member) => member.trim())
+    .filter((member) => member !== '')
+}
+
+/** What may be stored: without the headers of one connection (RFC 9111, 3.1). */
+export function endToEnd(headers: HttpHeaders): HttpHeaders {
+  const own = new Set([...hopByHop, ...listOf(headers, 'connection').map((name) => name.toLowerCase())])
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !own.has(name)))
+}

@@ -1,0 +1,68 @@
+import type { World } from '../../../core/contracts/world.ts'
+import type { Cache } from '../cache-types.ts'
+import { createMemoryCache } from '../memory/memory-cache.ts'
+import type { StoredPage, StoredResponse } from './stored-response.ts'
+
+/** Where pages are kept. What it loses is loaded again. */
+export interface PageStorage {
+  /** Of the bodies of one page together. */
+  readonly pageBytesMax: number
+  get(key: string): StoredPage | undefined | Promise<StoredPage | undefined>
+  set(key: string, page: StoredPage, ttlMs: number): unknown
+  delete(key: string): unknown
+}
+
+/** A page as JSON can carry it. */
+export type SharedPage = readonly (Omit<StoredResponse, 'body'> & {
+  /** In base64. */
+  readonly body: string
+})[]
+
+/** With headers, and a third more as text, this is within the bound of a value in a store. */
+export const sharedBytesMax = 700 * 1_024
+const entriesMax = 1_000_000
+/** What a response takes besides its body, with its headers. */
+const headBytes = 1_024
+
+export function memoryStorage(
+  world: Pick<World, 'clock' | 'random' | 'timers'>,
+  bytesMax: number,
+): PageStorage {
+  const pages = createMemoryCache<StoredPage>({
+    world,
+    entriesMax,
+    weightMax: bytesMax,
+    weigh: (page) => page.reduce((sum, { body }) => sum + body.length + headBytes, 0),
+  })
+  return {
+    pageBytesMax: bytesMax,
+    get: (key) => pages.get(key),
+    set: (key, page, ttlMs) => pages.set(key, page, { ttlMs }),
+    delete: (key) => pages.delete(key),
+  }
+}
+
+export function sharedStorage(pages: Cache<SharedPage>): PageStorage {
+  /** So that a page is decoded once for as long as the cache has it in the process. */
+  const decoded = new WeakMap<SharedPage, StoredPage>()
+  return {
+    pageBytesMax: sharedBytesMax,
+    get: async (key) => {
+      const shared = await pages.get(key)
+      if (shared === undefined) return undefined
+      const known = decoded.get(shared)
+      if (known !== undefined) return known
+      const page = shared.map((response) => ({ ...response, body: Buffer.from(response.body, 'base64') }))
+      decoded.set(shared, page)
+      return page
+    },
+    set: (key, page, ttlMs) => {
+      const shared = page.map((response) => ({
+        ...response,
+        body: Buffer.from(response.body).toString('base64'),
+      }))
+      return pages.set(key, shared, { ttl: ttlMs })
+    },
+    delete: (key) => pages.delete(key),
+  }
+}

@@ -1,0 +1,41 @@
+import { open } from 'althing'
+import { expect, test, vi } from 'vitest'
+import { waitFor } from '../../../../test/levels/wait-for.ts'
+import { createHttpCache } from './http-cache.ts'
+import type { SharedPage } from './page-storage.ts'
+
+test('a page that one process has loaded is served by another, with all its bytes', async () => {
+  await using althing = await open('memory:')
+  // Without a level in the process, each page comes from the store, as in another process.
+  const cache = althing.caches.open<SharedPage>('pages', { memory: false })
+  const bytes = Uint8Array.from({ length: 256 }, (_, index) => index)
+  let calls = 0
+  const processes = [1, 2].map(() =>
+    createHttpCache({ world: althing.world, cache }).fetch(() => {
+      calls++
+      return new Response(bytes, { headers: { 'cache-control': 'max-age=60', 'content-type': 'image/png' } })
+    }),
+  )
+  for (const ask of processes) {
+    const answer = await ask(new Request('http://localhost/logo.png'))
+    expect(new Uint8Array(await answer.arrayBuffer())).toEqual(bytes)
+    expect(answer.headers.get('content-type')).toBe('image/png')
+    await waitFor(async () => expect(await cache.get('http://localhost/logo.png')).toBeDefined())
+  }
+  expect(calls).toBe(1)
+})
+
+test('a response that a store cannot hold is sent and not kept', async () => {
+  await using althing = await open('memory:')
+  const log = vi.spyOn(althing.world.logger, 'log')
+  const pages = createHttpCache({ world: althing.world, cache: althing.caches.open('pages') })
+  let calls = 0
+  const ask = pages.fetch(() => {
+    calls++
+    return new Response('x'.repeat(1_000_000), { headers: { 'cache-control': 'max-age=60' } })
+  })
+  for (const _ of [1, 2])
+    expect(await (await ask(new Request('http://localhost/'))).text()).toHaveLength(1_000_000)
+  expect(calls).toBe(2)
+  expect(log).not.toHaveBeenCalled()
+})

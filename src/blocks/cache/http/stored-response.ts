@@ -1,0 +1,64 @@
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { formatHttpDate } from './http-date.ts'
+import { endToEnd, type HttpRequest, type HttpResponse, listOf, type ResponseHead } from './http-message.ts'
+import { type Lifetime, lifetimeOf } from './freshness.ts'
+
+/** One response of a URL, for the requests that have the same values of the headers that its `Vary` names. */
+export interface StoredResponse extends HttpResponse, Lifetime {
+  readonly selectedBy: Readonly<Record<string, string>>
+}
+
+/** All that is stored of one URL, the newest first. */
+export type StoredPage = readonly StoredResponse[]
+
+export function storedResponse(
+  request: HttpRequest,
+  head: ResponseHead,
+  body: Uint8Array,
+  nowMs: number,
+): StoredResponse {
+  const { 'content-length': _, ...headers } = endToEnd(head.headers)
+  return {
+    status: head.status,
+    headers: headers.date === undefined ? { ...headers, date: formatHttpDate(nowMs) } : headers,
+    body,
+    ...lifetimeOf(headers, nowMs),
+    selectedBy: Object.fromEntries(
+      listOf(headers, 'vary').map((name) => [name.toLowerCase(), selecting(request, name)]),
+    ),
+  }
+}
+
+/** Headers of a 304 that say nothing of what is stored, or of one client alone. */
+const notRenewed = ['content-encoding', 'content-type', 'content-range', 'content-length', 'set-cookie']
+
+/** The response with the headers of a 304 that has confirmed it (RFC 9111, 3.2). */
+export function renewed(
+  stored: StoredResponse,
+  request: HttpRequest,
+  confirmation: HttpHeaders,
+  nowMs: number,
+): StoredResponse {
+  const { age: _, date: __, ...former } = stored.headers
+  const newer = Object.entries(confirmation).filter(([name]) => !notRenewed.includes(name))
+  const headers = { ...former, ...Object.fromEntries(newer) }
+  return storedResponse(request, { status: stored.status, headers }, stored.body, nowMs)
+}
+
+/** The newest response that was chosen by what this request has too. */
+export function matching(page: StoredPage, request: HttpRequest): StoredResponse | undefined {
+  return page.find(({ selectedBy }) =>
+    Object.entries(selectedBy).every(([name, value]) => selecting(request, name) === value),
+  )
+}
+
+/** The values of the request by which the stored responses were chosen. */
+export function selectionOf(page: StoredPage, request: HttpRequest): string {
+  const names = new Set(page.flatMap(({ selectedBy }) => Object.keys(selectedBy)))
+  return [...names].map((name) => `${name}:${selecting(request, name)}`).join('\n')
+}
+
+/** Space around commas and the letters' case do not count in the headers that choose a response. */
+function selecting({ headers }: HttpRequest, name: string): string {
+  return listOf(headers, name.toLowerCase()).join(',')
+}

@@ -1,0 +1,107 @@
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { CacheSettings } from './cache-settings.ts'
+import type { MemoryOptions } from './cache-types.ts'
+import type { ChangeFeed } from './change-feed.ts'
+import { createMemoryCache, type MemoryCache } from './memory/memory-cache.ts'
+import type { FoundEntry } from './stored-entries.ts'
+
+/** A value with its times, by the monotonic clock of this process. */
+export interface LocalEntry<Value> {
+  readonly value: Value | undefined
+  /** Of the shared entry; 0: it is not in the shared level. */
+  readonly revision: number
+  /** It was current then. */
+  readonly asOfMs: number
+  /** Changes are heard as long as the feed is in the same one. */
+  readonly epoch: number
+  readonly refreshAtMs: number
+  readonly freshUntilMs: number
+  readonly staleUntilMs: number
+  readonly graceUntilMs: number
+}
+
+/** No epoch of a feed. */
+export const notFollowed = -1
+
+/** The level of a cache in this process. It serves nothing that has not been known to be current within `maxStaleMs`. */
+export class LocalEntries<Value> {
+  readonly #feed: ChangeFeed
+  readonly #settings: CacheSettings<Value>
+  readonly #memory: MemoryCache<LocalEntry<Value>> | undefined
+  /** The longest time for which something that was served had not been known to be current. */
+  stalenessMsMax = 0
+
+  constructor(
+    parts: { readonly world: World; readonly feed: ChangeFeed; readonly settings: CacheSettings<Value> },
+    memory: MemoryOptions<Value> | false = {},
+  ) {
+    const { world, feed, settings } = parts
+    this.#feed = feed
+    this.#settings = settings
+    if (memory === false) return
+    warnOfUnknownOptions(memory, ['policy', 'entriesMax', 'weightMax', 'weigh'])
+    const { weigh, ...bounds } = memory
+    this.#memory = createMemoryCache<LocalEntry<Value>>({
+      ...bounds,
+      world,
+      // The entries have their own times, by which they are judged when they are asked for.
+      ttlMs: Number.POSITIVE_INFINITY,
+      weigh: weigh && (({ value }, key) => (value === undefined || value === null ? 1 : weigh(value, key))),
+    })
+  }
+
+  get size(): number {
+    return this.#memory?.size ?? 0
+  }
+
+  entryOf(found: FoundEntry<Value>, asOfMs: number, epoch: number): LocalEntry<Value> {
+    const { refreshAfterMs, staleForMs, graceForMs } = this.#settings
+    const writtenMs = asOfMs - found.ageMs
+    const freshUntilMs = writtenMs + found.ttlMs
+    return {
+      value: found.value,
+      revision: found.revision,
+      asOfMs,
+      epoch,
+      refreshAtMs: Math.min(writtenMs + refreshAfterMs, freshUntilMs),
+      freshUntilMs,
+      staleUntilMs: freshUntilMs + staleForMs,
+      graceUntilMs: freshUntilMs + graceForMs,
+    }
+  }
+
+  /** How long ago the entry was known to be current. */
+  stalenessMs({ epoch, asOfMs }: LocalEntry<Value>, nowMs: number): number {
+    const feed = this.#feed
+    return nowMs - (epoch === feed.epoch ? Math.max(asOfMs, feed.completeAtMs) : asOfMs)
+  }
+
+  /** What may be served now; what is stale only where it can be loaded anew. */
+  served(key: string, canLoad: boolean, nowMs: number): LocalEntry<Value> | undefined {
+    const entry = this.#memory?.get(key)
+    if (entry === undefined) return undefined
+    this.#feed.used()
+    const stalenessMs = this.stalenessMs(entry, nowMs)
+    if (stalenessMs > this.#settings.maxStaleMs) return undefined
+    if (nowMs >= (canLoad ? entry.staleUntilMs : entry.freshUntilMs)) return undefined
+    if (stalenessMs > this.stalenessMsMax) this.stalenessMsMax = stalenessMs
+    return entry
+  }
+
+  put(key: string, entry: LocalEntry<Value>): void {
+    const before = this.#memory?.peek(key)
+    if (before !== undefined && before.revision > entry.revision) return
+    this.#memory?.set(key, entry)
+  }
+
+  /** The shared entry was changed at this revision. */
+  outdate(key: string, revision: number): void {
+    const entry = this.#memory?.peek(key)
+    if (entry !== undefined && entry.revision < revision) this.#memory?.delete(key)
+  }
+
+  clear(): void {
+    this.#memory?.clear()
+  }
+}

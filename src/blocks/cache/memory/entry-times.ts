@@ -1,0 +1,62 @@
+import type { World } from '../../../core/contracts/world.ts'
+import { slotsAtFirst, withRoom } from './slot-numbers.ts'
+
+type TimeSource = Pick<World, 'clock'> & Partial<Pick<World, 'timers'>>
+
+const never = Number.POSITIVE_INFINITY
+
+/** When entries end. It has no memory for idle times, and does not ask for the time, as long as no entry needs it. */
+export class EntryTimes {
+  readonly #world: TimeSource
+  /** `undefined`: to be asked for. */
+  #nowMs: number | undefined
+  #expiresAtMs = new Float64Array(slotsAtFirst)
+  /** After how long without use each entry ends, and when that is. */
+  #idle: { ms: Float64Array; endsAtMs: Float64Array } | undefined
+
+  constructor(world: TimeSource) {
+    this.#world = world
+  }
+
+  begin(slot: number, ttlMs: number, idleMs: number): void {
+    const nowMs = ttlMs === never && idleMs === never ? 0 : this.#now()
+    this.#expiresAtMs = withRoom(this.#expiresAtMs, slot)
+    this.#expiresAtMs[slot] = nowMs + ttlMs
+    if (this.#idle === undefined) {
+      if (idleMs === never) return
+      const none = new Float64Array(this.#expiresAtMs.length).fill(never)
+      this.#idle = { ms: none, endsAtMs: none.slice() }
+    }
+    this.#idle.ms = withRoom(this.#idle.ms, slot)
+    this.#idle.endsAtMs = withRoom(this.#idle.endsAtMs, slot)
+    this.#idle.ms[slot] = idleMs
+    this.#idle.endsAtMs[slot] = nowMs + idleMs
+  }
+
+  /** Why the entry has ended, if it has. */
+  ended(slot: number): 'expired' | 'idle' | undefined {
+    const expiresAtMs = this.#expiresAtMs[slot] as number
+    const idleAtMs = this.#idle === undefined ? never : (this.#idle.endsAtMs[slot] as number)
+    const endsAtMs = Math.min(expiresAtMs, idleAtMs)
+    if (endsAtMs === never || this.#now() < endsAtMs) return undefined
+    return expiresAtMs === endsAtMs ? 'expired' : 'idle'
+  }
+
+  used(slot: number): void {
+    if (this.#idle === undefined) return
+    const idleMs = this.#idle.ms[slot] as number
+    if (idleMs !== never) this.#idle.endsAtMs[slot] = this.#now() + idleMs
+  }
+
+  /** Asks the clock once in a millisecond: that would take most of the time of a `get`. */
+  #now(): number {
+    if (this.#nowMs !== undefined) return this.#nowMs
+    const { clock, timers } = this.#world
+    if (timers === undefined) return clock.monotonicMs()
+    this.#nowMs = clock.monotonicMs()
+    timers.after(1, () => {
+      this.#nowMs = undefined
+    })
+    return this.#nowMs
+  }
+}

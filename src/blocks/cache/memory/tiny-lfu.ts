@@ -1,0 +1,114 @@
+import type { Random } from '../../../core/contracts/world.ts'
+import { textHash } from '../../../core/base/text-hash.ts'
+import type { EvictionOrder } from './eviction-order.ts'
+import { FrequencySketch } from './frequency-sketch.ts'
+import { SlotLists } from './slot-lists.ts'
+import { slotsAtFirst, withRoom } from './slot-numbers.ts'
+import { WindowShare } from './window-share.ts'
+
+/** The lists, by their heads: new entries, those that have to prove themselves, and those used since they were in the second. */
+const window = 0
+const probation = 1
+const secured = 2
+type Segment = typeof window | typeof probation | typeof secured
+
+/** The rest is on probation. */
+const windowAndSecuredShare = 0.8
+
+/** So many entries go from list to list with one call, so that it stays short when the share of the window changes. */
+const movesMax = 16
+
+/**
+ * W-TinyLFU (Einziger, Friedman and Manes, 2017). An entry that leaves the window stays only if its key was asked for more often than that of the entry which would go for it.
+ *
+ *     new -> window -> on probation <-> secured
+ *                            |
+ *                            v out
+ */
+export class TinyLfu implements EvictionOrder {
+  readonly #weightOf: (slot: number) => number
+  readonly #random: Random
+  readonly #lists = new SlotLists(3)
+  readonly #sketch = new FrequencySketch()
+  readonly #windowShare = new WindowShare(windowAndSecuredShare)
+  #listOf = new Uint8Array(slotsAtFirst)
+  #hashes = new Uint32Array(slotsAtFirst)
+  /** By list. */
+  readonly #weights: [number, number, number] = [0, 0, 0]
+  /** So many entries at the head of the probation have just left the window, and were not compared. */
+  #candidates = 0
+  #isFull = false
+
+  constructor(random: Random, weightOf: (slot: number) => number) {
+    this.#random = random
+    this.#weightOf = weightOf
+  }
+
+  added(slot: number, key: string): void {
+    this.#listOf = withRoom(this.#listOf, slot)
+    this.#hashes = withRoom(this.#hashes, slot)
+    this.#sketch.grow(slot)
+    this.#windowShare.grow(slot)
+    const hash = textHash(key)
+    this.#hashes[slot] = hash
+    this.#sketch.add(hash)
+    if (this.#isFull) this.#windowShare.saw(false)
+    this.#put(window, slot)
+    this.#candidates = this.#passOn(window, this.#windowShare.share)
+  }
+
+  used(slot: number): void {
+    this.#sketch.add(this.#hashes[slot] as number)
+    if (this.#isFull) this.#windowShare.saw(true)
+    const list = this.#listOf[slot] === window ? window : secured
+    this.removed(slot)
+    this.#put(list, slot)
+    if (list === secured) this.#passOn(secured, windowAndSecuredShare - this.#windowShare.share)
+  }
+
+  reweighed(slot: number, change: number): void {
+    this.#weights[this.#listOf[slot] as Segment] += change
+  }
+
+  removed(slot: number): void {
+    this.#lists.takeOut(slot)
+    this.reweighed(slot, -this.#weightOf(slot))
+  }
+
+  next(): number {
+    this.#isFull = true
+    const candidate = this.#lists.first(probation)
+    if (candidate === probation) return this.#lists.last(this.#weights[secured] > 0 ? secured : window)
+    const victim = this.#lists.last(probation)
+    if (this.#candidates === 0 || this.#isWorthMore(candidate, victim)) return victim
+    this.#candidates--
+    return candidate
+  }
+
+  #isWorthMore(candidate: number, victim: number): boolean {
+    const count = this.#sketch.count(this.#hashes[candidate] as number)
+    if (count > this.#sketch.count(this.#hashes[victim] as number)) return true
+    // Who knows the hash could make the count of a victim high for ever, if chance never helped.
+    return count > 5 && this.#random.float() < 1 / 128
+  }
+
+  #put(list: Segment, slot: number): void {
+    this.#lists.putFirst(list, slot)
+    this.#listOf[slot] = list
+    this.#weights[list] += this.#weightOf(slot)
+  }
+
+  /** Puts the oldest entries of a list on probation while it has more than its share of the weight. Returns their number. */
+  #passOn(list: Segment, share: number): number {
+    const [inWindow, onProbation, inSecured] = this.#weights
+    const weightMax = Math.max(share * (inWindow + onProbation + inSecured), 1)
+    let moves = 0
+    while (this.#weights[list] > weightMax && moves < movesMax) {
+      const slot = this.#lists.last(list)
+      this.removed(slot)
+      this.#put(probation, slot)
+      moves++
+    }
+    return moves
+  }
+}

@@ -1,0 +1,266 @@
+import { Heap } from '../../../core/base/heap.ts'
+import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
+import { holds } from '../../../protocols/clocks/dotted-versions.ts'
+import { type Entry, forget, join, overwrite, type Version, writtenMs } from './entry.ts'
+import type { GroupClock } from './group-clock.ts'
+import { hash64, HashTree, leafOf } from '../../../protocols/convergent/hash-tree.ts'
+import type { Entries, ReplicaFrame, ReplicaMessage } from './replica-message.ts'
+
+export interface ReplicaOptions {
+  readonly clock: GroupClock
+  /** Never used before: a member that starts anew has another. */
+  readonly writer: string
+  /** Of concurrent versions only the newest stays; otherwise all do, until a write that knows them. */
+  readonly keepsNewestOnly: boolean
+  readonly ttlMs: number
+  readonly entriesMax: number
+  readonly bytesMax: number
+  /** Told of each time that versions met here which did not know of each other. */
+  readonly decided?: (decision: Decision) => void
+}
+
+export interface Decision {
+  readonly key: string
+  readonly kept: readonly Version[]
+  readonly lost: readonly Version[]
+}
+
+/** An entry and what follows from it. Each change makes a new one. */
+export interface Held {
+  readonly key: string
+  readonly entry: Entry
+  readonly leaf: number
+  readonly hash: bigint
+  readonly bytes: number
+  readonly untilMs: number
+  /** What readers get, once one has asked. */
+  view?: { readonly value: unknown }
+}
+
+interface Age extends Pick<Version, 'writer' | 'stamp'> {
+  readonly key: string
+}
+
+/** Bytes of entries, about, after which a message ends and another begins. */
+const messageBytesFull = 256 * 1024
+const versionBytes = 100
+
+/**
+ * One member's copy of the cache, without I/O. All members hold the same window of time: what was written after the **floor**. Time moves the floor (`ttlMs`), and so does a member that is full. The highest one counts for all.
+ * So nothing that was evicted, deleted or overwritten comes back from a member that was away, however long; and neither tombstones nor parts of clocks are needed below it.
+ */
+export class Replica {
+  readonly #options: ReplicaOptions
+  readonly #held = new Map<string, Held>()
+  readonly #leaves = new Map<number, Set<string>>()
+  readonly #tree = new HashTree()
+  readonly #oldest = new Heap<Age>((a, b) => a.stamp < b.stamp)
+  #floor: HybridTimestamp = 0n
+  #bytes = 0
+  #evicted = 0
+  #expired = 0
+
+  constructor(options: ReplicaOptions) {
+    this.#options = options
+  }
+
+  get size(): number {
+    return this.#held.size
+  }
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Versions that had to make room, and those whose time was over. */
+  get left(): { readonly evicted: number; readonly expired: number } {
+    return { evicted: this.#evicted, expired: this.#expired }
+  }
+
+  get floor(): HybridTimestamp {
+    return this.#floor
+  }
+
+  get(key: string): Held | undefined {
+    const held = this.#held.get(key)
+    return held !== undefined && held.untilMs > this.#options.clock.nowMs() ? held : undefined
+  }
+
+  keys(): IterableIterator<string> {
+    return this.#held.keys()
+  }
+
+  /** A write that takes the place of all that is known here. */
+  write(key: string, text: string | undefined): void {
+    const { clock, writer } = this.#options
+    const stamp = clock.tick()
+    this.#tidy()
+    const before = this.#held.get(key)?.entry
+    const known = before === undefined ? undefined : forget(before, this.#floor)
+    this.#put(key, overwrite(known, { writer, stamp, text }))
+    this.#tidy()
+  }
+
+  frame(message: ReplicaMessage): ReplicaFrame {
+    return { now: this.#options.clock.shown(), floor: this.#floor, message }
+  }
+
+  /** Begins a comparison with another member, which ends with both having what either had. */
+  compare(): ReplicaMessage {
+    return { kind: 'tops', hashes: this.#tree.tops() }
+  }
+
+  /** These entries, as far as they are here, in messages of bearable size. */
+  entriesOf(
+    keys: Iterable<string>,
+    { wanted = [], asks = 0, answers = 0 }: Partial<Entries> = {},
+  ): ReplicaMessage[] {
+    const messages: ReplicaMessage[] = []
+    let entries = new Map<string, Entry>()
+    let bytes = 0
+    for (const key of keys) {
+      const held = this.#held.get(key)
+      if (held === undefined) continue
+      if (bytes > messageBytesFull) {
+        messages.push({ kind: 'entries', entries, wanted: [], asks: 0, answers: 0 })
+        entries = new Map()
+        bytes = 0
+      }
+      entries.set(key, held.entry)
+      bytes += held.bytes
+    }
+    return [...messages, { kind: 'entries', entries, wanted, asks, answers }]
+  }
+
+  /** Returns what is to be sent back. */
+  receive({ now, floor, message }: ReplicaFrame): ReplicaMessage[] {
+    this.#options.clock.hear(now)
+    if (floor > this.#floor) this.#floor = floor
+    this.#tidy()
+    switch (message.kind) {
+      case 'tops': {
+        const differing = unequal(this.#tree.tops(), message.hashes)
+        // Be it only a sign of life.
+        if (differing.length === 0) return this.entriesOf([])
+        return differing.map((top) => ({ kind: 'leaves', top, hashes: this.#tree.leavesBelow(top) }))
+      }
+      case 'leaves': {
+        const mine = this.#tree.leavesBelow(message.top)
+        return unequal(mine, message.hashes).map((at) => this.#keysOf(message.top * mine.length + at))
+      }
+      case 'keys':
+        return this.#settle(message.leaf, message.keys)
+      case 'entries': {
+        for (const [key, entry] of message.entries) this.#take(key, entry)
+        this.#tidy()
+        const { wanted, asks } = message
+        return wanted.length === 0 && asks === 0 ? [] : this.entriesOf(wanted, { answers: asks })
+      }
+    }
+  }
+
+  #keysOf(leaf: number): ReplicaMessage {
+    const keys = new Map<string, bigint>()
+    for (const key of this.#leaves.get(leaf) ?? []) keys.set(key, (this.#held.get(key) as Held).hash)
+    return { kind: 'keys', leaf, keys }
+  }
+
+  /** Gives what the other has not, or has otherwise, and asks for it the other way round. */
+  #settle(leaf: number, theirs: ReadonlyMap<string, bigint>): ReplicaMessage[] {
+    const differs = (key: string): boolean => this.#held.get(key)?.hash !== theirs.get(key)
+    const given = [...(this.#leaves.get(leaf) ?? [])].filter(differs)
+    return this.entriesOf(given, { wanted: [...theirs.keys()].filter(differs) })
+  }
+
+  #take(key: string, given: Entry): void {
+    const theirs = forget(given, this.#floor)
+    if (theirs === undefined) return
+    const mine = this.#held.get(key)?.entry
+    if (mine === undefined) {
+      this.#put(key, theirs)
+      return
+    }
+    const { seen, versions } = join(mine, theirs)
+    const isDecision = versions.length > 1 && versions.some((version) => !holds(mine, version))
+    const [newest, ...others] = versions
+    const lost = this.#options.keepsNewestOnly ? others : []
+    const kept: Entry['versions'] = this.#options.keepsNewestOnly ? [newest] : versions
+    this.#put(key, { seen, versions: kept })
+    if (isDecision) this.#options.decided?.({ key, kept, lost })
+  }
+
+  #put(key: string, entry: Entry): void {
+    const before = this.#held.get(key)
+    if (before !== undefined) this.#uncount(before)
+    const leaf = before?.leaf ?? leafOf(key)
+    const names = entry.versions.map(({ writer, stamp }) => `${stamp} ${writer}`)
+    const held: Held = {
+      key,
+      entry,
+      leaf,
+      hash: hash64([key, ...names].join('\n')),
+      bytes: bytesOf(key, entry),
+      untilMs: writtenMs(entry) + this.#options.ttlMs,
+    }
+    this.#held.set(key, held)
+    this.#bytes += held.bytes
+    this.#tree.toggle(leaf, held.hash)
+    const siblings = this.#leaves.get(leaf)
+    if (siblings === undefined) this.#leaves.set(leaf, new Set([key]))
+    else siblings.add(key)
+    for (const version of entry.versions)
+      if (before === undefined || !holds(before.entry, version)) this.#age(key, version)
+  }
+
+  #remove(held: Held): void {
+    this.#uncount(held)
+    this.#held.delete(held.key)
+    this.#leaves.get(held.leaf)?.delete(held.key)
+  }
+
+  #uncount({ leaf, hash, bytes }: Held): void {
+    this.#bytes -= bytes
+    this.#tree.toggle(leaf, hash)
+  }
+
+  /** Raises the floor to where time and bounds have it, and drops what is below. */
+  #tidy(): void {
+    const { clock, ttlMs, entriesMax, bytesMax } = this.#options
+    const expired = clock.ago(ttlMs)
+    if (expired > this.#floor) this.#floor = expired
+    for (let oldest = this.#oldest.peek(); oldest !== undefined; oldest = this.#oldest.peek()) {
+      const isFull = this.#held.size > entriesMax || this.#bytes > bytesMax
+      if (!isFull && oldest.stamp > this.#floor) return
+      this.#oldest.pop()
+      const held = this.#held.get(oldest.key)
+      if (held === undefined || !holds(held.entry, oldest)) continue
+      if (oldest.stamp > this.#floor) {
+        this.#floor = oldest.stamp
+        this.#evicted += 1
+      } else this.#expired += 1
+      const rest = forget(held.entry, this.#floor)
+      if (rest === undefined) this.#remove(held)
+      else this.#put(held.key, rest)
+    }
+  }
+
+  /** Those of versions that were overwritten stay in the heap until they are too many. */
+  #age(key: string, { writer, stamp }: Version): void {
+    this.#oldest.push({ key, writer, stamp })
+    if (this.#oldest.size < 4 * this.#held.size + 1_000) return
+    this.#oldest.clear()
+    for (const held of this.#held.values())
+      for (const version of held.entry.versions)
+        this.#oldest.push({ key: held.key, writer: version.writer, stamp: version.stamp })
+  }
+}
+
+function unequal(mine: readonly bigint[], theirs: readonly bigint[]): number[] {
+  return mine.flatMap((hash, at) => (hash === theirs[at] ? [] : [at]))
+}
+
+function bytesOf(key: string, { versions }: Entry): number {
+  let bytes = Buffer.byteLength(key)
+  for (const { text = '' } of versions) bytes += versionBytes + Buffer.byteLength(text)
+  return bytes
+}

@@ -1,0 +1,388 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { callListener, logUserError } from '../../../core/contracts/log-user-error.ts'
+import { valueJson } from '../../../core/contracts/values.ts'
+import { abortedError, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { Timer, World } from '../../../core/contracts/world.ts'
+import { keySegment, randomId } from '../../../core/block/names.ts'
+import type { DatagramSeal } from '../../membership/datagram-seal.ts'
+import type { Membership } from '../../membership/membership.ts'
+import { createSeal } from '../../membership/membership-transport.ts'
+import type { Version } from './entry.ts'
+import { GroupClock } from './group-clock.ts'
+import { MemberLinks } from './member-links.ts'
+import { type Decision, Replica } from './replica.ts'
+import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './replica-message.ts'
+
+export interface ReplicatedCacheDependencies {
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger'>
+  /** The processes that share the cache: each that opens one of this name. */
+  readonly members: Membership
+}
+
+/**
+ * What becomes of values that were written without knowledge of each other. `'last-writer'`: the latest stays. `'siblings'`: readers get all of them. A function merges two into one; it must
+ * give the same result for the same values everywhere. A delete loses against a value, except with `'last-writer'`.
+ */
+export type ConflictPolicy<V> = 'last-writer' | 'siblings' | ((newer: V, older: V) => V)
+
+export interface ReplicatedCacheOptions<V> {
+  readonly name: string
+  /** Default `'last-writer'`. The same at all members. */
+  readonly resolve?: ConflictPolicy<V>
+  /** How long a write stays (default 1 h). The shortest of any member counts for all, and so do the bounds. */
+  readonly ttl?: Duration
+  /** Deletes count too, until `ttl` is over (default 100,000). */
+  readonly entriesMax?: number
+  /** Of keys and of values as JSON (default 64 MiB). */
+  readonly bytesMax?: number
+  /** How often it compares itself with another member, to get what was lost on the way (default 1 s). */
+  readonly compareEvery?: Duration
+  /** `host:port` for the other members (default a free port of `127.0.0.1`). */
+  readonly listen?: string
+  /** Where others reach it, when that is not what it listens on. */
+  readonly advertise?: string
+  /** 16 bytes or more, the same at all members. Needed on any but this machine's own addresses. */
+  readonly secret?: string
+  /** Goes without a secret on other addresses: anybody who reaches the port can then read and write the cache. */
+  readonly isInsecure?: boolean
+  /** Told by each member of each conflict that it settles. */
+  readonly onConflict?: (conflict: Conflict<V>) => void
+}
+
+/** Newest first; `undefined` stands for a delete. */
+export interface Conflict<V> {
+  readonly key: string
+  readonly kept: readonly (V | undefined)[]
+  readonly lost: readonly (V | undefined)[]
+}
+
+export interface ReplicatedCacheStats {
+  /** Entries, deletes included, and their bytes. */
+  readonly entries: number
+  readonly bytes: number
+  /** Members that it is connected to. */
+  readonly members: number
+  /** Conflicts that were settled here, and the versions that lost in them. */
+  readonly conflicts: number
+  readonly lost: number
+  /** Versions that made room for others, and those whose time was over. */
+  readonly evicted: number
+  readonly expired: number
+}
+
+export const replicatedCacheLimits = { keyBytesMax: 1_024, valueBytesMax: 256 * 1_024 } as const
+
+/** Opens this process's copy, and connects it with those of the members that it knows, for which it waits 2 s at most. Rejects with `invalid-argument`, or `unavailable` when the address is taken. */
+export function openReplicatedCache<V>(
+  dependencies: ReplicatedCacheDependencies,
+  options: ReplicatedCacheOptions<V> & { readonly resolve: 'siblings' },
+): Promise<ReplicatedCache<V, readonly V[]>>
+export function openReplicatedCache<V>(
+  dependencies: ReplicatedCacheDependencies,
+  options: ReplicatedCacheOptions<V>,
+): Promise<ReplicatedCache<V>>
+export async function openReplicatedCache<V>(
+  dependencies: ReplicatedCacheDependencies,
+  options: ReplicatedCacheOptions<V>,
+): Promise<ReplicatedCache<V, unknown>> {
+  const cache = new ReplicatedCache<V, unknown>(dependencies, options)
+  try {
+    await cache.start()
+    return cache
+  } catch (error) {
+    await cache.close()
+    throw error
+  }
+}
+
+/**
+ * A cache that each member holds in its own memory and may write at any time, also while the network is parted. Reads and writes never wait; writes reach the others a moment later. `Read` is what a
+ * read gives.
+ */
+export class ReplicatedCache<V, Read = V> {
+  readonly #world: ReplicatedCacheDependencies['world']
+  readonly #members: Membership
+  readonly #options: ReplicatedCacheOptions<V>
+  readonly #tag: string
+  readonly #compareMs: number
+  readonly #replica: Replica
+  readonly #links: MemberLinks
+  readonly #seal: DatagramSeal
+  readonly #closing = new AbortController()
+  readonly #changed = new Set<string>()
+  readonly #asked = new Map<number, () => void>()
+  #asks = 0
+  #conflicts = 0
+  #lost = 0
+  #timer: Timer | undefined
+  #address = ''
+  /** The membership has ended. */
+  #isAlone = false
+  #closed: Promise<void> | undefined
+
+  /** Use {@link openReplicatedCache}. */
+  constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
+    const { name, resolve = 'last-writer', listen = '127.0.0.1:0' } = options
+    if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
+      throw invalidArgument(
+        'resolve',
+        resolve,
+        "'last-writer', 'siblings' or a function that merges two values",
+      )
+    this.#world = world
+    this.#members = members
+    this.#options = options
+    this.#tag = `cache/${keySegment('name', name)}`
+    this.#compareMs = durationArgument('compareEvery', options.compareEvery ?? 1_000, 10)
+    this.#seal = createSeal(world.random, { ...options, listen, group: this.#tag })
+    this.#replica = new Replica({
+      clock: new GroupClock(world.clock),
+      writer: randomId(world),
+      keepsNewestOnly: resolve === 'last-writer',
+      ttlMs: durationArgument('ttl', options.ttl ?? 3_600_000, 1_000),
+      entriesMax: wholeNumber('entriesMax', options.entriesMax ?? 100_000, 1, 2 ** 24),
+      bytesMax: wholeNumber('bytesMax', options.bytesMax ?? 64 * 1_024 ** 2, 1_024 ** 2, 2 ** 40),
+      decided: (decision) => this.#decided(decision),
+    })
+    this.#links = new MemberLinks({
+      world,
+      listen,
+      received: (frame, answer) => this.#received(frame, answer),
+      connected: (send) => this.#send([this.#replica.compare()], send),
+    })
+  }
+
+  /** @internal */
+  async start(): Promise<void> {
+    const address = await this.#links.listen()
+    this.#address = this.#options.advertise ?? address
+    const isMet = this.#meet()
+    void this.#followMembers()
+    this.#compareLater()
+    await isMet
+  }
+
+  get stats(): ReplicatedCacheStats {
+    const { size, bytes, left } = this.#replica
+    const [conflicts, lost] = [this.#conflicts, this.#lost]
+    return { entries: size, bytes, members: this.#links.count, conflicts, lost, ...left }
+  }
+
+  /** What this member knows: never older than what an earlier call here gave. Others get the same object: do not change it. */
+  get(key: string): Read | undefined {
+    this.#assertOpen()
+    const held = this.#replica.get(key)
+    if (held === undefined) return undefined
+    held.view ??= { value: this.#resolved(held.entry.versions) }
+    return held.view.value as Read | undefined
+  }
+
+  /** Takes the place of all that this member knows of the key, and is sent to the others at once. Throws `invalid-argument`, `too-large`, `closed`. */
+  set(key: string, value: V): void {
+    this.#write(key, jsonOf(value))
+  }
+
+  /** Whether there was a value. */
+  delete(key: string): boolean {
+    const isThere = this.#has(key)
+    this.#write(key, undefined)
+    return isThere
+  }
+
+  /** Keys with a value, in no order. */
+  *keys(): IterableIterator<string> {
+    for (const key of this.#replica.keys()) if (this.#has(key)) yield key
+  }
+
+  /**
+   * Asks all members that are connected first, and brings those up to date that are behind. One that has not answered within `timeout` (default 1 s) is passed over. Rejects with `aborted`, `closed`.
+   */
+  async getFresh(
+    key: string,
+    { timeout = 1_000, signal }: { readonly timeout?: Duration; readonly signal?: AbortSignal } = {},
+  ): Promise<Read | undefined> {
+    const timeoutMs = durationArgument('timeout', timeout)
+    this.#assertOpen()
+    checkKey(key)
+    if (signal?.aborted === true) throw abortedError(signal)
+    const asks = ++this.#asks
+    const before = this.#replica.get(key)
+    const answered = createDeferred<void>()
+    let missing = 0
+    this.#asked.set(asks, () => {
+      if (--missing <= 0) answered.resolve()
+    })
+    try {
+      for (const message of this.#replica.entriesOf([key], { wanted: [key], asks }))
+        missing = this.#links.broadcast(this.#encode(message))
+      if (missing > 0) await untilAborted(settledWithin(this.#world, answered.promise, timeoutMs), signal)
+    } finally {
+      this.#asked.delete(asks)
+    }
+    // Some had more than others.
+    if (this.#replica.get(key) !== before) this.#spread(key)
+    return this.get(key)
+  }
+
+  /** Sends what is still to be sent. The other members keep what they have. Idempotent. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close()
+    return this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    this.#flush()
+    this.#closing.abort()
+    try {
+      this.#tell(undefined)
+    } catch {
+      // The membership ends too.
+    }
+    this.#timer?.cancel()
+    await this.#links.close()
+  }
+
+  #has(key: string): boolean {
+    return this.#replica.get(key)?.entry.versions.some(({ text }) => text !== undefined) ?? false
+  }
+
+  #write(key: string, text: string | undefined): void {
+    this.#assertOpen()
+    checkKey(key)
+    this.#replica.write(key, text)
+    this.#spread(key)
+  }
+
+  /** Together with all that changes in this turn of the loop. */
+  #spread(key: string): void {
+    if (this.#changed.size === 0) this.#world.timers.immediate(() => this.#flush())
+    this.#changed.add(key)
+  }
+
+  #flush(): void {
+    if (this.#changed.size === 0 || this.#closing.signal.aborted) return
+    for (const message of this.#replica.entriesOf(this.#changed)) this.#links.broadcast(this.#encode(message))
+    this.#changed.clear()
+  }
+
+  #received(frame: Uint8Array, answer: (frame: Uint8Array) => void): void {
+    const bytes = this.#seal.open(frame)
+    if (bytes === undefined || this.#closing.signal.aborted) return
+    try {
+      const received = decodeReplicaFrame(bytes)
+      this.#send(this.#replica.receive(received), answer)
+      if (received.message.kind === 'entries') this.#asked.get(received.message.answers)?.()
+    } catch (error) {
+      const reason = asAlthingError(error).message
+      this.#world.logger.log('warn', 'a message that is none of a replicated cache', { reason })
+    }
+  }
+
+  #send(messages: readonly ReplicaMessage[], send: (frame: Uint8Array) => void): void {
+    for (const message of messages) send(this.#encode(message))
+  }
+
+  #encode(message: ReplicaMessage): Uint8Array {
+    return this.#seal.seal(encodeReplicaFrame(this.#replica.frame(message)))
+  }
+
+  async #followMembers(): Promise<void> {
+    for await (const _ of this.#members.changes({ signal: this.#closing.signal })) this.#meetAgain()
+    this.#isAlone = true
+    await this.#links.keep(new Set())
+  }
+
+  /** Tells the members where this one is, and connects with those that have the cache too. */
+  async #meet(): Promise<void> {
+    if (this.#isAlone) return
+    const { self } = this.#members
+    this.#tell(this.#address)
+    const others = this.#members.live().filter(({ id }) => id !== self.id)
+    await this.#links.keep(new Set(others.flatMap(({ tags }) => tags[this.#tag] ?? [])))
+  }
+
+  #meetAgain(): void {
+    this.#meet().catch((error: unknown) => {
+      const reason = asAlthingError(error).message
+      this.#world.logger.log('warn', 'a replicated cache cannot tell where it is', { reason })
+    })
+  }
+
+  /** Keeps the tags that the program has set. */
+  #tell(address: string | undefined): void {
+    const { [this.#tag]: told, ...others } = this.#members.self.tags
+    if (this.#isAlone || told === address) return
+    this.#members.setTags(address === undefined ? others : { ...others, [this.#tag]: address })
+  }
+
+  #compareLater(): void {
+    this.#timer = this.#world.timers.after(this.#compareMs, () => {
+      this.#meetAgain()
+      this.#links.sendToNext(() => this.#encode(this.#replica.compare()))
+      this.#compareLater()
+    })
+  }
+
+  #resolved(versions: readonly Version[]): unknown {
+    const { resolve = 'last-writer' } = this.#options
+    if (resolve === 'last-writer') return valueOf(versions[0])
+    const values = versions.filter(({ text }) => text !== undefined).map((version) => valueOf(version) as V)
+    if (values.length === 0) return undefined
+    return resolve === 'siblings' ? values : values.reduce((newer, older) => resolve(newer, older))
+  }
+
+  #decided({ key, kept, lost }: Decision): void {
+    this.#conflicts += 1
+    this.#lost += lost.length
+    const { onConflict } = this.#options
+    if (onConflict === undefined) return
+    const valuesOf = (versions: readonly Version[]): (V | undefined)[] =>
+      versions.map((version) => valueOf(version) as V | undefined)
+    callListener(
+      () => onConflict({ key, kept: valuesOf(kept), lost: valuesOf(lost) }),
+      (error) =>
+        logUserError(this.#world, 'error', 'onConflict of a replicated cache failed', error, { key }),
+    )
+  }
+
+  #assertOpen(): void {
+    if (this.#closing.signal.aborted) throw refusal('closed', 'the cache is closed')
+  }
+}
+
+function valueOf(version: Version | undefined): unknown {
+  return version?.text === undefined ? undefined : parseExactJson(version.text)
+}
+
+function checkKey(key: string): void {
+  const { keyBytesMax } = replicatedCacheLimits
+  if (
+    typeof key !== 'string' ||
+    key === '' ||
+    /\p{Surrogate}/u.test(key) ||
+    Buffer.byteLength(key) > keyBytesMax
+  )
+    throw invalidArgument('key', key, `a text of 1 to ${keyBytesMax} bytes`)
+}
+
+function jsonOf(value: unknown): string {
+  const text = valueJson('value', value)
+  if (text === '') throw invalidArgument('value', value, 'something that JSON can hold')
+  const bytes = Buffer.byteLength(text)
+  const { valueBytesMax } = replicatedCacheLimits
+  if (bytes > valueBytesMax)
+    throw refusal(
+      'too-large',
+      `the value has ${bytes} bytes as JSON, but at most ${valueBytesMax} are allowed`,
+    )
+  return text
+}

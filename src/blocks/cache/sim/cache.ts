@@ -1,0 +1,163 @@
+import { pause } from '../../../core/contracts/waiting.ts'
+import { CacheKeys } from '../cache-keys.ts'
+import { CacheService } from '../cache-service.ts'
+import type { Cache, LoadContext, SourceContext } from '../cache-types.ts'
+import { type CacheInvalidation, type CacheRead, checkCacheStaleness } from './cache-staleness.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, repeatedly, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const name = 'numbers'
+const tag = 'all'
+const maxStaleMs = 1_000
+const patient = { waitTimeout: '10m', ttl: '1s' } as const
+/** Clocks run fast and slow, and the answer takes a moment. */
+const allowedMs = maxStaleMs * 1.1 + 50
+
+interface RunningLoad {
+  readonly key: string
+  readonly token: number
+}
+
+/** A dead loader is replaced after the ttl. */
+function cachesOf(user: User): CacheService {
+  return new CacheService({ ...user, ttl: user.configuration.ttlMs })
+}
+
+/** Users read through a cache from one source, and change it: through the cache, or beside it with a deletion afterwards. */
+class CacheWorkload extends Workload<RunningLoad> {
+  readonly leavesNothingUnder = ['entries', 'loads', 'tags', 'reports'].map(
+    (kind) => `/althing/caches/${kind}/`,
+  )
+  readonly counts = { loads: 0, alone: 0, failed: 0, saved: 0, deleted: 0 }
+  /** The source: it survives all who use it. */
+  readonly #source = new Map<string, number>()
+  /** When each value was written to the source: the place in the order of all. */
+  readonly #places = new Map<number, number>([[0, 0]])
+  readonly #reads: CacheRead[] = []
+  readonly #invalidations: CacheInvalidation[] = []
+  #number = 0
+
+  /** Loads, and never gets done. */
+  async take(user: User): Promise<void> {
+    await new Promise<void>((resolve) => {
+      const cache = cachesOf(user).open<number>(name, {
+        ...patient,
+        load: () => {
+          resolve()
+          return new Promise<never>(() => {})
+        },
+      })
+      void insisted(user, () => cache.get('succession'))
+    })
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const cache = cachesOf(user).open<number>(name, { ...patient, load: () => 1 })
+    await insisted(user, () => cache.get('succession'))
+  }
+
+  override get takeOverMs(): number {
+    return this.stage.configuration.ttlMs + 1_000
+  }
+
+  async use(user: User): Promise<void> {
+    const { random } = user
+    const caches = cachesOf(user)
+    const cache = caches.open<number>(name, {
+      ttl: random.pick(['1s', '3s']),
+      missTtl: '1s',
+      staleFor: random.pick([0, '2s']),
+      graceFor: random.pick([0, '2s']),
+      refreshAfter: random.pick([undefined, '500ms']),
+      waitTimeout: random.pick(['300ms', '5s', '1m']),
+      maxStale: maxStaleMs,
+      load: (key, context) => this.#load(user, key, context),
+      save: (key, value, context) => this.#save(user, key, value, context),
+    })
+    await repeatedly(user, caches, async () => {
+      const key = `key${random.integer(1, user.configuration.things)}`
+      if (random.chance(0.15)) await this.#change(user, cache, key)
+      for (let reads = random.integer(1, 10); reads > 0; reads--) {
+        await this.#read(user, cache, key)
+        await pause(user.world, random.integer(0, 100))
+      }
+      await rest(user)
+    })
+  }
+
+  override judge(): InvariantViolation | undefined {
+    return checkCacheStaleness(this.#reads, this.#invalidations, allowedMs)
+  }
+
+  override reached(): Readonly<Record<string, number>> {
+    return { ...this.counts, reads: this.#reads.length, invalidated: this.#invalidations.length }
+  }
+
+  async #read(user: User, cache: Cache<number>, key: string): Promise<void> {
+    const atMs = user.nowMs()
+    const number = await tried(user, () => cache.get(key), ['internal'])
+    if (number === undefined) return
+    this.#reads.push({ reader: user.name, key, atMs, number: this.#places.get(number) ?? 0 })
+    this.rounds++
+  }
+
+  async #change(user: User, cache: Cache<number>, key: string): Promise<void> {
+    const number = ++this.#number
+    if (user.random.chance(0.4)) {
+      const set = (): Promise<boolean> => cache.set(key, number, { tags: [tag] }).then(() => true)
+      if ((await tried(user, set)) !== true) return
+    } else {
+      this.#write(key, number)
+      const isTagged = user.random.chance(0.3)
+      await insisted(user, async () => void (await (isTagged ? cache.invalidateTag(tag) : cache.delete(key))))
+      this.counts.deleted++
+    }
+    this.#invalidations.push({ key, number: this.#places.get(number) ?? 0, atMs: user.nowMs() })
+  }
+
+  #write(key: string, number: number): void {
+    this.#source.set(key, number)
+    this.#places.set(number, this.#places.size)
+  }
+
+  async #load(user: User, key: string, { token, keep }: LoadContext): Promise<number> {
+    const running = token === undefined ? undefined : this.#begun(user, key, token)
+    this.counts[token === undefined ? 'alone' : 'loads']++
+    keep({ tags: [tag] })
+    try {
+      await pause(user.world, user.random.exponential(50))
+      const number = this.#source.get(key) ?? 0
+      await pause(user.world, user.random.exponential(50))
+      if (user.random.chance(0.05)) {
+        this.counts.failed++
+        throw new Error('the source is down')
+      }
+      return number
+    } finally {
+      if (running !== undefined) this.present.delete(running)
+    }
+  }
+
+  /** Others may still load under a claim that has ended; under one that stands nobody else may begin. */
+  #begun(user: User, key: string, token: number): RunningLoad {
+    const [claim] = this.stage.log.model.range({ key: new CacheKeys(name).load(key) }).kvs
+    for (const [other, by] of this.present)
+      if (other.key === key && other.token === claim?.createRevision)
+        user.observations.violated('one-loader', `${user.name} and ${by} load ${key} at the same time`)
+    const running = { key, token }
+    this.present.set(running, user.name)
+    return running
+  }
+
+  async #save(user: User, key: string, number: number, { token }: SourceContext): Promise<void> {
+    await pause(user.world, user.random.exponential(50))
+    this.#write(key, number)
+    this.counts.saved++
+    if (token === undefined)
+      user.observations.violated('one-loader', `${user.name} saves ${key} beside others`)
+    await pause(user.world, user.random.exponential(50))
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new CacheWorkload(stage)

@@ -1,0 +1,139 @@
+import { type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
+import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import type { CallOptions, KeyValue, Operation, Store, WriteOptions } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { deleteKey, putJson } from '../../core/block/key-operations.ts'
+import { jsonCodec } from '../../core/store/codecs.ts'
+import { type CacheChange, CacheKeys, changesKey } from './cache-keys.ts'
+
+/** As it stands in the store, for other programs too. */
+export interface StoredEntry {
+  /** Absent: there is none. */
+  readonly value?: unknown
+  readonly writtenAtMs: number
+  readonly ttlMs: number
+  /** The job that is to write it to the source. Until then it stays. */
+  readonly job?: string
+}
+
+export interface FoundEntry<Value> {
+  readonly value: Value | undefined
+  readonly revision: number
+  readonly ageMs: number
+  readonly ttlMs: number
+}
+
+export interface Reading<Value> {
+  readonly found: FoundEntry<Value> | undefined
+  /** The entry stood like this at this revision of the store. */
+  readonly revision: number
+  /** Another loads or writes the value. */
+  readonly isTaken: boolean
+}
+
+/** Each is deleted with its load and its tag, in one transaction. */
+const taggedPerStep = 40
+const keysPerStep = 1_000
+
+/** What a cache has in the store. Each change is one transaction, which tells all processes too. */
+export class StoredEntries<Value> {
+  protected readonly keys: CacheKeys
+  readonly #store: Store
+  readonly #world: World
+  readonly #name: string
+
+  constructor({ store, world }: { readonly store: Store; readonly world: World }, name: string) {
+    this.keys = new CacheKeys(name)
+    this.#store = store
+    this.#world = world
+    this.#name = name
+  }
+
+  async read(key: string, call?: CallOptions): Promise<Reading<Value>> {
+    const { kvs, revision } = await this.#store.range({ key: this.keys.entry(key) }, call)
+    return { found: this.found(kvs[0]), revision, isTaken: false }
+  }
+
+  async delete(
+    key: string,
+    call?: WriteOptions,
+  ): Promise<{ readonly revision: number; readonly deleted: number }> {
+    const then = [
+      deleteKey(this.keys.entry(key)),
+      deleteKey(this.keys.load(key)),
+      this.changed({ keys: [key] }),
+    ]
+    const { revision, replies } = await writeTxn(this.#store, { then }, call)
+    return { revision, deleted: deletedBy(replies[0]) }
+  }
+
+  /** Returns how many entries were deleted. */
+  async deleteTagged(tag: string, call?: WriteOptions): Promise<number> {
+    const range = this.keys.tag(tag)
+    await this.#outdateLoads(call)
+    for (let deleted = 0; ; ) {
+      const { kvs, more } = await this.#store.range({ ...range, limit: taggedPerStep }, call)
+      if (kvs.length === 0) return deleted
+      const keys = kvs.map(({ value }) => textFromBytes(value))
+      const then: Operation[] = keys.map((key) => ({ op: 'delete', key: this.keys.entry(key) }))
+      for (const { key } of kvs) then.push({ op: 'delete', key })
+      then.push(this.changed({ keys }))
+      const { replies } = await writeTxn(this.#store, { then }, call)
+      for (const reply of replies.slice(0, keys.length)) deleted += deletedBy(reply)
+      if (!more) return deleted
+    }
+  }
+
+  /** Returns how many entries were deleted. */
+  async clear(call?: WriteOptions): Promise<number> {
+    await this.#outdateLoads(call)
+    const deleted = await this.#deleteAll(this.keys.entries, call)
+    await this.#deleteAll(this.keys.tags, call)
+    await writeTxn(this.#store, { then: [this.changed({ all: true })] }, call)
+    return deleted
+  }
+
+  /** What was loaded from here on is as new as the call. */
+  async #outdateLoads(call?: WriteOptions): Promise<void> {
+    const then: Operation[] = [{ op: 'delete', ...this.keys.loads }, this.changed({ loads: true })]
+    await writeTxn(this.#store, { then }, call)
+  }
+
+  async #deleteAll({ key, end }: KeySpan, call?: WriteOptions): Promise<number> {
+    for (let deleted = 0; ; ) {
+      const store = this.#store
+      const { kvs, more } = await store.range({ key, end, limit: keysPerStep, keysOnly: true }, call)
+      const last = kvs.at(-1)
+      if (last === undefined) return deleted
+      await writeTxn(store, { then: [{ op: 'delete', key, end: `${last.key}\u0000` }] }, call)
+      deleted += kvs.length
+      if (!more) return deleted
+    }
+  }
+
+  protected changed(change: Omit<CacheChange, 'cache'>): Operation {
+    return putJson(changesKey, { cache: this.#name, ...change })
+  }
+
+  /** What is no entry counts as one that ended long ago: a load replaces it. */
+  protected found(kv: KeyValue | undefined): FoundEntry<Value> | undefined {
+    if (kv === undefined) return undefined
+    const { value, writtenAtMs, ttlMs } = storedEntry(kv.value)
+    const ageMs = Math.max(0, this.#world.clock.wallMs() - writtenAtMs)
+    return { value: value as Value | undefined, revision: kv.modRevision, ageMs, ttlMs }
+  }
+}
+
+export function storedEntry(bytes: Uint8Array): StoredEntry {
+  try {
+    const stored = jsonCodec.decode(bytes) as StoredEntry
+    if (Number.isFinite(stored.writtenAtMs) && Number.isFinite(stored.ttlMs)) return stored
+  } catch {
+    // Another program has written here.
+  }
+  return { writtenAtMs: 0, ttlMs: 0 }
+}
+
+function deletedBy(reply: { readonly op: string; readonly deleted?: number } | undefined): number {
+  return reply?.deleted ?? 0
+}

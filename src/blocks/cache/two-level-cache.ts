@@ -1,0 +1,294 @@
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
+import type { WriteOptions } from '../../core/contracts/store.ts'
+import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
+import { type CacheChange, defaultKeyOf } from './cache-keys.ts'
+import type {
+  Cache,
+  CacheOptions,
+  CacheStatistics,
+  GetOptions,
+  Load,
+  Save,
+  SetOptions,
+  WarmOptions,
+  WrapOptions,
+} from './cache-types.ts'
+import type { ChangeFeed } from './change-feed.ts'
+import { Flights } from './flights.ts'
+import { HotKeys } from './hot-keys.ts'
+import { LocalEntries, type LocalEntry } from './local-entries.ts'
+import type { KeyClaim, NewEntry, SharedEntries } from './shared-entries.ts'
+import type { WriteBehind } from './write-behind.ts'
+
+export interface TwoLevelCacheParts<Value> {
+  readonly world: World
+  readonly feed: ChangeFeed
+  readonly shared: SharedEntries<Value>
+  /** Called once the options are known to be right. */
+  openBehind(): WriteBehind<Value> | undefined
+  leave(cache: object): void
+}
+
+const setOptionNames = ['ttl', 'tags', 'signal']
+const writerLooks = { minMs: 20, maxMs: 500 }
+
+/** Serves hits from the local level, leaves misses to its {@link Flights}, and tells both about each change. */
+export class TwoLevelCache<Value> implements Cache<Value> {
+  readonly name: string
+  readonly #parts: TwoLevelCacheParts<Value>
+  readonly #settings: CacheSettings<Value>
+  readonly #local: LocalEntries<Value>
+  readonly #flights: Flights<Value>
+  readonly #behind: WriteBehind<Value> | undefined
+  readonly #hotKeys: HotKeys
+  readonly #counts = {
+    hits: 0,
+    sharedHits: 0,
+    misses: 0,
+    loads: 0,
+    loadsAlone: 0,
+    loadsFailed: 0,
+    staleHits: 0,
+  }
+  #isClosed = false
+
+  constructor(name: string, parts: TwoLevelCacheParts<Value>, options: CacheOptions<Value>) {
+    const { world, feed, shared } = parts
+    this.name = name
+    this.#parts = parts
+    const settings = cacheSettings(options)
+    this.#settings = settings
+    this.#local = new LocalEntries({ world, feed, settings }, options.memory)
+    this.#hotKeys = new HotKeys(world.clock)
+    this.#flights = new Flights({
+      name,
+      world,
+      feed,
+      shared,
+      local: this.#local,
+      settings,
+      counts: this.#counts,
+    })
+    this.#behind = parts.openBehind()
+    feed.keepWithin(this.#settings.maxStaleMs)
+  }
+
+  get statistics(): CacheStatistics {
+    const { size: entries, stalenessMsMax } = this.#local
+    return { entries, ...this.#counts, stalenessMsMax, hotKeys: this.#hotKeys.list }
+  }
+
+  async get(key: string, options: GetOptions = {}): Promise<Value | undefined> {
+    const { load } = this.#settings
+    const entry = this.#hit(key, load, options)
+    return entry === undefined ? await this.#fetched(key, load, options) : entry.value
+  }
+
+  async getOrLoad<Loaded extends Value | undefined>(
+    key: string,
+    load: Load<Loaded>,
+    options: SetOptions = {},
+  ): Promise<Value | Loaded> {
+    const entry = this.#hit(key, load, options)
+    if (entry !== undefined) return entry.value as Value | Loaded
+    warnOfUnknownOptions(options, setOptionNames)
+    if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
+    return (await this.#fetched(key, load, options)) as Value | Loaded
+  }
+
+  async set(key: string, value: Value, options: SetOptions & WriteOptions = {}): Promise<void> {
+    this.#assertOpen()
+    warnOfUnknownOptions(options, [...setOptionNames, 'fence'])
+    const { signal, fence } = options
+    const { world, shared } = this.#parts
+    const entry = newEntry(world, this.#settings, value, keptAs({}, options))
+    const behind = this.#behind
+    const { save } = this.#settings
+    if (behind !== undefined) await this.#changing(key, () => behind.put(key, entry, { signal, fence }))
+    else if (save !== undefined)
+      await this.#changing(key, () => this.#save(key, entry, save, { signal, fence }))
+    else if (entry.ttlMs < 1) await this.delete(key, { signal, fence })
+    else await this.#changing(key, () => shared.put(key, entry, undefined, { signal, fence }))
+  }
+
+  async delete(key: string, { signal, fence }: WriteOptions = {}): Promise<boolean> {
+    this.#assertOpen()
+    let isDeleted = false
+    await this.#changing(key, async () => {
+      const { revision, deleted } = await this.#parts.shared.delete(key, { signal, fence })
+      isDeleted = deleted > 0
+      return revision
+    })
+    return isDeleted
+  }
+
+  async invalidateTag(tag: string, { signal, fence }: WriteOptions = {}): Promise<number> {
+    this.#assertOpen()
+    return await this.#changingAll(() => this.#parts.shared.deleteTagged(tag, { signal, fence }))
+  }
+
+  async clear({ signal, fence }: WriteOptions = {}): Promise<void> {
+    this.#assertOpen()
+    await this.#changingAll(() => this.#parts.shared.clear({ signal, fence }))
+  }
+
+  async warm(keys: Iterable<string>, options: WarmOptions = {}): Promise<void> {
+    const concurrency = wholeNumber('concurrency', options.concurrency ?? 10, 1, 1_000)
+    if (this.#settings.load === undefined)
+      throw invalidArgument('load', undefined, 'a function, so that the cache can be warmed')
+    const failures: unknown[] = []
+    const left = new Set(keys).values()
+    const worker = async (): Promise<void> => {
+      for (const key of left) {
+        if (options.signal?.aborted === true) throw abortedError(options.signal)
+        await this.get(key, options).catch((error: unknown) => failures.push(error))
+      }
+    }
+    await Promise.all(Array.from({ length: concurrency }, worker))
+    if (failures.length > 0) throw failures[0]
+  }
+
+  wrap<Arguments extends readonly unknown[], Result extends Value | undefined>(
+    call: (...given: Arguments) => Result | Promise<Result>,
+    { key = defaultKeyOf(this, call), ...keep }: WrapOptions<Arguments> = {},
+  ): (...given: Arguments) => Promise<Result> {
+    return async (...given) =>
+      (await this.getOrLoad<Result>(key(...given), () => call(...given), keep)) as Result
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    const reason = this.#closedError()
+    for (const flight of this.#flights.all()) flight.close(reason)
+    this.#local.clear()
+    this.#parts.leave(this)
+    await this.#behind?.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** A change anywhere, in the order of the revisions. No method, so that it is not traced as a user's call. */
+  readonly hear = ({ keys, loads, all, freed }: CacheChange, revision: number): void => {
+    if (freed !== undefined) for (const flight of this.#flights.of(freed)) flight.changed()
+    for (const key of keys ?? []) this.#outdate(key, revision)
+    if (all === true) this.#local.clear()
+    if (all === true || loads === true) for (const flight of this.#flights.all()) flight.changed(revision)
+  }
+
+  /** What this process has. Nothing is awaited or made on this way: it is the one that must be fast. */
+  #hit(
+    key: string,
+    load: Load<Value | undefined> | undefined,
+    options: SetOptions,
+  ): LocalEntry<Value> | undefined {
+    this.#assertOpen()
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    this.#hotKeys.used(key, nowMs)
+    const entry = this.#local.served(key, load !== undefined, nowMs)
+    if (entry === undefined) return undefined
+    this.#counts.hits++
+    if (nowMs >= entry.refreshAtMs) {
+      if (nowMs >= entry.freshUntilMs) this.#counts.staleHits++
+      this.#flights.refresh(key, load, options)
+    }
+    return entry
+  }
+
+  async #fetched(
+    key: string,
+    load: Load<Value | undefined> | undefined,
+    { signal, ...options }: SetOptions,
+  ): Promise<Value | undefined> {
+    if (this.#settings.mayExist?.(key) === false) {
+      this.#counts.misses++
+      return undefined
+    }
+    const fetched = await this.#flights.for(key, load, keptAs({}, options)).join(signal)
+    this.#counts[fetched.from === 'shared' ? 'sharedHits' : 'misses']++
+    if (fetched.isStale === true) this.#counts.staleHits++
+    if (fetched.isDue === true && !this.#isClosed) this.#flights.refresh(key, load, options)
+    return fetched.value
+  }
+
+  #outdate(key: string, revision: number): void {
+    this.#local.outdate(key, revision)
+    for (const flight of this.#flights.of(key)) flight.changed(revision)
+  }
+
+  async #changing(key: string, change: () => Promise<number | undefined>): Promise<void> {
+    try {
+      this.#outdate(key, (await change()) ?? 0)
+    } catch (error) {
+      // It may still be changed.
+      this.#local.outdate(key, Number.POSITIVE_INFINITY)
+      for (const flight of this.#flights.of(key)) flight.doubt()
+      throw error
+    }
+  }
+
+  async #changingAll<Result>(change: () => Promise<Result>): Promise<Result> {
+    try {
+      return await change()
+    } finally {
+      this.#local.clear()
+      for (const flight of this.#flights.all()) flight.doubt()
+    }
+  }
+
+  /** Nobody else loads or saves this key meanwhile: so the cache has what was saved last. */
+  async #save(
+    key: string,
+    entry: NewEntry,
+    save: Save<Value>,
+    { signal, fence }: WriteOptions,
+  ): Promise<number> {
+    const { shared } = this.#parts
+    const claim = await this.#claimWrite(key, { signal, fence })
+    try {
+      await save(key, entry.value as Value, {
+        signal: signal ?? new AbortController().signal,
+        token: claim.token,
+      })
+    } catch (error) {
+      await shared.giveUp(claim)
+      throw error
+    }
+    return (await shared.put(key, entry, claim)) ?? (await shared.delete(key)).revision
+  }
+
+  async #claimWrite(key: string, call: WriteOptions): Promise<KeyClaim> {
+    const { world, shared } = this.#parts
+    const { waitTimeoutMs } = this.#settings
+    const backoff = new Backoff(world.random, writerLooks)
+    const endMs = world.clock.monotonicMs() + waitTimeoutMs
+    while (world.clock.monotonicMs() < endMs) {
+      const claim = await shared.claimWrite(key, call).catch((error: unknown) => {
+        // The claim's lease ended before the store saw the claim. The next try takes another.
+        if (!isAlthingError(error, 'lease-not-found')) throw error
+        return undefined
+      })
+      if (claim !== undefined) return claim
+      await pause(world, backoff.nextMs(), call.signal, true)
+    }
+    throw new AlthingError('timeout', `another writes "${key}" for longer than ${waitTimeoutMs} ms`, {
+      outcome: 'none',
+      details: { key },
+    })
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw this.#closedError()
+  }
+
+  #closedError(): AlthingError {
+    return refusal('closed', `the cache "${this.name}" was closed`)
+  }
+}

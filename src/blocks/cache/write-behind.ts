@@ -1,0 +1,61 @@
+import type { WriteOptions } from '../../core/contracts/store.ts'
+import type { Queue } from '../queues/queue.ts'
+import type { QueueService } from '../queues/queue-service.ts'
+import type { JobWorker } from '../queues/worker.ts'
+import type { Save } from './cache-types.ts'
+import type { NewEntry, SharedEntries } from './shared-entries.ts'
+
+interface PendingWrite {
+  readonly key: string
+  readonly entry: NewEntry
+}
+
+export interface WriteBehindParts<Value> {
+  readonly name: string
+  readonly queues: QueueService
+  readonly shared: SharedEntries<Value>
+  readonly save: Save<Value>
+}
+
+const savesMax = 10
+/** Jobs take short keys only: those that are cut share one order. */
+const jobKeyCharsMax = 64
+
+/** Writes to the source later. Each write is a job of a queue, stored together with the entry, so any process with the same cache does it. Those of one key keep their order. */
+export class WriteBehind<Value> {
+  readonly #parts: WriteBehindParts<Value>
+  readonly #queue: Queue<PendingWrite>
+  readonly #worker: JobWorker<PendingWrite>
+
+  constructor(parts: WriteBehindParts<Value>) {
+    this.#parts = parts
+    this.#queue = parts.queues.open<PendingWrite>(`caches/${parts.name}`, {
+      perKey: { concurrency: 1 },
+      attempts: 1_000,
+      backoff: { first: '1s', most: '1m' },
+    })
+    this.#worker = this.#queue.process(
+      async ({ id, data, signal, fence }) => {
+        const { key, entry } = data
+        await parts.save(key, entry.value as Value, { signal, token: fence.token })
+        await parts.shared.settle(key, entry, id)
+      },
+      { concurrency: savesMax },
+    )
+  }
+
+  /** Returns the revision at which entry and job were stored. */
+  async put(key: string, entry: NewEntry, call: WriteOptions): Promise<number> {
+    const job = await this.#queue.writes(
+      { key, entry },
+      { key: encodeURIComponent(key).slice(0, jobKeyCharsMax) },
+    )
+    return await this.#parts.shared.putPending(key, entry, job, call)
+  }
+
+  /** What is not saved yet is left to other processes, or to the next start. */
+  async close(): Promise<void> {
+    await this.#worker.close()
+    await this.#queue.close()
+  }
+}

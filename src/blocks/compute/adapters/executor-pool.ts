@@ -1,0 +1,67 @@
+import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
+import { withinGrace } from '../workers/perform.ts'
+import type { Timer, World } from '../../../core/contracts/world.ts'
+import { Executor, type ExecutorOptions } from './executor.ts'
+import type { Warden } from './warden.ts'
+
+const idleMs = 30_000
+const idleMax = 32
+
+/** Uses processes and threads again, since starting one costs more than many tasks do. */
+export class ExecutorPool {
+  readonly #world: World
+  readonly #warden: Warden
+  readonly #options: ExecutorOptions
+  /** Oldest first. */
+  readonly #idle = new Map<Executor, { readonly timer: Timer; readonly memory: number }>()
+  #unpromised: number
+
+  constructor(world: World, warden: Warden, options: ExecutorOptions, memory: number) {
+    this.#world = world
+    this.#warden = warden
+    this.#options = options
+    this.#unpromised = memory
+  }
+
+  get idleMemory(): number {
+    return [...this.#idle.values()].reduce((sum, { memory }) => sum + memory, 0)
+  }
+
+  async run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome> {
+    const { memoryMax, needs } = call.task
+    const executor =
+      [...this.#idle.keys()].findLast((each) => each.isAlive && each.memory === memoryMax) ??
+      new Executor(this.#options, memoryMax)
+    this.#wake(executor)
+    this.#unpromised -= needs.memory
+    for (const other of this.#idle.keys())
+      if (this.idleMemory > this.#unpromised || this.#idle.size >= idleMax) void this.#retire(other)
+    const { group } = executor
+    const work = withinGrace(this.#world, executor.run(call, services, signal), signal)
+    const outcome = await (group === undefined ? work : this.#warden.watch(group, call, signal, work))
+    this.#unpromised += needs.memory
+    const memory = group?.use()?.memory ?? 0
+    // What a task leaves behind must not count against the next one.
+    if (signal.aborted || 'failure' in outcome || memory > needs.memory / 2) await executor.kill()
+    else
+      this.#idle.set(executor, {
+        memory,
+        timer: this.#world.timers.after(idleMs, () => void this.#retire(executor)),
+      })
+    return outcome
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#idle.keys()].map((executor) => this.#retire(executor)))
+  }
+
+  #wake(executor: Executor): void {
+    this.#idle.get(executor)?.timer.cancel()
+    this.#idle.delete(executor)
+  }
+
+  #retire(executor: Executor): Promise<void> {
+    this.#wake(executor)
+    return executor.kill()
+  }
+}

@@ -1,0 +1,151 @@
+import { fileURLToPath } from 'node:url'
+import { Worker } from 'node:worker_threads'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import type { TaskCall, TaskOutcome, TaskServices } from '../workers/machine.ts'
+import { failed } from '../workers/perform.ts'
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import {
+  type ExecutorStart,
+  executorVariable,
+  type FromExecutor,
+  type ToExecutor,
+} from './executor-messages.ts'
+import { ProcessGroup } from './process-group.ts'
+
+export interface ExecutorOptions extends ExecutorStart {
+  readonly isolation: 'process' | 'thread'
+}
+
+const main = new URL('./executor-main.js', import.meta.url)
+const mebibyte = 1024 ** 2
+
+/** A process or thread that has loaded the module of tasks, and runs one at a time. */
+export class Executor {
+  readonly memory: number
+  /** Absent for a thread. */
+  readonly group: ProcessGroup | undefined
+  readonly #thread: Worker | undefined
+  readonly #names = createDeferred<readonly string[] | undefined>()
+  readonly #ended: Promise<unknown>
+  #death: TaskOutcome | undefined
+  #current: { readonly services: TaskServices; end(outcome: TaskOutcome): void } | undefined
+
+  constructor({ isolation, ...start }: ExecutorOptions, memory: number) {
+    this.memory = memory
+    const env = { ...process.env, [executorVariable]: JSON.stringify(start) }
+    // Below the limit, so that garbage is collected before the task is killed for it.
+    const oldMiB = Math.max(16, Math.floor((0.7 * memory) / mebibyte))
+    const youngMiB = Math.max(1, Math.min(16, Math.floor(memory / mebibyte / 32)))
+    const full: TaskOutcome = {
+      failure: { reason: 'out-of-memory', message: `its heap outgrew its ${formatBytes(memory)} of memory` },
+    }
+    if (isolation === 'thread') {
+      const resourceLimits = { maxOldGenerationSizeMb: oldMiB, maxYoungGenerationSizeMb: 3 * youngMiB }
+      const thread = new Worker(main, { env, resourceLimits, execArgv: loaderFlags() })
+      thread.on('message', (message) => this.#take(message))
+      thread.on('error', (error: NodeJS.ErrnoException) =>
+        this.#die(error.code === 'ERR_WORKER_OUT_OF_MEMORY' ? full : failed(error)),
+      )
+      this.#thread = thread
+      this.#ended = new Promise<number>((resolve) => thread.once('exit', resolve)).then((code) =>
+        this.#die(failed(`its thread ended with exit code ${code}`)),
+      )
+      return
+    }
+    const args = [
+      ...loaderFlags(),
+      '--expose-gc',
+      `--max-old-space-size=${oldMiB}`,
+      `--max-semi-space-size=${youngMiB}`,
+      fileURLToPath(main),
+    ]
+    const group = new ProcessGroup(process.execPath, args, {
+      env,
+      stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
+      serialization: 'advanced',
+    })
+    let isFull = false
+    group.child.on('message', (message) => this.#take(message as FromExecutor))
+    group.child.stderr?.on('data', (bytes: Buffer) => {
+      isFull ||= bytes.includes('JavaScript heap out of memory')
+      process.stderr.write(bytes)
+    })
+    this.group = group
+    this.#ended = group.ended.then((how = 'ended before it') =>
+      this.#die(isFull ? full : failed(`its process ${how}`)),
+    )
+  }
+
+  get isAlive(): boolean {
+    return this.#death === undefined
+  }
+
+  /** What the module exports. Rejects if it cannot be loaded. */
+  async names(): Promise<readonly string[]> {
+    const names = await this.#names.promise
+    if (names !== undefined) return names
+    throw new Error(this.#death !== undefined && 'failure' in this.#death ? this.#death.failure.message : '')
+  }
+
+  async run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome> {
+    await this.#names.promise
+    if (this.#death !== undefined) return this.#death
+    if (signal.aborted) return failed(signal.reason)
+    const abort = (): void => this.#send({ althing: 'abort', reason: asAlthingError(signal.reason).toJSON() })
+    signal.addEventListener('abort', abort)
+    this.#send({ althing: 'run', call })
+    const outcome = await new Promise<TaskOutcome>((end) => {
+      this.#current = { services, end }
+    })
+    this.#current = undefined
+    signal.removeEventListener('abort', abort)
+    return outcome
+  }
+
+  /** Resolves when it is gone. */
+  async kill(): Promise<void> {
+    this.#die(failed('it was killed'))
+    await this.#ended
+  }
+
+  #die(outcome: TaskOutcome): void {
+    this.#death ??= outcome
+    this.group?.signal('SIGKILL')
+    void this.#thread?.terminate()
+    this.#names.resolve(undefined)
+    this.#current?.end(this.#death)
+  }
+
+  #take(message: FromExecutor | undefined): void {
+    if (message?.althing === 'ready') this.#names.resolve(message.names)
+    else if (message?.althing === 'done') this.#current?.end(message.outcome)
+    else if (message?.althing === 'broken') this.#die(message.outcome)
+    else if (message?.althing === 'ask' && this.#current !== undefined) {
+      const { id, method, args } = message
+      const { services } = this.#current
+      const answer: Promise<unknown> = Reflect.apply(services[method], services, args)
+      answer.then(
+        (value) => this.#send({ althing: 'reply', id, value }),
+        (error: unknown) => this.#send({ althing: 'reply', id, error: asAlthingError(error).toJSON() }),
+      )
+    }
+  }
+
+  #send(message: ToExecutor): void {
+    this.#thread?.postMessage(message)
+    this.group?.child.send(message)
+  }
+}
+
+/** The flags of this process that make TypeScript load. Others, such as `--eval` and `--inspect`, must not be passed on. */
+function loaderFlags(): string[] {
+  const takesValue = /^(-r|--(import|require|loader|experimental-loader|conditions))$/
+  const standsAlone = /^--(experimental-(strip|transform)-types|enable-source-maps|no-warnings)$/
+  return process.execArgv.filter(
+    (flag, i, all) =>
+      takesValue.test(flag.split('=')[0] as string) ||
+      takesValue.test(all[i - 1] ?? '') ||
+      standsAlone.test(flag),
+  )
+}

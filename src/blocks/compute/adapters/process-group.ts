@@ -1,0 +1,61 @@
+import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
+import { spawnReason } from '../../../world/spawn-reason.ts'
+import { ProcessTree, type ProcessUse } from './process-tree.ts'
+
+const hasGroups = process.platform !== 'win32'
+
+/** Runs a shell script when the returned function is called, or when this process dies, even by SIGKILL: both close the script's input. */
+export function atMyEnd(script: string, argument: string): () => void {
+  if (!hasGroups) return () => {}
+  const guard = spawn('/bin/sh', ['-c', `read _; ${script}`, 'althing-guard', argument], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  })
+  // An image without a shell does without the guard.
+  guard.on('error', () => {}).unref()
+  return () => void guard.stdin?.destroy()
+}
+
+/** A child process and all that it starts. None of them outlives the first, or this process. */
+export class ProcessGroup {
+  readonly child: ChildProcess
+  /** How it ended, in words; `undefined` for exit code 0. */
+  readonly ended: Promise<string | undefined>
+  readonly #tree: ProcessTree
+  #isOver = false
+
+  constructor(program: string, args: readonly string[], options: SpawnOptions) {
+    const child = spawn(program, args, { ...options, detached: hasGroups })
+    this.child = child
+    this.#tree = new ProcessTree(String(child.pid))
+    const dismissGuard =
+      child.pid === undefined ? undefined : atMyEnd('kill -s KILL -- "-$1"', String(child.pid))
+    this.ended = new Promise((resolve) => {
+      child.on(
+        'error',
+        (error) => child.pid === undefined && resolve(`could not be started: ${spawnReason(program, error)}`),
+      )
+      child.once('exit', (code, signal) => {
+        this.signal('SIGKILL')
+        this.#isOver = true
+        dismissGuard?.()
+        resolve(code === 0 ? undefined : `ended with ${signal ?? `exit code ${code}`}`)
+      })
+    })
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    const { pid } = this.child
+    if (pid === undefined || this.#isOver) return
+    try {
+      process.kill(hasGroups ? -pid : pid, signal)
+    } catch {
+      // It has just ended.
+    }
+  }
+
+  /** `undefined` once it has ended, and on other systems than Linux. */
+  use(): ProcessUse | undefined {
+    return this.#isOver ? undefined : this.#tree.use()
+  }
+}

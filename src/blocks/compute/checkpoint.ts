@@ -1,0 +1,52 @@
+import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
+import { staleToken } from '../../core/block/fencing.ts'
+import { deleteKey, putJson, writtenAt } from '../../core/block/key-operations.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { boundedJson } from '../../core/messages/bounded-json.ts'
+import { jsonIn } from '../queues/job-record.ts'
+import { keys } from './compute-keys.ts'
+
+/** Where long work left off. */
+export interface Checkpoint<State = unknown> {
+  /** What was saved last; `undefined` at the first start. */
+  readonly state: State | undefined
+  /** Stores JSON of up to 512 KiB. Rejects with `stale-token` once another has taken the work over. */
+  save(state: State): Promise<void>
+}
+
+export interface NamedCheckpoint<State = unknown> extends Checkpoint<State> {
+  /** The work is done: the next start begins without a state. This checkpoint saves nothing more. */
+  clear(): Promise<void>
+}
+
+export function checkpointOver<State>(
+  saved: Uint8Array | undefined,
+  write: (bytes: Uint8Array) => Promise<void>,
+): Checkpoint<State> {
+  const checkpoint = {
+    state: saved && (jsonIn(saved) as State | undefined),
+    async save(state: State): Promise<void> {
+      await write(boundedJson('state', state))
+      checkpoint.state = state
+    },
+  }
+  return checkpoint
+}
+
+/** Reads the state and shuts out all who opened it before, in one transaction. */
+export async function openCheckpoint<State>(
+  store: Store,
+  name: string,
+  options?: CallOptions,
+): Promise<NamedCheckpoint<State>> {
+  const key = keys.checkpoints + keySegment('name', name)
+  const owner = `${key}/owner`
+  const { revision, replies } = await store.txn({ then: [{ op: 'range', key }, putJson(owner, 0)] }, options)
+  const write = async (...then: Operation[]): Promise<void> => {
+    const { succeeded } = await store.txn({ compare: [writtenAt(owner, revision)], then })
+    if (!succeeded) throw staleToken({ key: owner, token: revision })
+  }
+  const saved = replies[0]?.op === 'range' ? replies[0].kvs[0]?.value : undefined
+  const checkpoint = checkpointOver<State>(saved, (value) => write({ op: 'put', key, value }))
+  return Object.assign(checkpoint, { clear: () => write(deleteKey(key), deleteKey(owner)) })
+}

@@ -1,0 +1,78 @@
+import type { Command } from 'commander'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { visibleJson } from '../../../core/base/visible-text.ts'
+import { progressBar } from '../map-reduce/progress-bar.ts'
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import { abortedError } from '../../../core/contracts/waiting.ts'
+import { jsonFrom } from '../../../core/block/operation-fields.ts'
+import { parseInnerPath } from '../../files/file-path.ts'
+import { wholeNumber } from '../../../cli/arguments.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { print, write } from '../../../cli/output.ts'
+import { countingProgress } from '../../../cli/progress.ts'
+import { withStore } from '../../../cli/target.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+import { coresIn } from './work-command.ts'
+
+/** `althing compute map-reduce wordCount ./books > counts.jsonl`. */
+export function registerMapReduceCommand(compute: Command): void {
+  addCommand(compute, 'map-reduce', {
+    about: 'run a map-reduce job over text files, and print each result as a line of JSON',
+    takes: {
+      '<job>': "its name in the workers' module",
+      '<files...>': 'files or folders that the workers see at the same path',
+      '--stored': 'the paths are those of `althing fs`; tasks run where the blocks lie',
+      '--save <path>': 'write the results to this path of `althing fs` instead',
+      '--params <json>': 'for map and reduce',
+      '--partitions <number>': 'how many reduce tasks',
+      '--cpu <cores>': 'for each task (default 1)',
+      '--memory <size>': 'for each task (default 512MiB)',
+      '--compress': 'deflate the data that travel',
+    },
+    run: ({
+      job,
+      rest: files,
+      params,
+      partitions,
+      cpu,
+      memory = '512MiB',
+      compress,
+      stored,
+      save,
+      ...target
+    }) =>
+      withStore(target, async (althing) => {
+        if (save !== undefined) parseInnerPath('--save', save)
+        const needs = { cpu: coresIn(cpu), memory }
+        const { reason, summary } = await althing.compute.dryRun(job, needs)
+        if (reason !== 'starting' && target.json !== true)
+          process.stderr.write(textLines([`${job} has to wait. ${summary}`]))
+        const stopping = new AbortController()
+        void untilStopped().then(() => stopping.abort())
+        const progress = countingProgress(job, target.json !== true, progressBar)
+        try {
+          const results = await althing.compute.mapReduce(job, {
+            ...needs,
+            input: stored === true ? { stored: files } : { files },
+            params: params === undefined ? undefined : jsonFrom('--params', params),
+            partitions: wholeNumber('--partitions', partitions),
+            compress,
+            onProgress: (stages) => progress.show(stages),
+            signal: stopping.signal,
+          })
+          progress.end()
+          if (save !== undefined) {
+            const saved = await results.save(save, { signal: stopping.signal })
+            return await print(target.json, saved, textLines([`${saved.path}: ${formatBytes(saved.size)}`]))
+          }
+          for await (const batch of results.batches()) {
+            if (stopping.signal.aborted) throw abortedError(stopping.signal)
+            await write(batch.map((pair) => `${visibleJson(exactJson(pair, 'store'))}\n`).join(''))
+          }
+        } finally {
+          progress.end()
+        }
+      }),
+  })
+}

@@ -1,0 +1,65 @@
+import type { Command } from 'commander'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { entriesIn, numberIn } from '../../../cli/arguments.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { withStore } from '../../../cli/target.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+
+/** `althing compute work ./tasks.mjs`, until SIGTERM or SIGINT. */
+export function registerWorkCommand(compute: Command): void {
+  addCommand(compute, 'work', {
+    about: 'join the pool as a worker, until you stop it',
+    takes: {
+      '[tasks]': 'the module that exports the tasks',
+      '--commands <programs...>': 'programs that tasks may start',
+      '--cpu <cores>': 'offer only this many cores',
+      '--memory <size>': 'offer only this much memory, such as 4GiB',
+      '--name <name>': "default: the machine's name",
+      '--zone <zone>': 'its rack or data centre',
+      '--label <labels...>': 'NAME=VALUE',
+      '--isolation <kind>': ['where tasks run', 'process', ['process', 'thread']],
+      '--folders <folders...>': 'map-reduce jobs may read below these (default: the current folder)',
+      '--scratch <folder>': 'for intermediate data',
+      '--address <address>': 'HOST:PORT at which other machines fetch map-reduce data',
+      '--ttl <duration>': ['after its death, its tasks go to others within this time', '10s'],
+    },
+    run: ({ cpu, label = [], ...given }) =>
+      withStore(given, async (althing) => {
+        const stopping = new AbortController()
+        const stopped = untilStopped().then(() => stopping.abort())
+        const { tasks, commands, memory, name, zone, isolation, folders, scratch, address, ttl } = given
+        const labels = entriesIn('--label', label)
+        const worker = await althing.compute.work({
+          tasks,
+          commands,
+          memory,
+          name,
+          zone,
+          isolation,
+          folders,
+          scratch,
+          address,
+          ttl,
+          cpu: coresIn(cpu),
+          labels,
+          signal: stopping.signal,
+        })
+        await print(given.json, { event: 'joined' }, 'joined the pool; stop with Ctrl-C\n')
+        await stopped
+        await print(
+          given.json,
+          { event: 'draining' },
+          'finishing the running tasks; Ctrl-C again kills them\n',
+        )
+        await worker.drain()
+      }),
+  })
+}
+
+export function coresIn(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  if (Number.isNaN(numberIn(text)))
+    throw invalidArgument('--cpu', text, 'a number of cores, such as 2 or 0.5')
+  return numberIn(text)
+}

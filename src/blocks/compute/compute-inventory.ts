@@ -1,0 +1,20 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const computeInventory: BlockData = {
+  toFree: 'start a worker, or run althing compute cancel ID; results go after keepFor',
+  keys: [
+    { prefix: '/althing/compute/', lifetime: 'durable' },
+    { prefix: '/althing/compute/live/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/compute/ended/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/compute/live/workers/', lifetime: 'process' },
+    { prefix: '/althing/compute/live/jobs/', lifetime: 'process' },
+    { prefix: '/althing/compute/scheduler', lifetime: 'process' },
+    {
+      prefix: '/althing/compute/live/tasks/',
+      lifetime: 'durable',
+      decode: recordIn,
+      order: { by: 'createRevision' },
+    },
+  ],
+}

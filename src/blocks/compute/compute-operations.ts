@@ -1,0 +1,167 @@
+import { z } from 'zod'
+import { exactJson } from '../../core/base/exact-json.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { guarantees } from '../../core/block/guarantees.ts'
+import { type Given, operationsOn } from '../../core/block/operation.ts'
+import { jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { computeStatus, schedulerSettings, taskReport } from './compute-schemas.ts'
+import { ComputeService } from './compute-service.ts'
+import { formatReport, formatStatus } from './format-compute.ts'
+import { placements, policies } from './scheduling/settings.ts'
+import type { Runnable, TaskOptions } from './task-options.ts'
+
+export const about = 'run tasks, services and map-reduce jobs on a pool of workers'
+
+const id = text(256).describe('of the task')
+const service = text(256).describe('of the service')
+const size = (what: string) => text(32).optional().describe(what)
+const share = (what: string) => z.number().optional().describe(what)
+const input = z.string().optional().describe('JSON for the task')
+
+const taskFields = {
+  task: text(256).describe("a function of the workers' module, or a program with --args"),
+  args: z.string().optional().describe('makes the task a program, with this JSON list of arguments'),
+  cpu: z.number().optional().describe('cores that it needs (default 1)'),
+  memory: size('memory that it needs (default 256MiB)'),
+  disk: size('disk space that it needs'),
+  priority: whole.optional().describe('higher starts first'),
+  tenant: text(256).optional().describe('whose share it counts against'),
+  labels: z.string().optional().describe('JSON object of labels that its worker must have'),
+}
+
+function taskIn<Fields extends Given<typeof taskFields>>({
+  task,
+  args,
+  labels,
+  ...rest
+}: Fields): [Runnable, TaskOptions] {
+  const list = args === undefined ? [] : jsonFrom('args', args)
+  if (!Array.isArray(list)) throw invalidArgument('args', args, 'a JSON list, such as ["-9", "a.log"]')
+  return [
+    args === undefined ? task : { command: [task, ...list] },
+    { ...rest, labels: optionalJson('labels', labels) as TaskOptions['labels'] },
+  ]
+}
+
+function optionalJson(field: string, given: string | undefined): unknown {
+  return given === undefined ? undefined : jsonFrom(field, given)
+}
+
+// The workers decide whether the engine is good enough.
+const { read, change } = operationsOn(
+  ({ store, world }) => new ComputeService({ store, world, accept: guarantees }),
+)
+
+export const operations = {
+  status: read({
+    http: 'GET /compute',
+    summary: 'show workers with their real use, and tasks, services and jobs',
+    input: {
+      limit: wholeFrom(0, 1_000).default(50).describe('show at most this many waiting and running tasks'),
+    },
+    answer: computeStatus,
+    run: (compute, { limit }, call) => compute.status({ ...call, limit }),
+    show: formatStatus,
+  }),
+  submit: change({
+    http: 'POST /compute/tasks',
+    summary: 'add a task',
+    input: { ...taskFields, input, id: id.optional(), timeout: size('for each attempt, such as 5m') },
+    bytesMax: 1024 * 1024,
+    isAudited: false,
+    answer: z.object({ id: z.string(), isNew: z.boolean() }),
+    run: async (compute, { input: json, ...given }, call) => {
+      const [what, options] = taskIn(given)
+      const task = await compute.submit(what, optionalJson('input', json), {
+        ...options,
+        signal: call.signal,
+      })
+      return { id: task.id, isNew: task.isNew }
+    },
+    show: (task) => textLines([task.id]),
+  }),
+  result: read({
+    http: 'GET /compute/tasks/{id}/result',
+    summary: 'wait for a task and show its result',
+    input: { id },
+    answer: z.object({ result: z.unknown() }),
+    run: async (compute, given, call) => ({ result: (await compute.result(given.id, call)) ?? null }),
+    show: ({ result }) => textLines([exactJson(result, 'store')]),
+  }),
+  why: read({
+    http: 'GET /compute/tasks/{id}',
+    summary: 'show where a task stands, and what each worker lacks for it',
+    input: { id },
+    answer: taskReport,
+    run: (compute, given, call) => compute.why(given.id, call),
+    show: formatReport,
+  }),
+  dryRun: read({
+    http: 'GET /compute/dry-run',
+    summary: 'show where a task would start, or why it would wait',
+    input: taskFields,
+    answer: taskReport,
+    run: (compute, given) => compute.dryRun(...taskIn(given)),
+    show: formatReport,
+  }),
+  cancel: change({
+    http: 'DELETE /compute/tasks/{id}',
+    summary: 'cancel a task, and stop it if it runs',
+    input: { id },
+    answer: z.object({ isCancelled: z.boolean() }),
+    run: async (compute, given, call) => ({ isCancelled: await compute.cancel(given.id, call) }),
+    show: ({ isCancelled }) => (isCancelled ? 'cancelled\n' : 'no such task is waiting or running\n'),
+  }),
+  deploy: change({
+    http: 'PUT /compute/services/{name}',
+    summary: 'keep instances of a task running',
+    input: { name: service, ...taskFields, input, instances: wholeFrom(0).default(1).describe('how many') },
+    isAudited: false,
+    answer: z.object({ name: z.string() }),
+    run: async (compute, { name, input: json, ...given }, call) => {
+      const [what, options] = taskIn(given)
+      await compute.deploy(name, what, {
+        ...options,
+        input: optionalJson('input', json),
+        signal: call.signal,
+      })
+      return { name }
+    },
+    show: ({ name }) => textLines([`deployed ${name}`]),
+  }),
+  undeploy: change({
+    http: 'DELETE /compute/services/{name}',
+    summary: 'stop all instances of a service',
+    input: { name: service },
+    answer: z.object({ name: z.string() }),
+    run: (compute, { name }, call) => compute.undeploy(name, call).then(() => ({ name })),
+    show: ({ name }) => textLines([`removed ${name}`]),
+  }),
+  configure: change({
+    http: 'PUT /compute/settings',
+    summary: 'change how tasks are scheduled',
+    input: {
+      policy: z.enum(policies).optional().describe('who goes first: fair, capacity or fifo'),
+      placement: z.enum(placements).optional().describe('spread or pack'),
+      preempt: z.enum(['on', 'off']).optional().describe('stop tasks to make room: on or off'),
+      patience: size('how long small tasks may overtake a large one'),
+      localityWait: size('how long a task waits for the worker that it prefers'),
+    },
+    answer: schedulerSettings,
+    run: (compute, { preempt, ...rest }, call) =>
+      compute.configure({ ...rest, preempt: preempt && preempt === 'on' }, call),
+  }),
+  tenant: change({
+    http: 'PUT /compute/tenants/{name}',
+    summary: "replace a tenant's weight and shares",
+    input: {
+      name: text(256).describe('of the tenant'),
+      weight: share('with policy fair (default 1)'),
+      guaranteed: share('its share with policy capacity, from 0 to 1'),
+      most: share('its largest share, from 0 to 1'),
+    },
+    answer: schedulerSettings,
+    run: (compute, { name, ...rules }, call) => compute.configure({ tenants: { [name]: rules } }, call),
+  }),
+}

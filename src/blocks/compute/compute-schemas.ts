@@ -1,0 +1,102 @@
+// The answers of the block's operations, for the OpenAPI document.
+import { z } from 'zod'
+import type { Describes } from '../../core/block/operation.ts'
+import { whole } from '../../core/block/operation-fields.ts'
+import type { ComputeStatus, TaskReport } from './pool-view.ts'
+import { failureReasons } from './records.ts'
+import { resourceNames } from './resources.ts'
+import { reasons } from './scheduling/explain.ts'
+import { mismatches } from './scheduling/room.ts'
+import { placements, policies } from './scheduling/settings.ts'
+
+const name = z.string()
+const names = z.array(name)
+const number = z.number()
+const amounts = {
+  cpu: number.describe('thousandths of a core'),
+  memory: number.describe('bytes'),
+  disk: number.describe('bytes'),
+  network: number.describe('bytes a second'),
+}
+const resources = z.object(amounts).meta({ id: 'Resources' })
+
+const task = {
+  id: name,
+  name,
+  state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled']),
+  sinceMs: number,
+  workers: names.describe('where it runs, has run, or is about to start'),
+  tenant: name.optional(),
+  service: name.optional(),
+  needs: resources.optional(),
+  reason: z.enum(reasons).optional().describe('why it waits'),
+  failure: z.object({ reason: z.enum(failureReasons), message: name, stack: name.optional() }).optional(),
+}
+
+const obstacle = z.object({
+  worker: name,
+  mismatch: z.enum(mismatches).optional(),
+  short: z.array(z.object({ resource: z.enum(resourceNames), needed: number, free: number })),
+  savedFor: name.optional(),
+})
+
+export const taskReport = z
+  .object({ ...task, summary: name, obstacles: z.array(obstacle) })
+  .meta({ id: 'TaskReport' }) satisfies Describes<TaskReport>
+
+export const schedulerSettings = z
+  .object({
+    policy: z.enum(policies),
+    placement: z.enum(placements),
+    preempt: z.boolean(),
+    patienceMs: number,
+    localityWaitMs: number,
+    tenants: z.record(name, z.object({ weight: number, guaranteed: number, most: number }).partial()),
+  })
+  .meta({ id: 'SchedulerSettings' })
+
+const worker = z.object({
+  id: name,
+  name,
+  program: name,
+  host: name.optional(),
+  zone: name.optional(),
+  labels: z.record(name, name),
+  functions: names,
+  commands: names,
+  isDraining: z.boolean(),
+  running: whole,
+  capacity: resources,
+  promised: resources,
+  alarms: z.array(z.enum([...resourceNames, 'event-loop', 'heap'])),
+  measured: z.object({
+    use: resources,
+    available: z.object({ memory: amounts.memory, disk: amounts.disk }),
+    loopDelayMs: number,
+    heap: number.describe('share of the heap limit'),
+    tasks: z.record(name, z.object({ cpu: amounts.cpu, memory: amounts.memory })),
+  }),
+})
+
+const stage = z.object({
+  name: z.enum(['map', 'reduce']),
+  tasks: whole,
+  done: whole,
+  repeated: whole,
+  local: whole.optional(),
+  records: whole,
+  bytes: whole,
+})
+
+export const computeStatus = z
+  .object({
+    settings: schedulerSettings,
+    workers: z.array(worker),
+    tenants: z.array(z.object({ name, share: number, running: whole, waiting: whole })),
+    tasks: z.array(z.object(task)),
+    services: z.array(
+      z.object({ name, running: whole, wanted: whole, min: whole, max: whole, restarts: whole }),
+    ),
+    jobs: z.array(z.object({ id: name, name, atMs: number, stages: z.array(stage) })),
+  })
+  .meta({ id: 'ComputeStatus' }) satisfies Describes<ComputeStatus>

@@ -1,0 +1,309 @@
+import { detached } from '../../core/base/async-context.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, Operation } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import {
+  deleteKey,
+  isPresent,
+  putJson,
+  readKeys,
+  recordIn,
+  writtenAt,
+} from '../../core/block/key-operations.ts'
+import { keySegment, randomId } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import type { FileService } from '../files/file-service.ts'
+import { type NamedCheckpoint, openCheckpoint } from './checkpoint.ts'
+import { keys } from './compute-keys.ts'
+import type { DataSet } from './map-reduce/data-set.ts'
+import type { Key } from './map-reduce/job-definition.ts'
+import type { MapReduceOptions } from './map-reduce/job-run.ts'
+import type { ComputeStatus, PoolView, TaskReport } from './pool-view.ts'
+import {
+  changedSettings,
+  defaultSettings,
+  type SchedulerOptions,
+  type SchedulerSettings,
+} from './scheduling/settings.ts'
+import type { DeployOptions } from './service-options.ts'
+import { TaskBoard } from './task-board.ts'
+import { type Runnable, type TaskOptions, taskSpec } from './task-options.ts'
+import type { OpenMachine } from './workers/machine.ts'
+import type { ComputeWorker, ComputeWorkerOptions } from './workers/worker.ts'
+
+export const computeRequirements: Requirements = {
+  recipe: 'compute',
+  needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
+}
+
+export interface ComputeOptions extends ServiceOptions {
+  /** Shown beside its workers. */
+  readonly program?: string
+  /** Default: a machine that has only the world, and so runs no modules or programs. */
+  readonly openMachine?: OpenMachine
+  /** For map-reduce jobs that read or write stored files. */
+  readonly files?: () => FileService
+}
+
+export interface SubmitOptions extends TaskOptions {
+  /** Makes it safe to submit again: nothing is added while a task or result of this id exists. */
+  readonly id?: string
+  readonly signal?: AbortSignal
+}
+
+export interface SubmittedTask<Result = unknown> {
+  readonly id: string
+  /** False: a task of this id was there already. */
+  readonly isNew: boolean
+  result(options?: Pick<CallOptions, 'signal'>): Promise<Result>
+  cancel(options?: CallOptions): Promise<boolean>
+}
+
+type InputOf<Task> = Task extends (input: infer Input, ...rest: never[]) => unknown ? Input : never
+type ResultOf<Task> = Task extends (...given: never[]) => infer Result ? Awaited<Result> : never
+
+/** `run` and `submit` with the types of a module of tasks. */
+export interface TasksOf<Module> {
+  run<Name extends keyof Module & string>(
+    name: Name,
+    input: InputOf<Module[Name]>,
+    options?: SubmitOptions,
+  ): Promise<ResultOf<Module[Name]>>
+  submit<Name extends keyof Module & string>(
+    name: Name,
+    input: InputOf<Module[Name]>,
+    options?: SubmitOptions,
+  ): Promise<SubmittedTask<ResultOf<Module[Name]>>>
+}
+
+/** A gang ends in one transaction, with five writes for each member. */
+const gangMax = 24
+
+/** Tasks, services and map-reduce jobs on a pool of workers. */
+export class ComputeService extends Service {
+  readonly #program: string
+  readonly #openMachine: OpenMachine
+  readonly #board: TaskBoard
+  readonly #files: () => FileService
+
+  constructor(options: ComputeOptions) {
+    super('compute', computeRequirements, options)
+    const { store, world, program = '', openMachine } = options
+    this.#program = program
+    this.#files = options.files ?? noFiles
+    this.#board = new TaskBoard(store, world)
+    this.#openMachine =
+      openMachine ??
+      (async (given) =>
+        (await lateModule(() => import('./workers/world-machine.ts'))).worldMachine(world, given))
+  }
+
+  /** Makes this process a worker. Resolves once it has joined the pool. */
+  async work(options: ComputeWorkerOptions): Promise<ComputeWorker> {
+    const { ComputeWorker } = await lateModule(() => import('./workers/worker.ts'))
+    const machine = await this.whileOpen(options.signal, (signal) =>
+      this.#openMachine({ ...options, signal }),
+    )
+    let worker: ComputeWorker | undefined
+    try {
+      this.assertOpen()
+      const { store, world, keeper } = this
+      const made = detached(
+        () =>
+          new ComputeWorker(
+            { store, world, keeper, machine, program: this.#program, files: this.#files },
+            options,
+          ),
+      )
+      worker = made
+      this.held.set(made, () => made.close())
+      void made.closed.then(() => this.held.delete(made))
+      await this.whileOpen(options.signal, (signal) => untilAborted(made.joined, signal))
+      return made
+    } catch (error) {
+      await (worker ?? machine).close()
+      throw error
+    }
+  }
+
+  /** `compute.of<typeof import('./tasks.ts')>()` checks names, inputs and results. */
+  of<Module>(): TasksOf<Module> {
+    return this
+  }
+
+  /** Stores a task. It runs even if this process ends. */
+  async submit<Result = unknown>(
+    what: Runnable,
+    input?: unknown,
+    options: SubmitOptions = {},
+  ): Promise<SubmittedTask<Result>> {
+    this.assertOpen()
+    const { id = randomId(this.world) } = options
+    return this.#handle(
+      id,
+      await this.#board.add(taskSpec(what, options), new Map([[keySegment('id', id), input]]), options),
+    )
+  }
+
+  /** Submits a task and waits for its result. The signal cancels the task. */
+  async run<Result = unknown>(what: Runnable, input?: unknown, options: SubmitOptions = {}): Promise<Result> {
+    const { signal } = options
+    // Were the write aborted half way, the task could run without anybody to cancel it.
+    const task = await this.whileOpen(signal, () =>
+      this.submit<Result>(what, input, { ...options, signal: undefined }),
+    )
+    try {
+      return await task.result({ signal })
+    } catch (error) {
+      if (signal?.aborted === true) await task.cancel()
+      throw error
+    }
+  }
+
+  /** One task for each input. They start together or not at all; if one fails, the unfinished ones start again together. */
+  async gang<Result = unknown>(
+    what: Runnable,
+    inputs: readonly unknown[],
+    options: SubmitOptions = {},
+  ): Promise<readonly SubmittedTask<Result>[]> {
+    this.assertOpen()
+    if (!Array.isArray(inputs) || inputs.length === 0 || inputs.length > gangMax)
+      throw invalidArgument('inputs', inputs, `a list of 1 to ${gangMax} inputs`)
+    const { id = randomId(this.world) } = options
+    const gang = { id: keySegment('id', id), size: inputs.length }
+    const spec = { ...taskSpec(what, { ...options, preemptible: false, speculate: false }), gang }
+    const isNew = await this.#board.add(
+      spec,
+      new Map(inputs.map((input, i) => [keySegment('id', `${id}.${i}`), input])),
+      options,
+    )
+    return inputs.map((_, i) => this.#handle(`${id}.${i}`, isNew))
+  }
+
+  /** Waits for a task that any process has submitted. Rejects with `failed`, with `aborted` if it was cancelled, and with `not-found`. */
+  async result<Result = unknown>(id: string, options: Pick<CallOptions, 'signal'> = {}): Promise<Result> {
+    return (await this.whileOpen(options.signal, (signal) =>
+      this.#board.result(keySegment('id', id), signal),
+    )) as Result
+  }
+
+  /** False: it has ended already. A member of a gang takes the others with it. */
+  async cancel(id: string, options?: CallOptions): Promise<boolean> {
+    this.assertOpen()
+    return await this.#board.cancel(keySegment('id', id), options)
+  }
+
+  /** Keeps instances of a function or program running until `undeploy`. Deploying a change replaces them one at a time. */
+  async deploy(name: string, what: Runnable, options: DeployOptions = {}): Promise<void> {
+    this.assertOpen()
+    const { serviceRecord } = await lateModule(() => import('./service-options.ts'))
+    const put = putJson(keys.services + keySegment('name', name), serviceRecord(what, options))
+    await this.store.txn({ then: [put] }, { signal: options.signal })
+  }
+
+  async undeploy(name: string, options?: CallOptions): Promise<void> {
+    await this.#changeService(
+      name,
+      (id) => [deleteKey(keys.services + id), deleteKey(keys.metrics + id)],
+      options,
+    )
+  }
+
+  /** Sets the value for a service with `scale: { by: 'metric' }`: the demand on all its instances together. */
+  async reportMetric(name: string, value: number, options?: CallOptions): Promise<void> {
+    if (!(Number.isFinite(value) && value >= 0)) throw invalidArgument('value', value, 'a number, 0 or more')
+    await this.#changeService(name, (id) => [putJson(keys.metrics + id, value)], options)
+  }
+
+  /** Runs a job that the workers' module exports. Its result stays on the workers until it is closed. */
+  async mapReduce<K extends Key = string, Value = unknown>(
+    name: string,
+    options: MapReduceOptions,
+  ): Promise<DataSet<K, Value>> {
+    const { DataSet } = await lateModule(() => import('./map-reduce/data-set.ts'))
+    const { store, world, keeper, held } = this
+    const parts = {
+      store,
+      world,
+      keeper,
+      held,
+      board: this.#board,
+      openMachine: this.#openMachine,
+      files: this.#files,
+    }
+    return await this.whileOpen(options?.signal, (signal) =>
+      DataSet.compute<K, Value>(parts, name, { ...options, signal }),
+    )
+  }
+
+  /** A checkpoint for long work that is no task. Only the caller that opened it last can save. */
+  async checkpoint<State = unknown>(name: string, options?: CallOptions): Promise<NamedCheckpoint<State>> {
+    this.assertOpen()
+    return await openCheckpoint(this.store, name, options)
+  }
+
+  /** Changes how the whole pool is scheduled. */
+  async configure(changes: SchedulerOptions, options?: CallOptions): Promise<SchedulerSettings> {
+    for (;;) {
+      this.assertOpen()
+      const [kv] = await readKeys(this.store, [keys.settings], options)
+      const settings = changedSettings(kv === undefined ? defaultSettings : recordIn(kv), changes)
+      const request = {
+        compare: [writtenAt(keys.settings, kv?.modRevision ?? 0)],
+        then: [putJson(keys.settings, settings)],
+      }
+      if ((await this.store.txn(request, options)).succeeded) return settings
+    }
+  }
+
+  /** Workers, tenants, services, jobs, and the oldest running and waiting tasks (`limit` of each, default 100). */
+  async status(options: CallOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
+    return (await this.#view(options)).status(options.limit ?? 100)
+  }
+
+  /** Where a task stands. If it waits: what each worker lacks. */
+  async why(id: string, options: CallOptions = {}): Promise<TaskReport> {
+    return await (await this.#view(options)).why(id)
+  }
+
+  /** What would happen to such a task now. Changes nothing. */
+  async dryRun(what: Runnable, options: SubmitOptions = {}): Promise<TaskReport> {
+    const spec = taskSpec(what, options)
+    return await (await this.#view({ signal: options.signal })).dryRun(spec)
+  }
+
+  async #view({ signal, timeoutMs }: CallOptions): Promise<PoolView> {
+    this.assertOpen()
+    const { PoolView } = await lateModule(() => import('./pool-view.ts'))
+    return await PoolView.read(this.store, this.world, { signal, timeoutMs })
+  }
+
+  async #changeService(
+    name: string,
+    writes: (id: string) => Operation[],
+    options?: CallOptions,
+  ): Promise<void> {
+    this.assertOpen()
+    const id = keySegment('name', name)
+    const { succeeded } = await this.store.txn(
+      { compare: [isPresent(keys.services + id)], then: writes(id) },
+      options,
+    )
+    if (!succeeded) throw refusal('not-found', `there is no service ${name}`)
+  }
+
+  #handle<Result>(id: string, isNew: boolean): SubmittedTask<Result> {
+    return {
+      id,
+      isNew,
+      result: (options) => this.result<Result>(id, options),
+      cancel: (options) => this.cancel(id, options),
+    }
+  }
+}
+
+function noFiles(): never {
+  throw refusal('missing-guarantee', 'stored files need a ComputeService with the option `files`')
+}

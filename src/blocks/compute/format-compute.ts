@@ -1,0 +1,58 @@
+import { formatTable } from '../../core/base/format-table.ts'
+import { formatTime } from '../../core/base/format-time.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { progressBar } from './map-reduce/progress-bar.ts'
+import type { ComputeStatus, TaskReport, WorkerStatus } from './pool-view.ts'
+import { formatResource, type ResourceName } from './resources.ts'
+import { obstacleText } from './scheduling/explain.ts'
+
+type Row = readonly (string | number)[]
+
+const percent = (share: number): string => `${Math.round(100 * share)} %`
+
+function table<Item>(head: Row, items: readonly Item[], rowOf: (item: Item) => Row): string[] {
+  return items.length === 0 ? [] : [formatTable([head, ...items.map(rowOf)])]
+}
+
+function workerRow({ id, zone = '', running, capacity, measured, alarms, isDraining }: WorkerStatus): Row {
+  const use = (name: ResourceName): string =>
+    `${percent(measured.use[name] / capacity[name])} of ${formatResource(name, capacity[name])}`
+  return [isDraining ? `${id} (draining)` : id, zone, running, use('cpu'), use('memory'), alarms.join(', ')]
+}
+
+export function formatStatus({ workers, tenants, tasks, services, jobs }: ComputeStatus): string {
+  return [
+    ...(workers.length === 0
+      ? ['there are no workers; start one with: althing compute work ./tasks.mjs\n']
+      : []),
+    ...table(['WORKER', 'ZONE', 'TASKS', 'CPU', 'MEMORY', 'ALARMS'], workers, workerRow),
+    ...table(['TENANT', 'SHARE', 'RUNNING', 'WAITING'], tenants, (each) => [
+      each.name,
+      percent(each.share),
+      each.running,
+      each.waiting,
+    ]),
+    ...table(['TASK', 'NAME', 'STATE', 'SINCE', 'WHERE OR WHY'], tasks, (each) => [
+      each.id,
+      each.name,
+      each.state,
+      formatTime(each.sinceMs),
+      each.reason ?? each.workers.join(', '),
+    ]),
+    ...table(['SERVICE', 'RUNNING', 'WANTED', 'RESTARTS'], services, (each) => [
+      each.name,
+      each.running,
+      each.wanted,
+      each.restarts,
+    ]),
+    ...table(['JOB', 'STAGES'], jobs, ({ name, stages }) => [name, progressBar(stages)]),
+  ].join('\n')
+}
+
+export function formatReport({ summary, state, failure, obstacles }: TaskReport): string {
+  const last = failure === undefined || state === 'failed' ? [] : [`Last failure: ${failure.message}`]
+  return [
+    textLines([summary, ...last]),
+    ...table(['WORKER', 'OBSTACLE'], obstacles, (each) => [each.worker, obstacleText(each)]),
+  ].join('\n')
+}

@@ -1,0 +1,83 @@
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
+import type { FileInfo, WriteFileOptions } from '../../files/file-types.ts'
+import type { StageProgress } from '../records.ts'
+import type { Key } from './job-definition.ts'
+import { checkInput, type JobInput } from './job-input.ts'
+import { JobRun, type JobRunParts, type MapReduceOptions } from './job-run.ts'
+
+/** The result of a map-reduce job. It stays on the workers until it is closed, and can be the input of further jobs. Lost parts are computed again. */
+export class DataSet<K extends Key = string, Value = unknown> {
+  readonly #run: JobRun
+  readonly #files: JobRunParts['files']
+
+  static async compute<K extends Key, Value>(
+    parts: JobRunParts,
+    name: string,
+    options: MapReduceOptions & { readonly signal: AbortSignal },
+  ): Promise<DataSet<K, Value>> {
+    const { input, inputs = [input as JobInput], signal } = options
+    if (!Array.isArray(inputs) || (input !== undefined && options.inputs !== undefined))
+      throw invalidArgument('inputs', options.inputs, 'a list, given in place of input')
+    for (const each of inputs) checkInput(each)
+    const machine = await parts.openMachine({})
+    let run: JobRun | undefined
+    try {
+      run = new JobRun(parts, name, options, machine)
+      const sources = inputs.map((each: JobInput) => (each instanceof DataSet ? each.#run : each))
+      await untilAborted(run.compute(sources, signal), signal)
+      return new DataSet(run, parts.files)
+    } catch (error) {
+      await (run ?? machine).close()
+      throw error
+    }
+  }
+
+  private constructor(run: JobRun, files: JobRunParts['files']) {
+    this.#files = files
+    this.#run = run
+  }
+
+  get stages(): readonly StageProgress[] {
+    return this.#run.stages
+  }
+
+  /** All pairs, sorted by key, a few thousand at a time. Faster than one by one. */
+  async *batches(): AsyncGenerator<[K, Value][]> {
+    for await (const pairs of this.#run.pairs()) {
+      const batch: [K, Value][] = []
+      for (let at = 0; at < pairs.length; at += 2) batch.push([pairs[at] as K, pairs[at + 1] as Value])
+      yield batch
+    }
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<[K, Value]> {
+    for await (const batch of this.batches()) yield* batch
+  }
+
+  async toArray(): Promise<[K, Value][]> {
+    const all: [K, Value][][] = []
+    for await (const batch of this.batches()) all.push(batch)
+    return all.flat()
+  }
+
+  /** Writes all pairs into one file of `althing.files`, each as a line of JSON. The file appears whole, or not at all. Missing directories are made, unless `parents` is false. */
+  async save(path: string, options?: WriteFileOptions): Promise<FileInfo> {
+    return await this.#files().write(path, this.#lines(), { ...options, parents: options?.parents ?? true })
+  }
+
+  async *#lines(): AsyncGenerator<string> {
+    for await (const batch of this.batches())
+      yield batch.map((pair) => `${exactJson(pair, 'store')}\n`).join('')
+  }
+
+  /** Frees its room on the workers. Data sets made from it stay usable. Idempotent. */
+  async close(): Promise<void> {
+    await this.#run.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+}

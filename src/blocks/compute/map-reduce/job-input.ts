@@ -1,0 +1,94 @@
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { FileService } from '../../files/file-service.ts'
+import type { InputFiles } from '../workers/machine.ts'
+import type { ChunkWriter } from './chunks.ts'
+import { splitFiles } from './lines.ts'
+import { snapshot } from './snapshot.ts'
+import type { Split } from './step.ts'
+import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
+
+/** Text files or folders, which all workers see at the same path. Or files and directories of `althing.files`. Or JSON values, which the caller hands to the workers. */
+export type JobInput =
+  | { readonly files: string | readonly string[] }
+  | { readonly stored: string | readonly string[] }
+  | Iterable<unknown>
+  | AsyncIterable<unknown>
+
+const mebibyte = 1024 ** 2
+const splitBytesMax = 64 * mebibyte
+/** Enough tasks that a lost one costs little. */
+const splitsWanted = 16
+/** A reduce task's input lists a segment of each. */
+const splitsMax = 2_000
+
+export function checkInput(input: JobInput): void {
+  const isObject = typeof input === 'object' && input !== null
+  if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
+  if (isObject && !('files' in input && 'stored' in input)) {
+    const paths = 'stored' in input ? input.stored : input.files
+    if ([paths].flat().every((path) => typeof path === 'string')) return
+  }
+  const allowed = "{ files: ['a.txt'] }, { stored: ['/logs'] }, an array, an async iterable or a data set"
+  throw invalidArgument('input', input, allowed)
+}
+
+export async function fileSplits(
+  files: InputFiles,
+  paths: readonly string[],
+  splitBytes: number | undefined,
+): Promise<Split[]> {
+  const listed = (await Promise.all(paths.map((path) => files.list(path)))).flat()
+  const total = listed.reduce((sum, { bytes }) => sum + bytes, 0)
+  return splitFiles(listed, splitBytesFor(total, splitBytes)).map((ranges) => ({ kind: 'lines', ranges }))
+}
+
+export async function storedSplits(
+  files: FileService,
+  paths: readonly string[],
+  splitBytes: number | undefined,
+  signal: AbortSignal,
+): Promise<StoredSplit[]> {
+  const blocks = await storedBlocks(files, paths, signal)
+  const total = blocks.reduce((sum, { from, to }) => sum + to - from, 0)
+  return splitBlocks(blocks, splitBytesFor(total, splitBytes))
+}
+
+/** Throws `invalid-argument`. */
+export function checkSplitCount(count: number, splitSize: unknown): void {
+  if (count > splitsMax)
+    throw invalidArgument(
+      'splitSize',
+      splitSize,
+      `larger: it gives ${count} map tasks, and ${splitsMax} are allowed`,
+    )
+}
+
+function splitBytesFor(total: number, given: number | undefined): number {
+  const bytes = given ?? Math.min(splitBytesMax, Math.max(mebibyte, Math.ceil(total / splitsWanted)))
+  // Before the splits are made: they could fill the memory.
+  checkSplitCount(Math.ceil(total / bytes), given)
+  return bytes
+}
+
+/** Stores the values on the caller's disk, so that a lost task can read them again. Their total is unknown, so splits grow as more arrives. */
+export async function valueSplits(
+  values: Iterable<unknown> | AsyncIterable<unknown>,
+  writer: ChunkWriter,
+  splitBytes: number | undefined,
+  signal: AbortSignal,
+): Promise<Split[]> {
+  const splits: Split[] = []
+  const cut = async (): Promise<void> => {
+    const segments = await writer.cut()
+    if (segments.length > 0) splits.push({ kind: 'values', segments })
+  }
+  for await (const value of values) {
+    signal.throwIfAborted()
+    writer.add(0, snapshot(value))
+    if (!writer.isFull) continue
+    await writer.flush()
+    if (writer.chars >= (splitBytes ?? Math.min(splitBytesMax, mebibyte * (1 + splits.length)))) await cut()
+  }
+  await cut()
+  return splits
+}

@@ -1,0 +1,268 @@
+import { byteCount, type ByteSize } from '../../../core/contracts/byte-size.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { checkedName } from '../../../core/block/names.ts'
+import type { FileService } from '../../files/file-service.ts'
+import { boundedJson } from '../../../core/messages/bounded-json.ts'
+import { jsonIn } from '../../queues/job-record.ts'
+import type { StageProgress, TaskSpec } from '../records.ts'
+import { type TaskOptions, taskSpec } from '../task-options.ts'
+import type { Machine, OpenMachine } from '../workers/machine.ts'
+import { ChunkWriter, LostData, type Pairs, readSegment } from './chunks.ts'
+import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
+import { JobPresence, type PresenceParts } from './job-presence.ts'
+import { lossesMax, Part, unreachable } from './lineage.ts'
+import { merge } from './merge.ts'
+import { Shelf } from './shelf.ts'
+import { bytesOf, reducePieces } from './skew.ts'
+import type { Split, StepResult, StepWork } from './step.ts'
+
+/** The options of tasks hold for each map and reduce task. `memory` is 512 MiB by default, and `speculate` is on. */
+export interface MapReduceOptions extends Omit<TaskOptions, 'near' | 'keepFor'> {
+  readonly input?: JobInput
+  /** In place of `input`: several, as for a join. */
+  readonly inputs?: readonly JobInput[]
+  /** JSON for `map` and `reduce`, up to 64 KiB. */
+  readonly params?: unknown
+  /** Reduce tasks. Default: half as many as map tasks, and at most 64. */
+  readonly partitions?: number
+  /** Input for one map task. Default: up to 64 MiB. */
+  readonly splitSize?: ByteSize
+  /** Keeps the result in the workers' memory instead of on their disks. Default false. */
+  readonly cache?: boolean
+  /** Deflates what travels. Worth it on a slow network. Default false. */
+  readonly compress?: boolean
+  /** `HOST:PORT` at which workers on other machines fetch an iterable's values from this process. */
+  readonly address?: string
+  readonly onProgress?: (stages: readonly StageProgress[]) => void
+  readonly signal?: AbortSignal
+}
+
+export interface JobRunParts extends PresenceParts {
+  readonly openMachine: OpenMachine
+  files(): FileService
+  /** See `Service.held`. */
+  readonly held: Map<object, () => unknown>
+}
+
+const partitionsMax = 256
+const paramsBytesMax = 64 * 1024
+const ownOptions = [
+  'input',
+  'inputs',
+  'params',
+  'partitions',
+  'splitSize',
+  'cache',
+  'compress',
+  'address',
+  'onProgress',
+]
+const lossPauseMs = 200
+
+/**
+ * One job, in the process that started it. It submits the tasks and knows where their outputs lie; the data do not pass through it.
+ *
+ *     input --> splits --> map tasks --> sorted segments --> reduce tasks --> segments --> DataSet
+ *
+ * Each task is a `Part` here, and a `Step` on its worker. Segments lie on the `Shelf` of the worker that wrote them, while the job's `JobPresence` lasts.
+ */
+export class JobRun {
+  readonly #parts: JobRunParts
+  readonly #options: MapReduceOptions
+  readonly #spec: TaskSpec
+  readonly #machine: Machine
+  readonly #shelf: Shelf
+  readonly #atMs: number
+  readonly #parents: JobRun[] = []
+  readonly #maps: { readonly part: Part; readonly input: number }[] = []
+  /** Of the map tasks whose blocks have any. */
+  readonly #hosts = new Map<Part, readonly string[]>()
+  #reduces: readonly Part[] = []
+  #partitions = 1
+  #presence: JobPresence | undefined
+  #isClosed = false
+  /** Itself while it is open, and each data set that may have to be computed from it. */
+  #users = 1
+
+  constructor(parts: JobRunParts, name: string, options: MapReduceOptions, machine: Machine) {
+    const { memory = '512MiB', speculate = true, partitions = 1, params, address } = options
+    wholeNumber('partitions', partitions, 1, partitionsMax)
+    this.#parts = parts
+    // A copy: a lost part must be computed with the same parameters, whatever the caller has done to them since.
+    this.#options = {
+      ...options,
+      input: undefined,
+      inputs: undefined,
+      params: jsonIn(boundedJson('params', params, paramsBytesMax)),
+    }
+    this.#spec = taskSpec(
+      checkedName('name', name),
+      { ...options, memory, speculate, keepFor: '1m' },
+      ownOptions,
+    )
+    this.#machine = machine
+    this.#shelf = new Shelf({ ...parts, machine, address, keptBytesMax: 0 })
+    this.#atMs = parts.world.clock.wallMs()
+    parts.held.set(this, () => this.close())
+  }
+
+  get stages(): readonly StageProgress[] {
+    const maps = this.#maps.map(({ part }) => part)
+    const local = [...this.#hosts].filter(([{ output }, hosts]) => hosts.includes(output?.host ?? '')).length
+    return [
+      { ...progressOf('map', maps), ...(this.#hosts.size > 0 && { local }) },
+      progressOf('reduce', this.#reduces),
+    ]
+  }
+
+  /** The result, sorted by key. */
+  pairs(): AsyncGenerator<Pairs> {
+    this.#assertOpen()
+    return merge(this.#reduces.map((part) => this.#read(part)))
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#parts.held.delete(this)
+    await this.#release()
+  }
+
+  async compute(inputs: readonly (JobInput | JobRun)[], signal: AbortSignal): Promise<void> {
+    const { partitions, cache: isKept = false, splitSize } = this.#options
+    for (const [input, each] of inputs.entries())
+      for (const part of await this.#mapsOf(each, input, signal)) this.#maps.push({ part, input })
+    const { length } = this.#maps
+    checkSplitCount(length, splitSize)
+    this.#partitions = partitions ?? Math.min(64, Math.ceil(length / 2))
+    const outputs = this.#maps.map(async ({ part, input }) => {
+      const output = await this.#awaitPart(part)
+      return { ...output, isDivisible: output.splitInput === input }
+    })
+    this.#reduces = reducePieces(await Promise.all(outputs), this.#partitions).map(({ partition, maps }) => {
+      const sources = maps.flatMap((map) => this.#maps[map]?.part ?? [])
+      return new Part(sources, (mapped) =>
+        this.#run({
+          stage: 'reduce',
+          isKept,
+          segments: mapped.flatMap((each) => each.partitions[partition] ?? []),
+        }),
+      )
+    })
+    await Promise.all(this.#reduces.map((part) => this.#awaitPart(part)))
+    // The job has ended for its caller: parts that are lost from now on are computed again in silence.
+    for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
+  }
+
+  async #awaitPart(part: Part): ReturnType<Part['get']> {
+    part.onMade = () => this.#options.onProgress?.(this.stages)
+    return await part.get()
+  }
+
+  async #mapsOf(given: JobInput | JobRun, input: number, signal: AbortSignal): Promise<Part[]> {
+    const { splitSize, compress = false } = this.#options
+    const map = (split: Split, near?: TaskSpec['near']) =>
+      this.#run({ stage: 'map', split, input, partitions: this.#partitions }, near)
+    this.#assertOpen()
+    if (given instanceof JobRun) {
+      given.#assertOpen()
+      given.#users += 1
+      this.#parents.push(given)
+      return given.#reduces.map(
+        (source) =>
+          new Part([source], ([output]) =>
+            map({ kind: 'pairs', segments: output?.partitions[0] ?? [] }, { worker: output?.worker }),
+          ),
+      )
+    }
+    const bytes = splitSize === undefined ? undefined : byteCount('splitSize', splitSize)
+    if ('stored' in given) {
+      const stored = await storedSplits(this.#parts.files(), [given.stored].flat(), bytes, signal)
+      return stored.map(({ ranges, near }) => {
+        const part = new Part([], () => map({ kind: 'stored', ranges }, near))
+        if (near?.hosts !== undefined) this.#hosts.set(part, near.hosts)
+        return part
+      })
+    }
+    const splits =
+      'files' in given
+        ? await fileSplits(this.#machine.files, [given.files].flat(), bytes)
+        : await valueSplits(given, new ChunkWriter(this.#shelf.writer(undefined), compress), bytes, signal)
+    return splits.map((split) => new Part([], () => map(split)))
+  }
+
+  async #run(work: StepWork, near?: TaskSpec['near']): Promise<StepResult> {
+    const { params, compress = false } = this.#options
+    for (;;) {
+      if (this.#users === 0) this.#assertOpen()
+      const record = () => ({ name: this.#spec.name, atMs: this.#atMs, stages: this.stages })
+      const presence =
+        this.#presence?.isLost === false ? this.#presence : new JobPresence(this.#parts, record)
+      this.#presence = presence
+      try {
+        const result = await presence.run({ ...this.#spec, near }, { ...work, params, compress })
+        if ('lost' in result) await pause(this.#parts.world, lossPauseMs, undefined, true)
+        return result
+      } catch (error) {
+        // The task went with its job's key, or its result expired unseen: it is submitted again.
+        if (!presence.isLost && presence === this.#presence && !isAlthingError(error, 'not-found'))
+          throw error
+      }
+    }
+  }
+
+  /** After a loss it goes on behind the pairs that it has given already. */
+  async *#read(part: Part): AsyncGenerator<Pairs> {
+    for (let given = 0, losses = 1; ; losses++) {
+      this.#assertOpen()
+      const output = await part.get()
+      const [segment] = output.partitions.flat()
+      if (segment === undefined) return
+      try {
+        let seen = 0
+        for await (const pairs of readSegment((file, index) => this.#shelf.fetch(file, index), segment)) {
+          if (seen + pairs.length > given) yield seen < given ? pairs.slice(given - seen) : pairs
+          seen += pairs.length
+          given = Math.max(given, seen)
+        }
+        return
+      } catch (error) {
+        if (!(error instanceof LostData)) throw error
+        if (losses === lossesMax) throw unreachable(error.address)
+        part.lose(output, error.address)
+      }
+    }
+  }
+
+  async #release(): Promise<void> {
+    const isUnused = --this.#users === 0
+    if (!this.#isClosed) return
+    const presence = this.#presence
+    this.#presence = undefined
+    // Whoever needs its parts now has them computed again.
+    for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.output = undefined
+    await presence?.close()
+    if (!isUnused) return
+    await this.#shelf.close()
+    await this.#machine.close()
+    for (const parent of this.#parents) await parent.#release()
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw refusal('closed', `the data set of job ${this.#spec.name} was closed`)
+  }
+}
+
+function progressOf(name: StageProgress['name'], parts: readonly Part[]): StageProgress {
+  const outputs = parts.flatMap(({ output }) => output ?? [])
+  return {
+    name,
+    tasks: parts.length,
+    done: outputs.length,
+    repeated: parts.reduce((sum, { losses }) => sum + losses, 0),
+    records: outputs.reduce((sum, { records }) => sum + records, 0),
+    bytes: bytesOf(outputs),
+  }
+}

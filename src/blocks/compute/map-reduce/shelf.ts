@@ -1,0 +1,175 @@
+import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { parseAddress } from '../../../core/contracts/address.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { DiskFile, Listener, World } from '../../../core/contracts/world.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { keys } from '../compute-keys.ts'
+import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
+import { ChunkClient, serveChunks } from './shelf-link.ts'
+
+/** Serves on one machine. */
+export const ownAddress = '127.0.0.1:0'
+
+export interface ShelfOptions {
+  readonly store: Store
+  readonly world: World
+  readonly machine: Pick<Machine, 'disk' | 'network'>
+  readonly address: string | undefined
+  readonly keptBytesMax: number
+}
+
+interface Stored {
+  /** Absent: it stays until the shelf is closed. */
+  readonly job: string | undefined
+  readonly chunks: (Uint8Array | { readonly offset: number; readonly length: number })[]
+  diskBytes: number
+}
+
+const tidyMs = 2_000
+const cipher = new NodeAesGcm()
+const nothing = new Uint8Array()
+
+/**
+ * The intermediate data of one process, which others fetch from it. Nothing is synced: lost data are computed again.
+ *
+ * Each file is sealed with a key of its own that travels only through the store. So a chunk is of no use to others on the network, and damage is noticed.
+ */
+export class Shelf {
+  readonly #options: ShelfOptions
+  readonly #address: string
+  readonly #client: ChunkClient
+  readonly #files = new Map<string, Stored>()
+  readonly #closing = new AbortController()
+  #keptBytes = 0
+  #listener: Promise<Listener> | undefined
+
+  /** Listens only once it has data. Throws `invalid-argument`. */
+  constructor(options: ShelfOptions) {
+    const { address = ownAddress, machine, world } = options
+    if (['0.0.0.0', '::'].includes(parseAddress(address).host))
+      throw invalidArgument('address', address, "one that other machines can reach, such as '10.0.0.5:7500'")
+    this.#options = options
+    this.#address = address
+    this.#client = new ChunkClient(machine.network, world.timers)
+  }
+
+  /** Appends to one new file, one chunk at a time. The file is removed when its job is gone. */
+  writer(job: string | undefined): TaskServices['shelve'] {
+    const stored: Stored = { job, chunks: [], diskBytes: 0 }
+    let made: ShelfFile | undefined
+    return async (chunk, isKept) => {
+      this.#closing.signal.throwIfAborted()
+      made ??= await this.#newFile()
+      if (stored.chunks.length > 0 && !this.#files.has(made.file)) throw new Error('its job is gone')
+      this.#files.set(made.file, stored)
+      const sealed = cipher.seal(
+        Buffer.from(made.secret, 'base64'),
+        nonceOf(stored.chunks.length),
+        chunk,
+        nothing,
+      )
+      if (isKept && this.#keptBytes + sealed.length <= this.#options.keptBytesMax) {
+        this.#keptBytes += sealed.length
+        stored.chunks.push(sealed)
+      } else {
+        const offset = stored.diskBytes
+        stored.diskBytes += sealed.length
+        stored.chunks.push({ offset, length: sealed.length })
+        await this.#withFile(made.file, offset === 0, (file) => file.write(offset, [sealed]))
+      }
+      return made
+    }
+  }
+
+  /** `undefined`: it cannot be reached, is gone, or is damaged. */
+  async fetch({ address, file, secret }: ShelfFile, index: number): Promise<Uint8Array | undefined> {
+    const name = `${file}/${index}`
+    const sealed = await (this.#files.has(file) ? this.#read(name) : this.#client.ask(address, name))
+    return sealed && cipher.open(Buffer.from(secret, 'base64'), nonceOf(index), sealed, nothing)
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#client.close()
+    await (await this.#listener?.catch(() => undefined))?.close()
+    for (const [file, stored] of this.#files) await this.#remove(file, stored)
+  }
+
+  async #newFile(): Promise<ShelfFile> {
+    const { world, machine } = this.#options
+    this.#listener ??= this.#listen()
+    const { address } = await this.#listener.catch((error: unknown) => {
+      this.#listener = undefined
+      throw error
+    })
+    this.#closing.signal.throwIfAborted()
+    // Each time: systems remove old temporary folders.
+    await machine.disk.makeDirectory('shelf')
+    return { address, file: randomId(world), secret: Buffer.from(world.random.bytes(32)).toString('base64') }
+  }
+
+  async #listen(): Promise<Listener> {
+    const { network } = this.#options.machine
+    const listener = await network.listen(this.#address, (connection) =>
+      serveChunks(connection, (name) => this.#read(name)),
+    )
+    void this.#keepTidy()
+    return listener
+  }
+
+  async #read(name: string): Promise<Uint8Array | undefined> {
+    const [file = '', index] = name.split('/')
+    const chunk = this.#files.get(file)?.chunks[Number(index)]
+    if (chunk === undefined || chunk instanceof Uint8Array) return chunk
+    return await this.#withFile(file, false, (opened) => opened.read(chunk.offset, chunk.length)).catch(
+      () => undefined,
+    )
+  }
+
+  async #withFile<T>(name: string, create: boolean, use: (file: DiskFile) => Promise<T>): Promise<T> {
+    const file = await this.#options.machine.disk.open(`shelf/${name}`, { create })
+    try {
+      return await use(file)
+    } finally {
+      await file.close()
+    }
+  }
+
+  async #keepTidy(): Promise<void> {
+    const { store, world } = this.#options
+    const { signal } = this.#closing
+    for (; !signal.aborted; await pause(world, tidyMs, signal)) {
+      // Listed before the read, so the read knows the job of each.
+      const files = [...this.#files].filter(([, { job }]) => job !== undefined)
+      if (files.length === 0) continue
+      const jobs = await readWholeRange(
+        store,
+        { ...prefixRange(keys.jobs), keysOnly: true },
+        { signal },
+      ).catch(() => undefined)
+      const open = jobs && new Set(jobs.kvs.map(({ key }) => key))
+      for (const [file, stored] of files)
+        if (open?.has(keys.jobs + stored.job) === false) await this.#remove(file, stored)
+    }
+  }
+
+  async #remove(file: string, { chunks }: Stored): Promise<void> {
+    const { machine, world } = this.#options
+    if (!this.#files.delete(file)) return
+    for (const chunk of chunks) if (chunk instanceof Uint8Array) this.#keptBytes -= chunk.length
+    await machine.disk.remove(`shelf/${file}`).catch((error: unknown) => {
+      world.logger.log('warn', 'intermediate data could not be removed', { error: String(error) })
+    })
+  }
+}
+
+/** A key seals one file, so the chunk's index is a nonce that is never used twice. */
+function nonceOf(index: number): Uint8Array {
+  const nonce = Buffer.alloc(12)
+  nonce.writeUInt32BE(index)
+  return nonce
+}

@@ -1,0 +1,212 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import { keys } from './compute-keys.ts'
+import type { EndRecord, JobRecord, TaskFailure, TaskSpec, WorkerRecord } from './records.ts'
+import { noResources, plus, type ResourceName, type Resources } from './resources.ts'
+import { type Obstacle, obstacleAt, type Reason, reasonOf, sentenceOf } from './scheduling/explain.ts'
+import { Plan } from './scheduling/plan.ts'
+import { isActive, Pool, type Task } from './scheduling/pool.ts'
+import { alarmsOf } from './scheduling/room.ts'
+import { instancesIn } from './scheduling/service-keeper.ts'
+import type { SchedulerSettings } from './scheduling/settings.ts'
+import { unknownTask } from './task-board.ts'
+
+export interface TaskStatus {
+  readonly id: string
+  readonly name: string
+  readonly state: 'waiting' | 'running' | EndRecord['status']
+  /** Wall time since which it is in this state. */
+  readonly sinceMs: number
+  /** Where it runs, has run, or is about to start. */
+  readonly workers: readonly string[]
+  readonly tenant?: string
+  readonly service?: string
+  readonly needs?: Resources
+  /** Why it waits. */
+  readonly reason?: Reason
+  /** The last one. */
+  readonly failure?: TaskFailure
+}
+
+export interface TaskReport extends TaskStatus {
+  /** The answer in one sentence. */
+  readonly summary: string
+  readonly obstacles: readonly Obstacle[]
+}
+
+export interface WorkerStatus extends WorkerRecord {
+  readonly id: string
+  readonly running: number
+  /** The sum of what its tasks asked for. */
+  readonly promised: Resources
+  readonly alarms: readonly (ResourceName | 'event-loop' | 'heap')[]
+}
+
+export interface ComputeStatus {
+  readonly settings: SchedulerSettings
+  readonly workers: readonly WorkerStatus[]
+  readonly tenants: readonly {
+    readonly name: string
+    readonly share: number
+    readonly running: number
+    readonly waiting: number
+  }[]
+  readonly tasks: readonly TaskStatus[]
+  readonly services: readonly {
+    readonly name: string
+    readonly running: number
+    readonly wanted: number
+    readonly min: number
+    readonly max: number
+    readonly restarts: number
+  }[]
+  readonly jobs: readonly (JobRecord & { readonly id: string })[]
+}
+
+/** A node answers with this too: a long line of tasks must not block its event loop. */
+const pageSize = 1_000
+const dryRunId = 'dry:run'
+
+/** The pool at one moment, for people. It plans a round with the scheduler's own code, so its reasons are the scheduler's. */
+export class PoolView {
+  readonly #pool = new Pool((wallMs) => wallMs)
+  readonly #nowMs: number
+  readonly #readKey: (key: string) => Promise<KeyValue | undefined>
+  #hasScheduler = false
+  #planned: Plan | undefined
+
+  static async read(store: Store, world: World, options: CallOptions): Promise<PoolView> {
+    const view = new PoolView(world.clock.wallMs(), async (key) => (await readKeys(store, [key], options))[0])
+    const { kvs } = await readWholeRange(store, { ...prefixRange(keys.live), limit: pageSize }, options)
+    for (const [i, kv] of byCreation(kvs).entries()) {
+      view.#pool.apply(kv.key, kv)
+      if ((i + 1) % pageSize === 0) await pause(world, 0, undefined, true)
+    }
+    view.#hasScheduler = kvs.length > 0 && (await view.#readKey(keys.scheduler)) !== undefined
+    return view
+  }
+
+  private constructor(nowMs: number, readKey: (key: string) => Promise<KeyValue | undefined>) {
+    this.#nowMs = nowMs
+    this.#readKey = readKey
+  }
+
+  status(limit: number): ComputeStatus {
+    const { settings, tasks, runs, jobs } = this.#pool
+    const all = [...tasks.values()]
+    const oldest = (isRunning: boolean): Task[] =>
+      all.filter(({ id }) => runs.has(id) === isRunning).slice(0, limit)
+    return {
+      settings,
+      workers: this.#plan.rooms.map(({ id, worker, runs: its }) => ({
+        ...worker,
+        id,
+        running: its.length,
+        promised: its.reduce((sum, { needs }) => plus(sum, needs), noResources),
+        alarms: alarmsOf(worker),
+      })),
+      tenants: [...grouped(all, ({ tenant }) => tenant)].map(([name, its]) => {
+        const running = its.filter(({ id }) => runs.has(id)).length
+        return { name, share: this.#plan.shares.of(name), running, waiting: its.length - running }
+      }),
+      tasks: [...oldest(false), ...oldest(true)].map((task) => this.#statusOf(task)),
+      services: this.#services(),
+      jobs: [...jobs].map(([id, job]) => ({ id, ...job })),
+    }
+  }
+
+  async why(name: string): Promise<TaskReport> {
+    const id = keySegment('id', name)
+    const { tasks } = this.#pool
+    const task = tasks.get(id) ?? tasks.get(id.replace(/%3A(\w+)$/, ':$1'))
+    if (task === undefined) return endReport(id, await this.#readKey(keys.ended + id))
+    const status = this.#statusOf(task)
+    const { reason, workers } = status
+    if (reason === undefined)
+      return { ...status, summary: `It runs on ${workers.join(' and ')}.`, obstacles: [] }
+    const obstacles =
+      workers.length > 0 ? [] : this.#plan.rooms.flatMap((room) => obstacleAt(room, task) ?? [])
+    return { ...status, summary: sentenceOf(reason, task, workers, obstacles), obstacles }
+  }
+
+  dryRun(spec: TaskSpec): Promise<TaskReport> {
+    const key = keys.tasks + dryRunId
+    const value = jsonBytes({ ...spec, nonce: '', atMs: this.#nowMs })
+    this.#pool.apply(key, {
+      key,
+      value,
+      createRevision: Number.MAX_SAFE_INTEGER,
+      modRevision: 0,
+      version: 1,
+      lease: 0,
+    })
+    return this.why(dryRunId)
+  }
+
+  get #plan(): Plan {
+    this.#planned ??= new Plan(this.#pool, this.#nowMs)
+    return this.#planned
+  }
+
+  #statusOf(task: Task): TaskStatus {
+    const { id, name, tenant, needs, retry, service, sinceMs } = task
+    const facts = {
+      id: nameOfSegment(id),
+      name,
+      tenant,
+      needs,
+      failure: retry?.last,
+      service: service && nameOfSegment(service.name),
+    }
+    const runs = this.#pool.runs.get(id)
+    if (runs?.[0] !== undefined)
+      return { ...facts, state: 'running', sinceMs: runs[0].atMs, workers: runs.map(({ worker }) => worker) }
+    const start = this.#plan.starts.flat().find((each) => each.task === task)
+    if (start === undefined)
+      return { ...facts, state: 'waiting', sinceMs, workers: [], reason: reasonOf(this.#plan, task) }
+    return {
+      ...facts,
+      state: 'waiting',
+      sinceMs,
+      workers: [start.worker],
+      reason: this.#hasScheduler ? 'starting' : 'no-scheduler',
+    }
+  }
+
+  #services(): ComputeStatus['services'] {
+    const instances = instancesIn(this.#pool)
+    return [...this.#pool.services].map(([name, { min, max }]) => {
+      const tasks = instances.get(name) ?? []
+      const running = tasks.filter(({ id }) => this.#pool.runs.get(id)?.some(isActive)).length
+      const restarts = tasks.reduce((sum, { retry }) => sum + (retry?.failures ?? 0), 0)
+      return { name: nameOfSegment(name), running, wanted: Math.max(min, tasks.length), min, max, restarts }
+    })
+  }
+}
+
+function endReport(id: string, kv: KeyValue | undefined): TaskReport {
+  if (kv === undefined) throw unknownTask(id)
+  const { status: state, name, atMs, worker, failure } = recordIn<EndRecord>(kv)
+  const summary = {
+    completed: 'It has completed.',
+    cancelled: 'It was cancelled.',
+    failed: `It failed: ${failure?.message}`,
+  }[state]
+  return {
+    id: nameOfSegment(id),
+    name,
+    state,
+    sinceMs: atMs,
+    workers: worker === undefined ? [] : [worker],
+    failure,
+    summary,
+    obstacles: [],
+  }
+}

@@ -1,0 +1,278 @@
+import { grouped } from '../../../core/base/grouped.ts'
+import { membersOf } from '../compute-keys.ts'
+import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
+import { Heap } from '../../../core/base/heap.ts'
+import { type FitScore, pack, spread } from './fit-score.ts'
+import { isActive, type Line, type Pool, type Run, type Task } from './pool.ts'
+import { victimsFor } from './preemption.ts'
+import { Room } from './room.ts'
+import { Shares } from './shares.ts'
+
+export const waitReasons = [
+  'no-room',
+  'retry-pause',
+  'tenant-limit',
+  'locality',
+  'gang',
+  'preempting',
+] as const
+
+export type WaitReason = (typeof waitReasons)[number]
+
+export interface Start {
+  readonly task: Task
+  readonly worker: string
+}
+
+/** The first task of a line that has not been dealt with. */
+interface Turn {
+  readonly line: Line
+  readonly place: number
+  readonly task: Task
+}
+
+/**
+ * One round of decisions: which tasks start where, and which make room. Pure: the scheduler carries it out, and `why` and the dry run only read it.
+ *
+ * Tasks take turns by priority, then by the rank of their tenant, then by age. One that does not fit is passed over, until its patience ends.
+ */
+export class Plan {
+  /** The starts of one entry are written together. */
+  readonly starts: (readonly Start[])[] = []
+  readonly stops: { readonly run: Run; readonly forTask: string }[] = []
+  /** By the shape of the tasks that go on waiting. */
+  readonly waits = new Map<string, WaitReason>()
+  readonly rooms: readonly Room[]
+  readonly shares: Shares
+  readonly #pool: Pool
+  readonly #nowMs: number
+  readonly #score: FitScore
+  readonly #victims = new Set<Run>()
+  /** By job: the hosts for which its tasks wait. */
+  #awaited: Map<string, Set<string>> | undefined
+
+  constructor(pool: Pool, nowMs: number, score?: FitScore) {
+    this.#pool = pool
+    this.#nowMs = nowMs
+    this.#score = score ?? { spread, pack }[pool.settings.placement]
+    const rooms = new Map([...pool.workers].map(([id, worker]) => [id, new Room(id, worker)]))
+    this.rooms = [...rooms.values()]
+    this.shares = new Shares(
+      pool.settings,
+      this.rooms.reduce((sum, { free }) => plus(sum, free), noResources),
+    )
+    for (const run of pool.allRuns()) {
+      const room = rooms.get(run.worker)
+      room?.runs.push(run)
+      room?.take(run.needs, pool.taskOf(run)?.service?.name)
+      if (isActive(run)) this.shares.add(run.tenant, run.needs)
+    }
+    for (const room of this.rooms) room.limitToMeasured()
+    this.#takeTurns()
+  }
+
+  /** Starts a second copy on another worker, if room is left over. */
+  copy(task: Task, { worker }: Run): void {
+    if (!this.shares.allows(task.tenant, task.needs)) return
+    const room = this.#best(
+      task,
+      this.rooms.filter(({ id }) => id !== worker),
+    )
+    if (room !== undefined) this.starts.push([this.#book(task, room)])
+  }
+
+  #takeTurns(): void {
+    const firsts = [...this.#pool.lines.values()].map((line) => ({
+      line,
+      place: 0,
+      task: line.tasks[0] as Task,
+    }))
+    const isBefore = ({ task: a }: Turn, { task: b }: Turn, byRank = 0): boolean =>
+      (b.priority - a.priority || byRank || a.order - b.order) < 0
+    const tenants = new Heap<{ readonly turns: Heap<Turn>; readonly first: Turn; readonly rank: number }>(
+      (a, b) => isBefore(a.first, b.first, a.rank - b.rank),
+    )
+    const queueUp = (turns: Heap<Turn>): void => {
+      const first = turns.pop()
+      if (first !== undefined) tenants.push({ turns, first, rank: this.shares.rank(first.task.tenant) })
+    }
+    for (const own of grouped(firsts, ({ task }) => task.tenant).values()) {
+      const turns = new Heap<Turn>(isBefore)
+      for (const turn of own) turns.push(turn)
+      queueUp(turns)
+    }
+    for (let next = tenants.pop(); next !== undefined; next = tenants.pop()) {
+      const { line, place, task } = next.first
+      const reason = this.#decide(
+        task.gang === undefined ? [task] : line.tasks,
+        place === 0 ? line.sinceMs : this.#nowMs,
+      )
+      if (reason !== undefined) this.waits.set(task.shape, reason)
+      const goesOn = task.gang === undefined && (reason === undefined || reason === 'preempting')
+      const following = goesOn ? line.tasks[place + 1] : undefined
+      if (following !== undefined) next.turns.push({ line, place: place + 1, task: following })
+      queueUp(next.turns)
+    }
+  }
+
+  /** Starts all of these tasks, or says why none starts. */
+  #decide(tasks: readonly Task[], firstSinceMs: number): WaitReason | undefined {
+    const { settings, runs } = this.#pool
+    const first = tasks[0] as Task
+    if (tasks.some(({ retry, sinceMs }) => retry !== undefined && this.#nowMs < sinceMs + retry.pauseMs))
+      return 'retry-pause'
+    if (membersOf(first.id, first).some((id) => runs.has(id))) return 'gang'
+    if (!this.shares.allows(first.tenant, plus(noResources, first.needs, tasks.length))) return 'tenant-limit'
+    const rooms = this.#wanted(first)
+    const starts = this.#bookAll(tasks, (task) => this.#best(task, this.#leftBySiblings(task, rooms)))
+    if (starts !== undefined) {
+      this.starts.push(starts)
+      return undefined
+    }
+    if (rooms !== this.rooms) return 'locality'
+    if (settings.preempt && this.#preempt(tasks)) return 'preempting'
+    if (this.#nowMs - firstSinceMs >= settings.patienceMs) this.#saveRoom(tasks)
+    return first.gang === undefined ? 'no-room' : 'gang'
+  }
+
+  /** Delay scheduling (Zaharia et al., EuroSys 2010): the choice widens as the task waits. It never waits for a worker that could not take it. */
+  #wanted(task: Task): readonly Room[] {
+    if (task.near === undefined && task.retry === undefined) return this.rooms
+    const steps =
+      (this.#nowMs - task.sinceMs - (task.retry?.pauseMs ?? 0)) / this.#pool.settings.localityWaitMs
+    if (!(steps < 2)) return this.rooms
+    const distanceOf = this.#distances(task)
+    const able = this.rooms.filter((room) => room.fits(task, room.freeAtLast))
+    const reach =
+      able.reduce((least, room) => Math.min(least, distanceOf(room)), Infinity) + Math.max(0, steps)
+    const near = able.filter((room) => distanceOf(room) <= reach)
+    return near.length === able.length ? this.rooms : near
+  }
+
+  /** All tasks of a long job outlast their wait. So that they still run near their data, each leaves another host to a sibling that waits for it. */
+  #leftBySiblings({ job, near }: Task, rooms: readonly Room[]): readonly Room[] {
+    if (job === undefined || near?.hosts === undefined) return rooms
+    this.#awaited ??= awaitedHosts(this.#pool)
+    const awaited = this.#awaited.get(job.id)
+    return rooms.filter(({ worker: { host = '' } }) => near.hosts?.includes(host) || !awaited?.has(host))
+  }
+
+  /** 0: a worker that it wants. 1: its zone. 2: any other. 3: one on which it has failed. */
+  #distances({ near, retry }: Task): (room: Room) => number {
+    const isNamed = ({ id, worker }: Room): boolean => id === near?.worker || worker.name === near?.worker
+    const zones = near?.zones ?? []
+    const zone = near && (near.zone ?? this.rooms.find(isNamed)?.worker.zone)
+    return (room) => {
+      if (retry?.workers.includes(room.id) === true) return 3
+      if (isNamed(room) || near?.hosts?.includes(room.worker.host ?? '') === true) return 0
+      const own = room.worker.zone
+      return own !== undefined && (own === zone || zones.includes(own)) ? 1 : 2
+    }
+  }
+
+  #best(task: Task, rooms: readonly Room[]): Room | undefined {
+    const distanceOf = this.#distances(task)
+    let best: { readonly room: Room; readonly distance: number; readonly score: number } | undefined
+    for (const room of rooms) {
+      if (!room.fits(task)) continue
+      // Instances of a service keep apart, so that one failure takes few of them.
+      const siblings = task.service && room.services.filter((name) => name === task.service?.name).length
+      const distance = distanceOf(room) + 4 * (siblings ?? 0)
+      const score = this.#score(task.needs, room)
+      if (best === undefined || (best.distance - distance || score - best.score) > 0)
+        best = { room, distance, score }
+    }
+    return best?.room
+  }
+
+  #book(task: Task, room: Room): Start {
+    room.take(task.needs, task.service?.name)
+    this.shares.add(task.tenant, task.needs)
+    return { task, worker: room.id }
+  }
+
+  /** All or none. */
+  #bookAll(tasks: readonly Task[], find: (task: Task) => Room | undefined): readonly Start[] | undefined {
+    const booked: [Start, Room][] = []
+    for (const task of tasks) {
+      const room = find(task)
+      if (room === undefined) break
+      booked.push([this.#book(task, room), room])
+    }
+    if (booked.length === tasks.length) return booked.map(([start]) => start)
+    for (const [{ task }, room] of booked) this.#release(task, room)
+    return undefined
+  }
+
+  #release({ needs, tenant }: Pick<Task, 'needs' | 'tenant'>, room: Room): void {
+    room.free = plus(room.free, needs)
+    this.shares.add(tenant, needs, -1)
+  }
+
+  /** Chooses victims for all of these tasks, or for none. The tasks start in a later round, when the victims are gone. */
+  #preempt(tasks: readonly Task[]): boolean {
+    const parts = { pool: this.#pool, shares: this.shares, taken: this.#victims }
+    const chosen: Run[] = []
+    const starts = this.#bookAll(tasks, (task) => {
+      const offers = this.rooms.flatMap((room) => {
+        const runs = room.mismatch(task) === undefined ? victimsFor(task, room, parts) : undefined
+        return runs === undefined ? [] : [{ room, runs }]
+      })
+      const offer = least(offers, ({ runs }) => runs.filter(isActive).length)
+      if (offer === undefined) return undefined
+      for (const run of offer.runs) {
+        chosen.push(run)
+        this.#victims.add(run)
+        if (isActive(run)) this.shares.add(run.tenant, run.needs, -1)
+      }
+      return offer.room
+    })
+    for (const run of chosen) {
+      if (starts === undefined) this.#victims.delete(run)
+      if (!isActive(run)) continue
+      if (starts === undefined) this.shares.add(run.tenant, run.needs)
+      else this.stops.push({ run, forTask: (tasks[0] as Task).id })
+    }
+    return starts !== undefined
+  }
+
+  /** Keeps later tasks from using what these need, on the workers that lack least of it. */
+  #saveRoom(tasks: readonly Task[]): void {
+    const task = tasks[0] as Task
+    const counts = new Map<Room, number>()
+    const after = (room: Room, free: Resources): Resources => plus(free, task.needs, -(counts.get(room) ?? 0))
+    for (const _ of tasks) {
+      const able = this.rooms.filter((room) => room.fits(task, after(room, room.freeAtLast)))
+      const room = least(able, (each) =>
+        dominantShare(plus(task.needs, after(each, each.free), -1), each.worker.capacity),
+      )
+      if (room === undefined) return
+      counts.set(room, (counts.get(room) ?? 0) + 1)
+    }
+    for (const room of counts.keys()) {
+      // An empty worker that is short of measured memory gains nothing by waiting.
+      if (room.runs.length === room.services.length && task.gang === undefined) continue
+      room.free = after(room, room.free)
+      room.savedFor ??= task.id
+    }
+  }
+}
+
+/** Not of tasks that have failed: they may pause, or avoid that host. */
+function awaitedHosts({ lines }: Pool): Map<string, Set<string>> {
+  const awaited = new Map<string, Set<string>>()
+  for (const { tasks } of lines.values()) {
+    const { job, near, retry } = tasks[0] as Task
+    if (job === undefined || near?.hosts === undefined || retry !== undefined) continue
+    const hosts = awaited.get(job.id) ?? new Set()
+    for (const host of near.hosts) hosts.add(host)
+    awaited.set(job.id, hosts)
+  }
+  return awaited
+}
+
+/** The first of those with the lowest cost. */
+function least<Item>(items: readonly Item[], costOf: (item: Item) => number): Item | undefined {
+  const costs = items.map(costOf)
+  return items[costs.indexOf(costs.reduce((a, b) => Math.min(a, b), Infinity))]
+}

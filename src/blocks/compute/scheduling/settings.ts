@@ -1,0 +1,83 @@
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { checkedName } from '../../../core/block/names.ts'
+
+export const policies = ['fair', 'capacity', 'fifo'] as const
+export const placements = ['spread', 'pack'] as const
+
+export interface TenantRules {
+  /** With policy `fair`: a tenant of weight 2 gets twice the share. Default 1. */
+  readonly weight?: number
+  /** With policy `capacity`: below this share of the pool, its tasks go first. Default 0. */
+  readonly guaranteed?: number
+  /** With any policy: it never gets more than this share. Default 1. */
+  readonly most?: number
+}
+
+/** What is left out stays as it is. */
+export interface SchedulerOptions {
+  /** Who goes first among tasks of one priority. Default `'fair'`. */
+  readonly policy?: (typeof policies)[number]
+  /** Default `'spread'`. */
+  readonly placement?: (typeof placements)[number]
+  /** Stops tasks to make room for a higher priority, or for a tenant below its share. Default false. */
+  readonly preempt?: boolean
+  /** Smaller tasks may overtake a large one for this long. Then room is saved for it. Default `'30s'`. */
+  readonly patience?: Duration
+  /** How long a task waits for the worker, and then for the zone, that it wants to be `near`. Default `'3s'`. */
+  readonly localityWait?: Duration
+  readonly tenants?: Readonly<Record<string, TenantRules>>
+}
+
+export interface SchedulerSettings extends Required<Omit<SchedulerOptions, 'patience' | 'localityWait'>> {
+  readonly patienceMs: number
+  readonly localityWaitMs: number
+}
+
+export const defaultSettings: SchedulerSettings = {
+  policy: 'fair',
+  placement: 'spread',
+  preempt: false,
+  patienceMs: 30_000,
+  localityWaitMs: 3_000,
+  tenants: {},
+}
+
+/** Throws `invalid-argument`. */
+export function changedSettings(before: SchedulerSettings, options: SchedulerOptions): SchedulerSettings {
+  assertKnownOptions(options, ['policy', 'placement', 'preempt', 'patience', 'localityWait', 'tenants'])
+  const { policy = before.policy, placement = before.placement, preempt = before.preempt } = options
+  if (!policies.includes(policy)) throw invalidArgument('policy', policy, "'fair', 'capacity' or 'fifo'")
+  if (!placements.includes(placement)) throw invalidArgument('placement', placement, "'spread' or 'pack'")
+  if (typeof preempt !== 'boolean') throw invalidArgument('preempt', preempt, 'true or false')
+  for (const rules of Object.values(options.tenants ?? {}))
+    if (rules instanceof Object) assertKnownOptions(rules, ['weight', 'guaranteed', 'most'])
+  const tenants = { ...before.tenants, ...options.tenants }
+  for (const [name, rules] of Object.entries(tenants))
+    checkRules(`tenants.${checkedName('tenant', name)}`, rules)
+  const promised = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
+  if (promised > 1 + 1e-9) throw invalidArgument('the sum of the guaranteed shares', promised, 'at most 1')
+  return {
+    policy,
+    placement,
+    preempt,
+    patienceMs: durationArgument('patience', options.patience ?? before.patienceMs),
+    localityWaitMs: durationArgument('localityWait', options.localityWait ?? before.localityWaitMs),
+    tenants,
+  }
+}
+
+function checkRules(field: string, rules: TenantRules): void {
+  if (typeof rules !== 'object' || rules === null)
+    throw invalidArgument(field, rules, 'an object such as { weight: 2 }')
+  const { weight = 1, guaranteed = 0, most = 1 } = rules
+  const check = (name: string, value: number, min: number, max: number): void => {
+    if (!(typeof value === 'number' && value >= min && value <= max))
+      throw invalidArgument(`${field}.${name}`, value, `a number from ${min} to ${max}`)
+  }
+  check('weight', weight, 0.001, 1_000)
+  check('most', most, 0, 1)
+  check('guaranteed', guaranteed, 0, most)
+}

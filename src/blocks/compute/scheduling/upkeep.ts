@@ -1,0 +1,87 @@
+// What follows from failed, lost and needless attempts. Pure: it looks at the pool and returns writes, so a new scheduler needs no memory of the last.
+import { doubledMs } from '../../../core/base/backoff.ts'
+import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import type { QueueWrite } from '../../../core/block/shared-writes.ts'
+import { ending, keys, membersOf, removal } from '../compute-keys.ts'
+import type { Retry, RunRecord, TaskFailure } from '../records.ts'
+import { isActive, type Pool, type Run, type Task } from './pool.ts'
+
+export interface Now {
+  readonly wallMs: number
+  readonly monotonicMs: number
+}
+
+const pauses = { minMs: 250, maxMs: 30_000 }
+/** After a run of this length, a failure is no part of a crash loop. */
+const stableMs = 60_000
+const workersRemembered = 3
+const workerLost: TaskFailure = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' }
+
+export function runUpkeep(pool: Pool, now: Now): QueueWrite[] {
+  const writes: QueueWrite[] = []
+  for (const run of pool.allRuns()) {
+    const task = pool.taskOf(run)
+    const failure = run.failure ?? (pool.workers.has(run.worker) ? undefined : workerLost)
+    if (failure !== undefined) writes.push(afterFailure(pool, run, failure, now))
+    else if (run.stop !== undefined) continue
+    else if (task === undefined) writes.push(stopping(run, 'the task has ended or was cancelled'))
+    else if (task.gang !== undefined && pool.lines.has(task.shape))
+      writes.push(stopping(run, 'another member of its gang has to start again'))
+  }
+  return writes
+}
+
+/** Cancels the tasks of map-reduce jobs that are gone. */
+export function jobUpkeep(pool: Pool, { wallMs }: Now): QueueWrite[] {
+  const orphans = [...pool.tasks.values()].filter(({ job }) => job !== undefined && !pool.jobs.has(job.id))
+  return orphans.map((task) => ({
+    ...removing(task),
+    then: ending(task.id, task, { status: 'cancelled', atMs: wallMs }),
+  }))
+}
+
+export function stopping({ key, revision, nonce, needs, tenant, atMs, asOf }: Run, stop: string): QueueWrite {
+  const record: RunRecord = { nonce, needs, tenant, atMs, asOf, stop }
+  return { compare: [writtenAt(key, revision)], then: [putJson(key, record)] }
+}
+
+export function removing({ id, revision }: Task): QueueWrite {
+  return { compare: [writtenAt(keys.tasks + id, revision)], then: removal(id) }
+}
+
+function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): QueueWrite {
+  const task = pool.taskOf(run)
+  const hasCopy = pool.runs.get(run.id)?.some((other) => isActive(other) && pool.workers.has(other.worker))
+  const counts = task !== undefined && run.stop === undefined && hasCopy !== true
+  const writes = counts ? retryOrEnd(pool, task, run, failure, now) : []
+  return {
+    compare: [writtenAt(run.key, run.revision), ...writes.flatMap(({ compare }) => compare)],
+    then: [deleteKey(run.key), ...writes.flatMap(({ then }) => then)],
+  }
+}
+
+function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now: Now): QueueWrite[] {
+  const { id, order: _order, revision: _revision, sinceMs: _sinceMs, shape: _shape, ...record } = task
+  const { failures = 0, workers = [], pauseMs = 0 } = task.retry ?? {}
+  const atMs = now.wallMs
+  if (task.service !== undefined || failures + 1 < task.attempts) {
+    const isLoop = failure.reason !== 'worker-lost' && now.monotonicMs - run.sinceMs < stableMs
+    const retry: Retry = {
+      failures: failures + 1,
+      last: failure,
+      atMs,
+      pauseMs: isLoop ? Math.max(pauses.minMs, doubledMs({ ...pauses, minMs: pauseMs }, 1)) : 0,
+      workers: [...workers, run.worker].slice(-workersRemembered),
+    }
+    return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, retry })] }]
+  }
+  const withGang = {
+    failure: { reason: 'gang', message: `a member of its gang failed: ${failure.message}` },
+  } as const
+  return membersOf(id, task)
+    .flatMap((member) => pool.tasks.get(member) ?? [])
+    .map((member) => {
+      const how = member === task ? { failure, worker: run.worker } : withGang
+      return { ...removing(member), then: ending(member.id, member, { status: 'failed', atMs, ...how }) }
+    })
+}

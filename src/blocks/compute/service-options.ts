@@ -1,0 +1,63 @@
+import { createHash } from 'node:crypto'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { checkedName } from '../../core/block/names.ts'
+import { boundedJson } from '../../core/messages/bounded-json.ts'
+import type { Scaling, ServiceRecord } from './records.ts'
+import { type Runnable, type TaskOptions, taskSpec } from './task-options.ts'
+
+export interface DeployOptions extends Omit<TaskOptions, 'attempts' | 'timeout' | 'keepFor' | 'speculate'> {
+  /** Given to each instance. */
+  readonly input?: unknown
+  /** A number, or the bounds for `scale`. Default 1. */
+  readonly instances?: number | { readonly min: number; readonly max: number }
+  readonly scale?: Scaling
+  /** Demand must stay low for this long before instances are stopped. Default `'1m'`. */
+  readonly cooldown?: Duration
+  readonly signal?: AbortSignal
+}
+
+const ownOptions = ['input', 'instances', 'scale', 'cooldown']
+const instancesMax = 1_000
+const inputBytesMax = 64 * 1024
+
+/** Throws `invalid-argument`. */
+export function serviceRecord(what: Runnable, options: DeployOptions): ServiceRecord {
+  const { input, instances = 1, scale, cooldown = '1m' } = options
+  const spec = taskSpec(what, { ...options, speculate: false, timeout: undefined }, ownOptions)
+  const isRange = typeof instances === 'object' && instances !== null
+  // Without an instance there is no load to measure.
+  const least = scale?.by === 'cpu' ? 1 : 0
+  const min = wholeNumber(
+    isRange ? 'instances.min' : 'instances',
+    isRange ? instances.min : instances,
+    least,
+    instancesMax,
+  )
+  const max = isRange ? wholeNumber('instances.max', instances.max, min, instancesMax) : min
+  if (min < max || scale !== undefined) checkScaling(scale)
+  const hash = createHash('sha256')
+    .update(JSON.stringify(spec))
+    .update(boundedJson('input', input, inputBytesMax))
+  return {
+    spec,
+    input,
+    version: hash.digest('hex').slice(0, 16),
+    min,
+    max,
+    scale,
+    cooldownMs: durationArgument('cooldown', cooldown),
+  }
+}
+
+function checkScaling(scale: Scaling | undefined): void {
+  if (scale?.by !== 'cpu' && scale?.by !== 'queue' && scale?.by !== 'metric')
+    throw invalidArgument('scale.by', (scale as Scaling | undefined)?.by, "'cpu', 'queue' or 'metric'")
+  if (!(Number.isFinite(scale.target) && scale.target > 0))
+    throw invalidArgument('scale.target', scale.target, 'a number above 0')
+  if (scale.by === 'cpu' && scale.target > 1)
+    throw invalidArgument('scale.target', scale.target, 'a share up to 1, such as 0.7')
+  if (scale.by === 'queue') checkedName('scale.queue', scale.queue)
+}

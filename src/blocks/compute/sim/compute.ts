@@ -1,0 +1,139 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { keys } from '../compute-keys.ts'
+import { ComputeService } from '../compute-service.ts'
+import type { TaskContext } from '../workers/perform.ts'
+import { pause, untilAborted, untilFired } from '../../../core/contracts/waiting.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
+import { checkSchedulerRules } from './scheduler-rules.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const effects = '/effects/'
+const cores = 4
+const backlogMax = 40
+
+/** What both workloads of the block share: a task passes to another worker when its own dies. */
+export abstract class PoolWorkload extends Workload {
+  readonly leavesNothingUnder = [keys.tasks, keys.runs, keys.workers, keys.jobs, keys.inputs, keys.saved]
+
+  async take(user: User): Promise<void> {
+    await insisted(user, () => new ComputeService(user).submit('hold', null, { id: 'succession' }))
+    await holdTask(user, ({ signal }) => untilFired(signal))
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    await holdTask(user, () => {})
+    await untilIdle(user)
+  }
+
+  /** The worker and the scheduler die together. */
+  override get takeOverMs(): number {
+    return super.takeOverMs + 1_000
+  }
+}
+
+/** Every user is a worker, and submits tasks of all sizes for several tenants. Each task writes an effect together with its result. */
+class ComputeWorkload extends PoolWorkload {
+  readonly counts = { submitted: 0, gangs: 0, begun: 0, resumed: 0, stopped: 0, cancelled: 0 }
+  readonly #acknowledged = new Set<string>()
+  readonly #preempts = this.stage.random('preempts').chance(0.5)
+
+  async use(user: User): Promise<void> {
+    const compute = new ComputeService(user)
+    await insisted(user, () =>
+      compute.configure({ preempt: this.#preempts, patience: '1s', localityWait: 200 }),
+    )
+    let busy = 0
+    const work = async (cpu: number, context: TaskContext): Promise<void> => {
+      busy += cpu
+      if (busy > cores)
+        user.observations.violated(
+          'scheduler-rules',
+          `${user.name} runs tasks for ${busy} of its ${cores} cores`,
+        )
+      // A real worker kills a task that outlasts its signal.
+      await untilAborted(this.#do(user, context), context.signal).finally(() => (busy -= cpu))
+    }
+    await compute.work({
+      tasks: { work },
+      cpu: cores,
+      memory: '4GiB',
+      name: user.process,
+      ttl: user.configuration.ttlMs,
+    })
+    while (!user.isStopping()) {
+      if (((await tried(user, () => countOf(user, keys.tasks))) ?? Infinity) < backlogMax)
+        await this.#submit(user, compute)
+      await rest(user)
+    }
+    await untilIdle(user)
+    await compute.close()
+  }
+
+  override judge(): InvariantViolation | undefined {
+    return checkSchedulerRules(this.stage.log, {
+      acknowledged: this.#acknowledged,
+      effects,
+      isFair: !this.#preempts,
+    })
+  }
+
+  async #submit(user: User, compute: ComputeService): Promise<void> {
+    const { random } = user
+    const isGang = random.chance(0.1)
+    const cpu = isGang ? 1 : random.pick([1, 1, 2, cores])
+    const options = {
+      cpu,
+      memory: isGang ? '1GiB' : random.pick(['1GiB', '1GiB', '3GiB']),
+      tenant: random.pick(['a', 'a', 'a', 'b', 'c']),
+      priority: Number(random.chance(0.1)),
+      near: random.chance(0.1) ? { worker: user.process } : undefined,
+      speculate: true,
+      attempts: 1_000,
+    }
+    const tasks = await tried(user, async () =>
+      isGang ? await compute.gang('work', [1, 1, 1], options) : [await compute.submit('work', cpu, options)],
+    )
+    if (tasks?.[0] === undefined) return
+    const [first] = tasks
+    this.counts[isGang ? 'gangs' : 'submitted']++
+    if (random.chance(0.05) && (await tried(user, () => first.cancel())) !== false) this.counts.cancelled++
+    else for (const { id } of tasks) this.#acknowledged.add(id)
+  }
+
+  async #do({ world, random }: User, context: TaskContext): Promise<void> {
+    const { signal, checkpoint, id } = context
+    this.counts.begun++
+    if (checkpoint.state === undefined) await checkpoint.save('half')
+    else this.counts.resumed++
+    await pause(world, random.chance(0.05) ? 1_500 : random.integer(10, 300), signal)
+    if (signal.aborted) this.counts.stopped++
+    if (random.chance(0.1)) throw new Error('as chance has it')
+    context.atEnd([putJson(effects + id, 1)])
+    this.rounds++
+  }
+}
+
+async function countOf({ store }: User, prefix: string): Promise<number> {
+  return (await store.range({ ...prefixRange(prefix), countOnly: true })).count
+}
+
+/** A task that waits for ever keeps the user from ending, which fails the run. */
+export async function untilIdle(user: User): Promise<void> {
+  for (const prefix of [keys.tasks, keys.runs])
+    while ((await insisted(user, () => countOf(user, prefix))) > 0) await pause(user.world, 100)
+}
+
+/** Resolves when this user runs the task. */
+function holdTask(user: User, then: (context: TaskContext) => unknown): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const hold = (_: unknown, context: TaskContext): unknown => {
+      resolve()
+      return then(context)
+    }
+    new ComputeService(user).work({ tasks: { hold }, ttl: user.configuration.ttlMs }).catch(reject)
+  })
+}
+
+export const createWorkload: CreateWorkload = (stage) => new ComputeWorkload(stage)

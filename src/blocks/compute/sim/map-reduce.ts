@@ -1,0 +1,58 @@
+import { ComputeService } from '../compute-service.ts'
+import type { MapReduceJob } from '../map-reduce/job-definition.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
+import { PoolWorkload, untilIdle } from './compute.ts'
+
+const byRemainder: MapReduceJob<number, number, number> = {
+  map: (value, emit) => emit(value % 10, value),
+  combine: (a, b) => a + b,
+}
+
+const byParity: MapReduceJob<[number, number], number, number> = {
+  map: ([key, sum], emit) => emit(key % 2, sum),
+  reduce: (_, sums, emit) => emit(sums.reduce((a, b) => a + b)),
+}
+
+/** Every user is a worker, and runs two jobs, the second on the result of the first. Whatever dies meanwhile, each number counts once. */
+class MapReduceWorkload extends PoolWorkload {
+  readonly counts = { jobs: 0, repeated: 0, failed: 0 }
+
+  async use(user: User): Promise<void> {
+    const compute = new ComputeService(user)
+    await compute.work({ tasks: { byRemainder, byParity }, cpu: 2, ttl: user.configuration.ttlMs })
+    while (!user.isStopping()) {
+      const caller = new ComputeService(user)
+      // The caller's own disk may fail while it stores the input.
+      const isDone = await tried(user, () => this.#sum(user, caller), ['disk-failed', 'no-space'])
+      if (isDone === undefined) this.counts.failed++
+      await caller.close()
+      await pause(user.world, 1_000)
+    }
+    await untilIdle(user)
+    await compute.close()
+  }
+
+  async #sum(user: User, compute: ComputeService): Promise<true> {
+    const { random } = user
+    const inputs = [1, 2, 3].map(() => Array.from({ length: 30 }, () => random.integer(0, 999)))
+    const options = { partitions: 2, attempts: 1_000, cache: random.chance(0.5) }
+    const first = await compute.mapReduce('byRemainder', { ...options, inputs })
+    await rest(user)
+    const second = await compute.mapReduce<number, number>('byParity', { ...options, input: first })
+    if (random.chance(0.5)) await first.close()
+    await rest(user)
+    const got = JSON.stringify(await second.toArray())
+    const sumOf = (parity: number): number =>
+      inputs.flat().reduce((sum, value) => sum + (value % 2 === parity ? value : 0), 0)
+    const due = JSON.stringify([0, 1].map((parity) => [parity, sumOf(parity)]))
+    if (got !== due) user.observations.violated('scheduler-rules', `a job gave ${got} instead of ${due}`)
+    for (const { repeated } of [...first.stages, ...second.stages]) this.counts.repeated += repeated
+    this.counts.jobs += 2
+    this.rounds++
+    return true
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new MapReduceWorkload(stage)

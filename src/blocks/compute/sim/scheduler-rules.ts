@@ -1,0 +1,152 @@
+import { keys } from '../compute-keys.ts'
+import type { RunRecord, TaskRecord, WorkerRecord } from '../records.ts'
+import { dominantShare, noResources, plus, resourceNames, type Resources } from '../resources.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
+
+/** One value of a key, which it had at the revisions `from <= r < to`. */
+interface Version<Value> {
+  readonly id: string
+  /** Of a run. */
+  readonly worker: string
+  readonly value: Value
+  readonly isFirst: boolean
+  readonly from: number
+  to: number
+}
+
+interface History {
+  readonly tasks: readonly Version<TaskRecord>[]
+  readonly runs: readonly Version<RunRecord>[]
+  readonly workers: readonly Version<WorkerRecord>[]
+}
+
+export interface SchedulerRules {
+  /** Each of these tasks has written `effects/ID` once. */
+  readonly acknowledged: ReadonlySet<string>
+  readonly effects: string
+  /** The policy is `fair`, with equal weights and without preemption. */
+  readonly isFair: boolean
+}
+
+/** Each result counts once, no worker is promised more than it has, gangs start whole, and tenants take fair turns (Ghodsi et al., NSDI 2011, section 4). */
+export function checkSchedulerRules(
+  log: CommittedLog,
+  rules: SchedulerRules,
+): InvariantViolation | undefined {
+  const history: History = {
+    tasks: versions(log, keys.tasks),
+    runs: versions(log, keys.runs),
+    workers: versions(log, keys.workers),
+  }
+  const effects = versions(log, rules.effects)
+  const name = 'scheduler-rules'
+  return (
+    firstViolation(name, effects, ({ id, isFirst }) =>
+      isFirst ? undefined : `the result of task ${id} counted twice`,
+    ) ??
+    firstViolation(name, rules.acknowledged, (id) =>
+      effects.some((each) => each.id === id) ? undefined : `task ${id} was never done`,
+    ) ??
+    firstViolation(
+      name,
+      history.runs.filter(({ isFirst }) => isFirst),
+      (start) =>
+        overbooking(history, start) ??
+        brokenGang(history, start) ??
+        (rules.isFair ? unfairness(history, start) : undefined),
+    )
+  )
+}
+
+function overbooking({ runs, workers }: History, start: Version<RunRecord>): string | undefined {
+  const capacity = workers.find(({ id }) => id === start.worker)?.value.capacity ?? noResources
+  const promised = sum(
+    at(runs, start.from)
+      .filter(({ worker }) => worker === start.worker)
+      .map(({ value }) => value.needs),
+  )
+  return isWithin(promised, capacity)
+    ? undefined
+    : `with task ${start.id}, worker ${start.worker} has more than it can hold`
+}
+
+function brokenGang({ runs, tasks }: History, start: Version<RunRecord>): string | undefined {
+  const known = at(tasks, start.from)
+  const gang = known.find(({ id }) => id === start.id)?.value.gang?.id
+  const left = known.find(
+    ({ id, value }) =>
+      gang !== undefined &&
+      value.gang?.id === gang &&
+      !runs.some((run) => run.id === id && run.isFirst && run.from === start.from),
+  )
+  return left && `task ${start.id} started without ${left.id} of its gang`
+}
+
+/** No task starts while a higher priority, or a tenant with a smaller share, could have used its room. Judged by what the scheduler knew. */
+function unfairness({ runs, tasks, workers }: History, start: Version<RunRecord>): string | undefined {
+  const { asOf, tenant, needs } = start.value
+  const task = at(tasks, asOf).find(({ id }) => id === start.id)?.value
+  if (task === undefined || task.gang !== undefined) return undefined
+  const decided = runs.filter(
+    ({ isFirst, value, from }) => isFirst && value.asOf === asOf && from <= start.from,
+  )
+  const held = [...at(runs, asOf), ...decided]
+  const total = sum(at(workers, asOf).map(({ value }) => value.capacity))
+  const shareOf = (whose: string, among: typeof held): number => {
+    const own = among.filter(
+      ({ value }) => value.tenant === whose && (value.stop ?? value.failure) === undefined,
+    )
+    return dominantShare(sum(own.map(({ value }) => value.needs)), total)
+  }
+  // The log does not tell the order of the starts within one round.
+  const before = shareOf(tenant, at(runs, asOf))
+  const passed = at(tasks, asOf).find(({ id, value }) => {
+    const couldStart =
+      (value.retry ?? value.near ?? value.gang) === undefined &&
+      isWithin(value.needs, needs) &&
+      held.every((run) => run.id !== id)
+    return couldStart && (value.priority - task.priority || before - shareOf(value.tenant, held)) > 0
+  })
+  return (
+    passed &&
+    `task ${start.id} of ${tenant} started, though it was the turn of ${passed.id} of ${passed.value.tenant}`
+  )
+}
+
+function versions<Value>(log: CommittedLog, prefix: string): Version<Value>[] {
+  const all: Version<Value>[] = []
+  const current = new Map<string, Version<Value>>()
+  for (const { change, revision } of log.commands)
+    for (const event of change?.events ?? []) {
+      const key = event.type === 'put' ? event.kv.key : event.key
+      const before = current.get(key)
+      if (before !== undefined) before.to = Math.min(before.to, revision)
+      if (event.type !== 'put' || !key.startsWith(prefix)) continue
+      const [worker = '', id = ''] = key.split('/').slice(-2)
+      const version = {
+        id,
+        worker,
+        value: recordIn<Value>(event.kv),
+        isFirst: event.kv.version === 1,
+        from: revision,
+        to: Infinity,
+      }
+      all.push(version)
+      current.set(key, version)
+    }
+  return all
+}
+
+function at<Value>(all: readonly Version<Value>[], revision: number): Version<Value>[] {
+  return all.filter(({ from, to }) => from <= revision && revision < to)
+}
+
+function sum(all: readonly Resources[]): Resources {
+  return all.reduce((a, b) => plus(a, b), noResources)
+}
+
+function isWithin(some: Resources, most: Resources): boolean {
+  return resourceNames.every((name) => some[name] <= most[name])
+}

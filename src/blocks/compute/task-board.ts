@@ -1,0 +1,114 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { EndWatch } from '../../core/block/end-watch.ts'
+import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { nameOfSegment, randomId } from '../../core/block/names.ts'
+import { boundedJson } from '../../core/messages/bounded-json.ts'
+import { currentTraceparent } from '../../core/messages/message.ts'
+import { ending, keys, membersOf } from './compute-keys.ts'
+import type { EndRecord, TaskRecord } from './records.ts'
+
+export const tasksMax = 100_000
+/** The tasks are counted anew after this long, or when the limit is reached. */
+const countMs = 1_000
+
+/** Adds, cancels and awaits tasks. Ids are as they stand in keys. */
+export class TaskBoard {
+  readonly #store: Store
+  readonly #world: World
+  readonly #ends: EndWatch
+  #counted: { readonly atMs: number; readonly tasks: Promise<number>; added: number } | undefined
+
+  constructor(store: Store, world: World) {
+    this.#store = store
+    this.#world = world
+    this.#ends = new EndWatch(store, world, { open: keys.tasks, ended: [keys.ended] })
+  }
+
+  /** Adds all, or none if one of the ids is known. */
+  async add(
+    spec: Omit<TaskRecord, 'nonce' | 'atMs'>,
+    inputs: ReadonlyMap<string, unknown>,
+    options: CallOptions,
+  ): Promise<boolean> {
+    const world = this.#world
+    const record: TaskRecord = {
+      ...spec,
+      nonce: randomId(world),
+      atMs: world.clock.wallMs(),
+      traceparent: currentTraceparent(),
+    }
+    const then = [...inputs].flatMap(([id, input]): Operation[] => [
+      putJson(keys.tasks + id, record),
+      { op: 'put', key: keys.inputs + id, value: boundedJson('input', input) },
+    ])
+    await this.#admit(inputs.size)
+    const compare = [...inputs.keys()].flatMap((id) => [isAbsent(keys.tasks + id), isAbsent(keys.ended + id)])
+    return (await this.#store.txn({ compare, then }, { signal: options.signal })).succeeded
+  }
+
+  /** Rejects with `failed`, with `aborted` if it was cancelled, and with `not-found`. */
+  async result(id: string, signal: AbortSignal): Promise<unknown> {
+    const kv = await this.#ends.of(id, signal)
+    if (kv === undefined) throw unknownTask(id)
+    const { status, name, result, failure, attempts } = recordIn<EndRecord>(kv)
+    if (status === 'completed') return result
+    const what = `task ${nameOfSegment(id)} (${name})`
+    if (failure === undefined) throw refusal('aborted', `${what} was cancelled`)
+    const { reason, message, stack } = failure
+    throw new AlthingError('failed', `${what} failed: ${message}`, { details: { reason, attempts, stack } })
+  }
+
+  /** Cancels its whole gang. False: it has ended already. */
+  async cancel(id: string, options?: CallOptions): Promise<boolean> {
+    const store = this.#store
+    for (;;) {
+      const [kv] = await readKeys(store, [keys.tasks + id], options)
+      if (kv === undefined) return false
+      const task = recordIn<TaskRecord>(kv)
+      const gang = membersOf(id, task).map((member) => keys.tasks + member)
+      const members =
+        task.gang === undefined
+          ? [kv]
+          : (await readKeys(store, gang, options)).filter((each) => each !== undefined)
+      if (members.length === 0) return false
+      const end = { status: 'cancelled', atMs: this.#world.clock.wallMs() } as const
+      const compare = members.map(({ key, modRevision }) => writtenAt(key, modRevision))
+      const then = members.flatMap((member) =>
+        ending(member.key.slice(keys.tasks.length), recordIn(member), end),
+      )
+      if ((await store.txn({ compare, then }, options)).succeeded) return true
+    }
+  }
+
+  async #admit(count: number): Promise<void> {
+    const atMs = this.#world.clock.monotonicMs()
+    if (this.#counted === undefined || atMs - this.#counted.atMs > countMs) {
+      const tasks = this.#store
+        .range({ ...prefixRange(keys.tasks), countOnly: true })
+        .then((reply) => reply.count)
+      this.#counted = { atMs, tasks, added: 0 }
+    }
+    const counted = this.#counted
+    try {
+      if ((await counted.tasks) + counted.added + count > tasksMax)
+        throw refusal(
+          'overloaded',
+          `${tasksMax} tasks are waiting or running; wait for some to end, or add workers`,
+        )
+      counted.added += count
+    } catch (error) {
+      this.#counted = undefined
+      throw error
+    }
+  }
+}
+
+export function unknownTask(id: string): AlthingError {
+  return refusal(
+    'not-found',
+    `there is no task ${nameOfSegment(id)}: it was never submitted, or its result has expired`,
+  )
+}

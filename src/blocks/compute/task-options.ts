@@ -1,0 +1,117 @@
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { checkedName } from '../../core/block/names.ts'
+import type { Labels, TaskSpec } from './records.ts'
+import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } from './resources.ts'
+
+/** The name of a function of the workers, or a program with its arguments. No shell is involved. */
+export type Runnable = string | { readonly command: readonly string[] }
+
+/** By default a task needs one core and 256 MiB. */
+export interface TaskOptions extends ResourceOptions {
+  /** It may grow to this while its worker has memory to spare. Default: `memory`. */
+  readonly memoryMax?: ByteSize
+  /** Higher starts first. Default 0. */
+  readonly priority?: number
+  /** Whose share it counts against. Default `'default'`. */
+  readonly tenant?: string
+  /** It runs only on workers that have all of these. */
+  readonly labels?: Labels
+  /** It waits a little for this worker or these hosts, then for these zones, and then runs anywhere. */
+  readonly near?: TaskSpec['near']
+  /** Default 3. */
+  readonly attempts?: number
+  /** For each attempt. Default: none. */
+  readonly timeout?: Duration
+  /** How long its result is kept. Default `'1h'`. */
+  readonly keepFor?: Duration
+  /** False: it is never stopped to make room. Default true. */
+  readonly preemptible?: boolean
+  /** Starts a second copy if it takes twice as long as others of its name. Default false. */
+  readonly speculate?: boolean
+}
+
+const defaultNeeds: Resources = { cpu: 1_000, memory: 256 * 1024 ** 2, disk: 0, network: 0 }
+const placing = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
+const running = ['memoryMax', 'attempts', 'timeout', 'keepFor', 'signal']
+const labelsMax = 32
+/** Of the hosts, and of the zones, that a task may be near. */
+export const placesMax = 16
+const commandCharsMax = 16_384
+
+/** `others`: the options that the caller takes beside those of a task. Throws `invalid-argument`. */
+export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']): TaskSpec {
+  assertKnownOptions(options, [...resourceNames, ...placing, ...running, ...others])
+  const { priority = 0, tenant = 'default', attempts = 3, keepFor = '1h', timeout } = options
+  const needs = resourcesFrom(options, defaultNeeds)
+  const memoryMax = byteCount('memoryMax', options.memoryMax ?? needs.memory)
+  if (memoryMax < needs.memory)
+    throw invalidArgument('memoryMax', options.memoryMax, 'at least as much as memory')
+  return {
+    ...runnable(what),
+    needs,
+    memoryMax,
+    priority: wholeNumber('priority', priority, -1e9, 1e9),
+    tenant: checkedName('tenant', tenant),
+    labels: checkedLabels(options.labels),
+    near: checkedPlace(options.near),
+    attempts: wholeNumber('attempts', attempts, 1, 1e6),
+    timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout, 1),
+    keepMs: durationArgument('keepFor', keepFor, 1_000),
+    isPreemptible: options.preemptible !== false,
+    isSpeculative: options.speculate === true,
+  }
+}
+
+export function checkedLabels(labels: Labels = {}): Labels {
+  if (
+    typeof labels !== 'object' ||
+    labels === null ||
+    Array.isArray(labels) ||
+    Object.keys(labels).length > labelsMax
+  )
+    throw invalidArgument(
+      'labels',
+      labels,
+      `an object of at most ${labelsMax} texts, such as { gpu: 'a100' }`,
+    )
+  for (const [name, value] of Object.entries(labels))
+    checkedName(`labels.${checkedName('labels', name)}`, value)
+  return labels
+}
+
+function checkedPlace(near: TaskSpec['near']): TaskSpec['near'] {
+  if (near === undefined) return undefined
+  const { worker, zone, hosts, zones } = near ?? {}
+  if ((worker ?? zone ?? hosts ?? zones) === undefined)
+    throw invalidArgument('near', near, 'an object with worker, zone, hosts or zones')
+  return {
+    worker: worker && checkedName('near.worker', worker),
+    zone: zone && checkedName('near.zone', zone),
+    hosts: checkedNames('near.hosts', hosts),
+    zones: checkedNames('near.zones', zones),
+  }
+}
+
+function checkedNames(field: string, names: readonly string[] | undefined): string[] | undefined {
+  if (names !== undefined && !(Array.isArray(names) && names.length <= placesMax))
+    throw invalidArgument(field, names, `a list of at most ${placesMax} names`)
+  return names?.map((name: string) => checkedName(field, name))
+}
+
+function runnable(what: Runnable): Pick<TaskSpec, 'name' | 'args'> {
+  if (typeof what !== 'object' || what === null) return { name: checkedName('task', what) }
+  const { command } = what
+  const isText = (each: unknown): boolean => typeof each === 'string' && !each.includes('\0')
+  if (!Array.isArray(command) || !command.every(isText) || command.join('').length > commandCharsMax)
+    throw invalidArgument(
+      'command',
+      command,
+      `a list such as ['gzip', 'a.log'], of at most ${commandCharsMax} characters`,
+    )
+  return { name: checkedName('command[0]', command[0]), args: command.slice(1) }
+}

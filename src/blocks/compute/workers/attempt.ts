@@ -1,0 +1,165 @@
+import { formatDurationMs } from '../../../core/base/duration.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { logUserError } from '../../../core/contracts/log-user-error.ts'
+import type { Compare, KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
+import { currentOperation } from '../../../core/contracts/tracing.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { type Fence, fenceCompare, staleToken } from '../../../core/block/fencing.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import type { FileService } from '../../files/file-service.ts'
+import { jsonIn } from '../../queues/job-record.ts'
+import { handleTraced } from '../../../core/messages/traced-handler.ts'
+import { ending, keys } from '../compute-keys.ts'
+import type { Shelf } from '../map-reduce/shelf.ts'
+import type { RunRecord, TaskFailure, TaskRecord } from '../records.ts'
+import type { Machine, TaskCall, TaskOutcome, TaskServices } from './machine.ts'
+
+export interface AttemptParts {
+  readonly store: Store
+  readonly world: World
+  readonly machine: Machine
+  readonly shelf: Shelf
+  readonly commands: readonly string[]
+  readonly worker: string
+  readonly host: string
+  files(): FileService
+  /** Fires when the store need not be told anything more. */
+  readonly gone: AbortSignal
+}
+
+/** One run on its worker, from reading the task to telling the store how it ended. */
+export class Attempt {
+  readonly fence: Fence
+  readonly #parts: AttemptParts
+  readonly #id: string
+  readonly #run: RunRecord
+  readonly #stop = new AbortController()
+  #isService = false
+  #isDraining = false
+
+  constructor(parts: AttemptParts, kv: KeyValue) {
+    this.#parts = parts
+    this.fence = { key: kv.key, token: kv.createRevision }
+    this.#id = kv.key.slice(kv.key.lastIndexOf('/') + 1)
+    this.#run = recordIn(kv)
+  }
+
+  /** Ends it without a result. This is no failure of the task. */
+  stop(why: string): void {
+    this.#stop.abort(new AlthingError('aborted', why))
+  }
+
+  /** A task may finish. A service never would. */
+  drain(): void {
+    this.#isDraining = true
+    if (this.#isService) this.stop('its worker is draining')
+  }
+
+  /** Rejects when the store cannot be told. */
+  async run(): Promise<void> {
+    const { store, world, worker, host, gone } = this.#parts
+    const id = this.#id
+    const wanted = [keys.tasks + id, keys.inputs + id, keys.saved + id]
+    const [stored, input, saved] = await insist(world, gone, () => readKeys(store, wanted, { signal: gone }))
+    const task = stored && recordIn<TaskRecord>(stored)
+    if (
+      stored !== undefined &&
+      task?.nonce === this.#run.nonce &&
+      !this.#stop.signal.aborted &&
+      !this.#isDraining
+    ) {
+      this.#isService = task.service !== undefined
+      const isSame = writtenAt(stored.key, stored.modRevision)
+      const call = {
+        id,
+        task,
+        worker,
+        host,
+        token: this.fence.token,
+        input: input?.value ?? new Uint8Array(),
+        saved: saved?.value,
+      }
+      const waitedMs = Math.max(0, this.#run.atMs - (task.retry ?? task).atMs)
+      const traced = { id, header: task, destination: task.name, waitedMs }
+      const outcome = await handleTraced(traced, () => this.#execute(call, isSame))
+      if (outcome !== undefined && 'failure' in outcome)
+        logUserError(world, 'warn', 'a task has failed', outcome.failure, { task: task.name, id })
+      if (outcome !== undefined && (await this.#report(task, outcome, isSame))) return
+    }
+    await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])
+  }
+
+  /** `undefined`: it was stopped. */
+  async #execute(call: TaskCall, isSame: Compare): Promise<TaskOutcome | undefined> {
+    const { world, machine, shelf, commands, files } = this.#parts
+    const { name, args, timeoutMs, job } = call.task
+    if (args !== undefined && !commands.includes(name))
+      return { failure: { reason: 'failed', message: `this worker may not start ${name}` } }
+    const { signal } = this.#stop
+    const expire = (afterMs: number) =>
+      world.timers.after(afterMs, () =>
+        this.#stop.abort(new AlthingError('timeout', `it took longer than ${formatDurationMs(afterMs)}`)),
+      )
+    const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
+    const services: TaskServices = {
+      save: async (value) => {
+        const put = { op: 'put', key: keys.saved + call.id, value } as const
+        if (!(await this.#write([fenceCompare(this.fence), isSame], [put]))) throw staleToken(this.fence)
+      },
+      shelve: shelf.writer(job?.id),
+      fetch: (file, index) => shelf.fetch(file, index),
+      read: async (path, options) => await files().read(path, { ...options, signal }),
+    }
+    const outcome = await machine.run(call, services, signal)
+    timer?.cancel()
+    if ('failure' in outcome) currentOperation()?.end('failed', new Error(outcome.failure.message))
+    if (isAlthingError(signal.reason, 'timeout'))
+      return { failure: { reason: 'timeout', message: signal.reason.message } }
+    return signal.aborted ? undefined : outcome
+  }
+
+  /** False: the run may still be there, and must be given back. */
+  async #report(task: TaskRecord, outcome: TaskOutcome, isSame: Compare): Promise<boolean> {
+    if ('failure' in outcome) return await this.#fail(outcome.failure)
+    if (this.#isService) return await this.#fail({ reason: 'failed', message: 'the service ended by itself' })
+    const { world, worker } = this.#parts
+    const { key, token } = this.fence
+    const end = {
+      status: 'completed',
+      atMs: world.clock.wallMs(),
+      worker,
+      result: jsonIn(outcome.result),
+    } as const
+    try {
+      const { compare = [] } = outcome
+      const isWritten = await this.#write(
+        [writtenAt(key, token), isSame, ...compare],
+        [deleteKey(key), ...ending(this.#id, task, end), ...outcome.writes],
+      )
+      if (isWritten || compare.length === 0) return isWritten
+      return await this.#fail({ reason: 'failed', message: 'a condition of atEnd did not hold' })
+    } catch (error) {
+      return await this.#fail({
+        reason: 'failed',
+        message: `the store refused its result: ${errorText(error)}`,
+      })
+    }
+  }
+
+  /** The scheduler removes a failed run. A run that it has stopped meanwhile keeps that mark, so the failure does not count. */
+  async #fail(failure: TaskFailure): Promise<boolean> {
+    const { store, world, gone } = this.#parts
+    const { key, token } = this.fence
+    if (await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure })])) return true
+    // The first try may have got through, though its reply was lost.
+    const [now] = await insist(world, gone, () => readKeys(store, [key], { signal: gone }))
+    return now === undefined || recordIn<RunRecord>(now).failure !== undefined
+  }
+
+  async #write(compare: readonly Compare[], then: readonly Operation[]): Promise<boolean> {
+    const { store, world, gone } = this.#parts
+    return (await insist(world, gone, () => store.txn({ compare, then }, { signal: gone }))).succeeded
+  }
+}

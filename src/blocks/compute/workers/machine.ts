@@ -1,0 +1,91 @@
+// What a worker needs of the machine that it runs on. The real one is in `src/blocks/compute/adapters`; `world-machine.ts` serves in the simulator.
+import type { Operation, Compare } from '../../../core/contracts/store.ts'
+import type { Disk, Network } from '../../../core/contracts/world.ts'
+import type { ReadFileOptions } from '../../files/file-types.ts'
+import type { Measured, TaskFailure, TaskRecord } from '../records.ts'
+import type { ResourceOptions, Resources } from '../resources.ts'
+
+/** Resources that are left out are those of the machine. */
+export interface MachineOptions extends ResourceOptions {
+  /**
+   * The module that exports the tasks, as a path or URL. Or an object of functions: these run on the worker's own event loop, and their limits are not enforced.
+   */
+  readonly tasks?: string | URL | object
+  /** Where the functions of a module run. A thread starts faster, but only its heap is limited. Default `'process'`. */
+  readonly isolation?: 'process' | 'thread'
+  /** Map-reduce jobs may read files below these folders. Default: the current folder. */
+  readonly folders?: readonly string[]
+  /** Where intermediate data go. Default: the system's folder for temporary files. */
+  readonly scratch?: string
+  /** Ends the wait for the module and the store while the worker joins. */
+  readonly signal?: AbortSignal
+}
+
+export type OpenMachine = (options: MachineOptions) => Promise<Machine>
+
+export interface Machine {
+  readonly name: string
+  readonly capacity: Resources
+  /** The names of its tasks and map-reduce jobs. */
+  readonly functions: readonly string[]
+  /** For intermediate data. */
+  readonly network: Network
+  readonly disk: Disk
+  readonly files: InputFiles
+  /** Rates count from the last call. */
+  measure(): Measured
+  /** Never rejects. Once the signal fires, the work has {@link graceMs} to end by itself. */
+  run(call: TaskCall, services: TaskServices, signal: AbortSignal): Promise<TaskOutcome>
+  close(): Promise<void>
+}
+
+export const graceMs = 2_000
+
+export interface InputFiles {
+  /** The file, or all files below the folder. */
+  list(path: string): Promise<readonly { readonly path: string; readonly bytes: number }[]>
+  /** The file from `offset` on, in pieces. */
+  read(path: string, offset: number): AsyncIterable<Uint8Array>
+}
+
+/** One attempt. Structured-cloneable. */
+export interface TaskCall {
+  /** As it stands in keys. */
+  readonly id: string
+  readonly task: TaskRecord
+  readonly worker: string
+  /** Of the worker's address. */
+  readonly host: string
+  readonly token: number
+  /** JSON. */
+  readonly input: Uint8Array
+  readonly saved: Uint8Array | undefined
+}
+
+export type TaskOutcome =
+  /** `result` is JSON. */
+  | {
+      readonly result: Uint8Array
+      readonly writes: readonly Operation[]
+      readonly compare?: readonly Compare[]
+    }
+  | { readonly failure: TaskFailure }
+
+/** Where the chunks of one attempt lie. */
+export interface ShelfFile {
+  readonly address: string
+  readonly file: string
+  /** The key that its chunks are sealed with, in base64. */
+  readonly secret: string
+}
+
+/** What an attempt may ask of its worker, also from another process. */
+export interface TaskServices {
+  save(state: Uint8Array): Promise<void>
+  /** Appends a chunk to the attempt's own file. */
+  shelve(chunk: Uint8Array, isKept: boolean): Promise<ShelfFile>
+  /** `undefined`: the chunk is lost. */
+  fetch(file: ShelfFile, index: number): Promise<Uint8Array | undefined>
+  /** From `althing.files`. */
+  read(path: string, options: Omit<ReadFileOptions, 'signal'>): Promise<Uint8Array>
+}

@@ -1,0 +1,123 @@
+import { stackOf } from '../../../core/base/error-text.ts'
+import type { Operation, Compare } from '../../../core/contracts/store.ts'
+import { pause, untilFired } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Fence } from '../../../core/block/fencing.ts'
+import { nameOfSegment } from '../../../core/block/names.ts'
+import { boundedResult } from '../../../core/messages/bounded-json.ts'
+import { jsonIn } from '../../queues/job-record.ts'
+import { failureText } from '../../../core/base/failure-text.ts'
+import { endTxn, type EndWrites, assertSameStore } from '../../../core/store/user-txn.ts'
+import { type Checkpoint, checkpointOver } from '../checkpoint.ts'
+import { runKey } from '../compute-keys.ts'
+import { isJob } from '../map-reduce/job-definition.ts'
+import { performStep, type StepInput } from '../map-reduce/step.ts'
+import { graceMs, type InputFiles, type TaskCall, type TaskOutcome, type TaskServices } from './machine.ts'
+
+/** The second argument of a task's function. */
+export interface TaskContext<State = unknown> {
+  readonly id: string
+  /** 1 at first, and one more after each failure. */
+  readonly attempt: number
+  readonly worker: string
+  /** Fires when the task is cancelled, preempted or out of time. It is killed two seconds later. */
+  readonly signal: AbortSignal
+  /** Its token grows from attempt to attempt. */
+  readonly fence: Fence
+  readonly checkpoint: Checkpoint<State>
+  /** Writes to the store together with the result: exactly once, however many attempts there are. If a condition does not hold, the attempt fails. */
+  atEnd(operations: EndWrites): void
+}
+
+/** Where functions are called: in the worker itself, or in one of its threads or processes. */
+export interface Performer {
+  readonly exports: object
+  readonly files: InputFiles
+  readonly isSimulated?: boolean
+}
+
+export function namesIn(exports: object): string[] {
+  return Object.entries(exports).flatMap(([name, value]) =>
+    typeof value === 'function' || isJob(value) ? [name] : [],
+  )
+}
+
+export function failed(error: unknown, place: Pick<Performer, 'isSimulated'> = {}): TaskOutcome {
+  return {
+    failure: { reason: 'failed', message: failureText(error).slice(0, 2_000), stack: stackOf(error, place) },
+  }
+}
+
+/** Calls the function of a task. Never rejects. */
+export async function perform(
+  performer: Performer,
+  call: TaskCall,
+  services: TaskServices,
+  signal: AbortSignal,
+): Promise<TaskOutcome> {
+  const { id, task, worker, token } = call
+  const exported: unknown = Reflect.get(performer.exports, task.name)
+  const writes: Operation[] = []
+  try {
+    const input = jsonIn(call.input)
+    if (task.job !== undefined) {
+      if (!isJob(exported)) throw new Error(`${task.name} is no map-reduce job: it has no function map`)
+      const parts = {
+        job: exported,
+        services,
+        files: performer.files,
+        memory: task.needs.memory,
+        worker,
+        host: call.host,
+        signal,
+      }
+      return { result: boundedResult('result', await performStep(input as StepInput, parts)), writes }
+    }
+    if (typeof exported !== 'function')
+      throw new Error(`${task.name} is no function; start a map-reduce job with mapReduce()`)
+    const compare: Compare[] = []
+    const checks: (Promise<void> | undefined)[] = []
+    const context: TaskContext = {
+      id: nameOfSegment(id),
+      attempt: (task.retry?.failures ?? 0) + 1,
+      worker,
+      signal,
+      fence: { key: runKey(worker, id), token },
+      checkpoint: checkpointOver(call.saved, (state) => services.save(state)),
+      atEnd: (operations) => {
+        const request = endTxn(operations)
+        compare.push(...request.compare)
+        writes.push(...request.then)
+        checks.push(assertSameStore(operations, context.fence))
+      },
+    }
+    const result = boundedResult('result', await exported(input, context))
+    for (const check of checks) await check
+    return { result, writes, compare }
+  } catch (error) {
+    return failed(error, performer)
+  }
+}
+
+/** The outcome, or a failure if the work outlasts its signal by the grace period. */
+export async function withinGrace(
+  world: World,
+  work: Promise<TaskOutcome>,
+  signal: AbortSignal,
+): Promise<TaskOutcome> {
+  const done = new AbortController()
+  const overdue = untilFired(signal).then(() => pause(world, graceMs, done.signal, true))
+  try {
+    return (await Promise.race([work, overdue])) ?? failed('it ignored its signal')
+  } finally {
+    done.abort()
+  }
+}
+
+/** On the worker's own event loop. A function that ignores its signal cannot be killed there: it is left behind. */
+export async function performHere(
+  world: World,
+  ...[performer, call, services, signal]: Parameters<typeof perform>
+): Promise<TaskOutcome> {
+  return await withinGrace(world, perform(performer, call, services, signal), signal)
+}

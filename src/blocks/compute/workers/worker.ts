@@ -1,0 +1,250 @@
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { hostOf } from '../../../core/contracts/address.ts'
+import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { LeaseId, Store } from '../../../core/contracts/store.ts'
+import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { putJson, recordIn } from '../../../core/block/key-operations.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
+import { onOwnLease } from '../../../core/leases/own-lease.ts'
+import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
+import type { FileService } from '../../files/file-service.ts'
+import { keys, runKey } from '../compute-keys.ts'
+import { ownAddress, Shelf } from '../map-reduce/shelf.ts'
+import type { Labels, RunRecord, WorkerRecord } from '../records.ts'
+import { resourceNames } from '../resources.ts'
+import type { FitScore } from '../scheduling/fit-score.ts'
+import { alarmsOf } from '../scheduling/room.ts'
+import { schedule } from '../scheduling/scheduler.ts'
+import { checkedLabels } from '../task-options.ts'
+import { Attempt, type AttemptParts } from './attempt.ts'
+import { graceMs, type Machine, type MachineOptions } from './machine.ts'
+
+export interface ComputeWorkerOptions extends MachineOptions {
+  /** Default: the machine's name. */
+  readonly name?: string
+  readonly zone?: string
+  readonly labels?: Labels
+  /** The programs that tasks may start here, with any arguments. Default: none. */
+  readonly commands?: readonly string[]
+  /** `HOST:PORT` at which other workers fetch map-reduce data. Its host tells which blocks of files are near. Default `'127.0.0.1:0'`, which serves on one machine. */
+  readonly address?: string
+  /** After its death, its tasks go to others within this time. Default `'10s'`. */
+  readonly ttl?: Duration
+  /** False: it never becomes the scheduler. At least one worker must. Default true. */
+  readonly schedules?: boolean
+  /** Replaces `placement` while this worker is the scheduler. Give all workers the same. */
+  readonly score?: FitScore
+}
+
+export interface WorkerParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly program: string
+  readonly machine: Machine
+  files(): FileService
+}
+
+const machineOptions = [...resourceNames, 'tasks', 'isolation', 'folders', 'scratch', 'signal']
+const ownOptions = ['name', 'zone', 'labels', 'commands', 'address', 'ttl', 'schedules', 'score']
+const measureMs = 2_000
+/** Data sets that are kept in memory may take this share of a worker's. More goes to its disk. */
+const keptShare = 0.25
+
+/** Runs the tasks that the scheduler gives it. After losing its lease it stops them all, and joins again under a new id. */
+export class ComputeWorker {
+  /** Resolves when the store first lists it. */
+  readonly joined: Promise<void>
+  /** Never rejects. */
+  readonly closed: Promise<void>
+  readonly #parts: WorkerParts
+  readonly #facts: Omit<WorkerRecord, 'isDraining' | 'measured'>
+  readonly #shelf: Shelf
+  readonly #joined = createDeferred<void>()
+  readonly #closing = new AbortController()
+  readonly #running = new Map<Attempt, Promise<void>>()
+  #hurry = new AbortController()
+  #isDraining = false
+
+  /** Throws `invalid-argument`. */
+  constructor(parts: WorkerParts, options: ComputeWorkerOptions) {
+    const { world, machine } = parts
+    this.#parts = parts
+    assertKnownOptions(options, [...machineOptions, ...ownOptions])
+    const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
+    this.#shelf = new Shelf({
+      ...parts,
+      address: options.address,
+      keptBytesMax: machine.capacity.memory * keptShare,
+    })
+    this.#facts = factsOf(parts, options)
+    const { signal } = this.#closing
+    const lasting = { ...parts, ttl: `${ttlMs}ms`, retryMs: 500, what: 'the worker' }
+    const serving = onOwnLease(lasting, signal, (lease, ended) => this.#serve(lease, ended))
+    const scheduling =
+      options.schedules === false ? undefined : schedule({ ...parts, ttlMs, score: options.score }, signal)
+    this.joined = this.#joined.promise
+    this.closed = Promise.all([serving, scheduling])
+      .then(() => this.#shelf.close())
+      .then(() => machine.close())
+      .catch((error: unknown) =>
+        world.logger.log('warn', 'a worker could not clean up', { error: String(error) }),
+      )
+  }
+
+  /** Takes no more tasks, lets its tasks finish, hands its services over, and closes. The signal ends only the wait. */
+  drain({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    return untilAborted(this.#drain(), signal)
+  }
+
+  async #drain(): Promise<void> {
+    this.#leave()
+    while (this.#running.size > 0) await Promise.all(this.#running.values())
+    await this.close()
+  }
+
+  /** Stops its tasks. They start again elsewhere, without losing an attempt. */
+  async close(): Promise<void> {
+    this.#leave()
+    await settledWithin(this.#parts.world, this.#stopAll('its worker is closing'), 2 * graceMs)
+    this.#closing.abort()
+    await this.closed
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.drain()
+  }
+
+  #leave(): void {
+    this.#isDraining = true
+    this.#hurry.abort()
+    for (const attempt of this.#running.keys()) attempt.drain()
+  }
+
+  async #stopAll(why: string): Promise<void> {
+    for (const attempt of this.#running.keys()) attempt.stop(why)
+    await Promise.all(this.#running.values())
+  }
+
+  async #serve(lease: KeptLease, ended: AbortSignal): Promise<void> {
+    const { store, world } = this.#parts
+    const { name, commands, host = '' } = this.#facts
+    const worker = `${name.replace(/[^\w.-]+/g, '_').slice(0, 64)}-${randomId(world).slice(0, 8)}`
+    const over = sharedAbortController()
+    ended.addEventListener('abort', () => over.abort(), { once: true })
+    if (ended.aborted) return
+    const parts = { ...this.#parts, shelf: this.#shelf, commands, worker, host, gone: over.signal }
+    const known = new Map<string, Attempt>()
+    // A run whose end the store refuses would stay for ever. A new lease frees it.
+    const onState = (state: RangeState): void => this.#onRuns(state, known, parts, () => over.abort())
+    try {
+      const range = prefixRange(runKey(worker, ''))
+      await Promise.race([
+        this.#report(worker, lease.id, over.signal),
+        followRange({ store, world, range, signal: over.signal, onState }),
+      ])
+    } catch (error) {
+      if (isAlthingError(error, 'permission-denied')) this.#joined.reject(error)
+      throw error
+    } finally {
+      over.abort()
+      await this.#stopAll('its worker lost its lease')
+    }
+  }
+
+  #onRuns({ kvs }: RangeState, known: Map<string, Attempt>, parts: AttemptParts, giveUp: () => void): void {
+    for (const [key, attempt] of known) {
+      if (kvs.get(key)?.createRevision === attempt.fence.token) continue
+      attempt.stop('it was taken from this worker')
+      known.delete(key)
+    }
+    for (const kv of kvs.values()) {
+      let attempt = known.get(kv.key)
+      if (attempt === undefined) {
+        const begun = new Attempt(parts, kv)
+        known.set(kv.key, begun)
+        if (this.#isDraining) begun.drain()
+        this.#running.set(
+          begun,
+          begun
+            .run()
+            .catch(giveUp)
+            .finally(() => this.#running.delete(begun)),
+        )
+        attempt = begun
+      }
+      const stop = kv.version > 1 ? recordIn<RunRecord>(kv).stop : undefined
+      if (stop !== undefined) attempt.stop(stop)
+    }
+  }
+
+  /** Tells the store what it measures, whenever that has changed noticeably. */
+  async #report(worker: string, lease: LeaseId, signal: AbortSignal): Promise<void> {
+    const { store, world, machine } = this.#parts
+    signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
+    for (let told = ''; !signal.aborted; await pause(world, measureMs, this.#hurry.signal, true)) {
+      this.#hurry = new AbortController()
+      const record: WorkerRecord = {
+        ...this.#facts,
+        isDraining: this.#isDraining,
+        measured: machine.measure(),
+      }
+      if (gistOf(record) === told) continue
+      told = gistOf(record)
+      await insist(world, signal, () =>
+        store.txn({ then: [putJson(keys.workers + worker, record, lease)] }, { signal }),
+      )
+      this.#joined.resolve()
+    }
+  }
+}
+
+function factsOf(
+  { machine, program }: WorkerParts,
+  options: ComputeWorkerOptions,
+): Omit<WorkerRecord, 'isDraining' | 'measured'> {
+  const { name = machine.name, zone, commands = [], score, address = ownAddress } = options
+  const { functions, capacity } = machine
+  if (!Array.isArray(commands))
+    throw invalidArgument('commands', commands, "a list of programs, such as ['ffmpeg']")
+  if (score !== undefined && typeof score !== 'function') throw invalidArgument('score', score, 'a function')
+  if (functions.length + commands.length === 0)
+    throw invalidArgument(
+      'tasks',
+      options.tasks,
+      'a module that exports at least one function, unless commands are given',
+    )
+  return {
+    name: checkedName('name', name),
+    program,
+    host: hostOf(address),
+    zone: zone === undefined ? undefined : checkedName('zone', zone),
+    labels: checkedLabels(options.labels),
+    functions,
+    commands: commands.map((command) => checkedName('commands', command)),
+    capacity,
+  }
+}
+
+function gistOf(record: WorkerRecord): string {
+  const { capacity, measured, isDraining } = record
+  const twentieths = (amounts: Partial<typeof capacity>): number[] =>
+    resourceNames.map((name) => Math.round(20 * Math.min(1, (amounts[name] ?? 0) / capacity[name])))
+  const delay = Math.round(measured.loopDelayMs / 50)
+  return JSON.stringify([
+    isDraining,
+    alarmsOf(record),
+    twentieths(measured.use),
+    twentieths(measured.available),
+    delay,
+    measured.tasks,
+  ])
+}

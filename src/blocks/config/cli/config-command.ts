@@ -1,0 +1,256 @@
+import type { Command } from 'commander'
+import { visibleJson } from '../../../core/base/visible-text.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { about, operations } from '../config-operations.ts'
+import type { ConfigService } from '../config.ts'
+import type { ConfigDocument, ShownValue } from '../config-types.ts'
+import { newMasterKey } from '../secret-box.ts'
+import { NodeRandom } from '../../../world/random.ts'
+import { entriesIn, numberIn, requireOnce, wholeNumber } from '../../../cli/arguments.ts'
+import { type DeskOptions, runOperation } from '../../../cli/command-desk.ts'
+import { type ConfigValue, configValue } from './config-value.ts'
+import { formatDifferences, formatDocument } from '../format-config.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { readJsonInput } from '../../../cli/read-input.ts'
+import { type TargetOptions, withStore } from '../../../cli/target.ts'
+
+const scope = { '<scope>': "the service, or '*' for what all services share" } as const
+const read = { '--keys <file>': 'keys for secrets (or $ALTHING_CONFIG_KEYS_FILE)' } as const
+const signed = {
+  ...read,
+  '--author <name>': 'your name (default: the user of this machine)',
+  '--message <text>': 'the reason',
+  '--expect <version>': 'only if this is the newest version',
+} as const
+const released = {
+  ...signed,
+  '--share <percent>': 'release it to this share of the instances first',
+  '--match <label...>': 'release it to instances with these labels first, NAME=VALUE',
+} as const
+const written = { ...released, '--instance <id>': 'set values for this instance only' } as const
+
+type ReadOptions = TargetOptions & { readonly keys?: string | undefined }
+type WriteOptions = Typed<typeof signed> & Partial<Typed<typeof released>>
+
+const schemaBytesMax = 1024 * 1024
+const valueHelp = `
+JSON values (5, true, null, {"a":1}, "text") are stored as JSON, all others as text. To store text that looks like JSON or begins with @, use --text:
+
+  althing config set shop --text "version=1.10" "handle=@shop"
+
+@FILE and @- (standard input) are read in the same way. A file named .json must be JSON.`
+
+/** `althing config …` */
+export function registerConfigCommand(program: Command): void {
+  const config = program.command('config').description(about)
+  registerReads(config)
+  registerWrites(config)
+  registerRollbackAndSchema(config)
+  registerReleases(config)
+  registerKeys(config)
+}
+
+function registerReads(config: Command): void {
+  addCommand(config, 'list', {
+    about: 'show every configuration',
+    takes: read,
+    run: (options) => runOperation(operations.list, {}, deskOf(options)),
+  })
+  addCommand(config, 'get', {
+    about: 'show a configuration; --reveal shows secrets if you have their key',
+    takes: { ...scope, '[key]': 'this value only', ...read, '--reveal': 'show secrets' },
+    run: ({ scope, key, reveal = false, ...options }) =>
+      key === undefined
+        ? run(options, (service) => service.get(scope, { reveal }), formatDocument)
+        : run(options, async (service) => valueOf(await service.get(scope, { reveal }), key), formatValue),
+  })
+  addCommand(config, 'history', {
+    about: 'show who made each version, when and why',
+    takes: { ...scope, ...read, '--limit <number>': ['versions', '20'] },
+    run: ({ scope, limit, ...options }) =>
+      runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, deskOf(options)),
+  })
+  addCommand(config, 'diff', {
+    about: 'show the differences between two versions',
+    takes: {
+      ...scope,
+      '<from>': 'a version; 0 is the empty one',
+      '<to>': 'a version',
+      ...read,
+      '--reveal': 'show secrets',
+    },
+    run: ({ scope, from, to, reveal = false, ...options }) => {
+      const versions = [wholeNumber('from', from, 0), wholeNumber('to', to, 0)] as const
+      return run(options, (service) => service.diff(scope, ...versions, { reveal }), formatDifferences)
+    },
+  })
+  addCommand(config, 'instances', {
+    about: 'show which version each instance runs',
+    takes: { ...scope, ...read },
+    run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, deskOf(options)),
+  })
+}
+
+function registerWrites(config: Command): void {
+  addCommand(config, 'set', {
+    about: 'set values, in one new version',
+    more: valueHelp,
+    takes: {
+      ...scope,
+      '<values...>': 'KEY=JSON, or KEY=TEXT; KEY=@FILE reads a file, KEY=@- standard input',
+      ...written,
+      '--secret <key...>': 'keys of values to encrypt',
+      '--text': 'take the values as plain text, not as JSON or @FILE',
+    },
+    run: async ({ scope, rest: given, secret, text = false, instance, ...options }) => {
+      const values: ConfigValue[] = []
+      // One by one: standard input can be read once.
+      for (const each of given) values.push(await configValue(each, { isText: text, secret: secret ?? [] }))
+      requireOnce(
+        'values',
+        values.map(({ key }) => key),
+      )
+      const set = Object.fromEntries(values.map(({ key, value }) => [key, value]))
+      await runOperation(
+        operations.change,
+        { scope, set, instance, secret: secret?.slice(), ...writeOf(options) },
+        deskOf(options),
+      )
+      for (const { notice } of values) if (notice !== undefined) process.stderr.write(`althing: ${notice}\n`)
+    },
+  })
+  addCommand(config, 'unset', {
+    about: 'remove values, in one new version',
+    takes: { ...scope, '<keys...>': 'keys', ...written },
+    run: ({ scope, rest: unset, instance, ...options }) =>
+      runOperation(
+        operations.change,
+        { scope, unset: [...unset], instance, ...writeOf(options) },
+        deskOf(options),
+      ),
+  })
+}
+
+function registerRollbackAndSchema(config: Command): void {
+  addCommand(config, 'rollback', {
+    about: 'restore the values of an older version, in a new one',
+    takes: {
+      ...scope,
+      '<version>': 'the version to restore',
+      ...written,
+      '--instance <id>': 'refused: a version holds the values of all instances',
+    },
+    run: ({ scope, version, instance, ...options }) => {
+      if (instance !== undefined)
+        throw invalidArgument(
+          '--instance',
+          instance,
+          'absent: a rollback restores the values of all instances',
+        )
+      const to = wholeNumber('version', version)
+      return runOperation(operations.rollback, { scope, to, ...writeOf(options) }, deskOf(options))
+    },
+  })
+  addCommand(config, 'schema', {
+    about: 'set the schema that values must fit',
+    takes: {
+      ...scope,
+      '<schema>': 'a JSON Schema, @FILE, or - for standard input; none removes the schema',
+      ...signed,
+    },
+    run: async ({ scope, schema: given, ...options }) => {
+      const schema = given === 'none' ? undefined : await readJsonInput('schema', given, schemaBytesMax)
+      if (schema === null) throw invalidArgument('schema', schema, 'a JSON Schema of an object')
+      const input = { scope, schema: schema as never, ...writeOf(options) }
+      await runOperation(operations.schema, input, deskOf(options))
+    },
+  })
+}
+
+function registerReleases(config: Command): void {
+  addCommand(config, 'release', {
+    about: 'give the staged version to more instances (--share, --match)',
+    takes: { ...scope, ...written, '--instance <id>': 'refused: choose instances with --share or --match' },
+    run: ({ scope, instance, ...options }) => {
+      if (instance !== undefined)
+        throw invalidArgument('--instance', instance, 'absent: choose instances with --share or --match')
+      const { release, ...signature } = writeOf(options)
+      return runOperation(operations.release, { scope, ...release, ...signature }, deskOf(options))
+    },
+  })
+  addCommand(config, 'promote', {
+    about: 'give the staged version to all instances',
+    takes: { ...scope, ...signed },
+    run: ({ scope, ...options }) =>
+      runOperation(operations.promote, { scope, ...writeOf(options) }, deskOf(options)),
+  })
+  addCommand(config, 'abort', {
+    about: 'withdraw the staged version',
+    takes: { ...scope, ...signed },
+    run: ({ scope, ...options }) =>
+      runOperation(operations.abort, { scope, ...writeOf(options) }, deskOf(options)),
+  })
+}
+
+function registerKeys(config: Command): void {
+  addCommand(config, 'rotate-keys', {
+    about: 'encrypt all secrets again with the first key, also in the history',
+    takes: { '[scope]': scope['<scope>'], ...read },
+    run: ({ scope, ...options }) =>
+      run(
+        options,
+        (service) => service.rotateKeys({ scope }),
+        ({ resealed, unchanged }) => `${resealed} encrypted again, ${unchanged} already had this key\n`,
+      ),
+  })
+  config
+    .command('new-key')
+    .argument('<id>', 'its name')
+    .description('print a new key for secrets, as a line for the file of keys')
+    .action((id: string) => print(false, null, `${newMasterKey(id, new NodeRandom())}\n`))
+}
+
+function valueOf({ stable: { values } }: ConfigDocument, key: string): ShownValue {
+  const value = Object.hasOwn(values, key) ? values[key] : undefined
+  if (value === undefined) throw invalidArgument('key', key, `one of ${Object.keys(values).join(', ')}`)
+  return value
+}
+
+function formatValue(value: ShownValue): string {
+  return 'value' in value ? `${visibleJson(JSON.stringify(value.value))}\n` : `(secret, key ${value.key})\n`
+}
+
+function writeOf({ author, message, expect, share, match }: WriteOptions) {
+  const percent = share === undefined ? undefined : numberIn(share)
+  if (Number.isNaN(percent)) throw invalidArgument('--share', share, 'a percentage, such as 10')
+  return {
+    author,
+    message,
+    expectedVersion: wholeNumber('--expect', expect, 0),
+    release:
+      share === undefined && match === undefined
+        ? undefined
+        : { share: percent, match: match === undefined ? undefined : entriesIn('--match', match) },
+  }
+}
+
+function deskOf(options: ReadOptions): DeskOptions {
+  return { ...options, configKeys: options.keys }
+}
+
+/** For the commands that decrypt secrets, which no operation may do. */
+async function run<T>(
+  options: ReadOptions,
+  work: (service: ConfigService) => Promise<T>,
+  format: (result: T) => string,
+): Promise<void> {
+  await withStore(
+    options,
+    async ({ config }) => {
+      const result = await work(config)
+      await print(options.json, result, format(result))
+    },
+    { configKeys: options.keys },
+  )
+}

@@ -1,0 +1,59 @@
+import { jsonMistake } from '../../../core/base/json-mistake.ts'
+import type { JsonValue } from '../../../core/base/json-value.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { readTextInput } from '../../../cli/read-input.ts'
+
+export interface ConfigValue {
+  readonly key: string
+  readonly value: JsonValue
+  /** What the writer may not expect of how it is stored. */
+  readonly notice?: string
+}
+
+export interface ConfigValueOptions {
+  /** A text as it stands: neither JSON nor the name of a file. */
+  readonly isText: boolean
+  /** Keys whose values no message may show. */
+  readonly secret: readonly string[]
+}
+
+const valueBytesMax = 1024 * 1024
+
+/**
+ * `KEY=JSON`, or `KEY=TEXT` for all that is not JSON; `KEY=@FILE` and `KEY=@-` take either from a file or standard input. Rejects with `invalid-argument`, `too-large` or
+ * `not-found`.
+ */
+export async function configValue(given: string, options: ConfigValueOptions): Promise<ConfigValue> {
+  const sign = given.indexOf('=')
+  if (sign <= 0) throw invalidArgument('value', given, 'KEY=VALUE')
+  const key = given.slice(0, sign)
+  const typed = given.slice(sign + 1)
+  if (options.isText) return { key, value: typed }
+  const isFile = typed.startsWith('@')
+  const text = isFile ? await readTextInput(typed, valueBytesMax) : typed
+  const isSecret = options.secret.includes(key)
+  let value: JsonValue
+  try {
+    value = JSON.parse(text) as JsonValue
+  } catch {
+    const mistake = jsonMistake(text, { isShown: !isSecret })
+    if (isFile && /\.json$/i.test(typed))
+      throw new AlthingError('invalid-argument', `${typed.slice(1)} is not JSON: ${mistake}`, {
+        outcome: 'none',
+      })
+    const isMeantAsJson = /^\s*[[{"]/.test(text)
+    const notice = `${key} is stored as text, since it is not JSON: ${mistake}`
+    return { key, value: text, ...(isMeantAsJson ? { notice } : {}) }
+  }
+  return typeof value === 'number' ? numberValue(key, value, text.trim(), isSecret) : { key, value }
+}
+
+/** Of `1.10`, which may be a version, JSON keeps 1.1. */
+function numberValue(key: string, value: number, text: string, isSecret: boolean): ConfigValue {
+  if (String(value) === text) return { key, value }
+  const isWhole = /^-?\d+$/.test(text)
+  if (!Number.isFinite(value) || (isWhole && !Number.isSafeInteger(value)))
+    throw invalidArgument(key, isSecret ? '(a secret)' : text, 'a number within 2^53, or text (--text)')
+  const stored = isSecret ? 'a number, in another notation' : `the number ${value}`
+  return { key, value, notice: `${key} is stored as ${stored}; use --text to store it exactly as typed` }
+}

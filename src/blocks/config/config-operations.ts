@@ -1,0 +1,344 @@
+import { z } from 'zod'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { ConfigService } from './config.ts'
+import type {
+  ConfigDifference,
+  ConfigDocument,
+  ConfigVersion,
+  EffectiveConfig,
+  HistoryItem,
+  InstanceReport,
+  ScopeSummary,
+} from './config-types.ts'
+import type { ConfigWriteOptions } from './config-writer.ts'
+import { formatHistory, formatInstances, formatScopes } from './format-config.ts'
+import type { JsonSchema } from '../../core/schemas/json-schema.ts'
+
+export const about = 'manage the settings of services: versions, releases, secrets'
+
+const anyJson = z.any()
+const labels = z.record(z.string(), z.string())
+
+const shownValue = z.union([
+  z.object({ value: anyJson, isSecret: z.literal(false) }),
+  z.object({
+    isSecret: z.literal(true),
+    key: z.string().describe('the master key it is sealed with'),
+    value: anyJson.optional(),
+  }),
+])
+
+const shownValues = z.record(z.string(), shownValue)
+
+const cause = z.union([
+  z.object({ kind: z.enum(['write', 'schema']) }),
+  z.object({ kind: z.enum(['rollback', 'abort']), of: whole }),
+])
+
+const versionInfo = {
+  version: whole,
+  cause: cause as z.ZodType<ConfigVersion['cause']>,
+  author: z.string(),
+  message: z.string(),
+  atMs: z.number(),
+}
+
+const rule = { share: z.number().describe('percent of the instances'), match: labels.optional() }
+
+const step = z.object({
+  step: z.enum(['staged', 'widened', 'promoted', 'aborted']),
+  ...rule,
+  author: z.string(),
+  message: z.string(),
+  atMs: z.number(),
+})
+
+const configVersion = z
+  .object({
+    ...versionInfo,
+    values: shownValues,
+    instances: z.record(z.string(), shownValues).describe('what single instances have instead'),
+  })
+  .meta({ id: 'ConfigVersion' }) satisfies Describes<ConfigVersion>
+
+const configDocument = z
+  .object({
+    scope: z.string(),
+    latest: whole.describe('0: nothing written yet'),
+    stable: configVersion,
+    staged: z.object({ version: configVersion, ...rule, steps: z.array(step) }).optional(),
+    schema: z.record(z.string(), anyJson).optional(),
+  })
+  .meta({ id: 'ConfigDocument' }) satisfies Describes<ConfigDocument>
+
+const historyItem = z
+  .object({ ...versionInfo, steps: z.array(step) })
+  .meta({ id: 'ConfigHistoryItem' }) satisfies Describes<HistoryItem>
+
+const configDifference = z
+  .object({
+    key: z.string(),
+    instance: z.string().optional(),
+    before: shownValue.optional(),
+    after: shownValue.optional(),
+  })
+  .meta({ id: 'ConfigDifference' }) satisfies Describes<ConfigDifference>
+
+const effectiveConfig = z
+  .object({
+    service: z.string(),
+    instance: z.string().optional(),
+    version: whole,
+    globalVersion: whole,
+    values: z.record(
+      z.string(),
+      z.intersection(shownValue, z.object({ layer: z.enum(['global', 'service', 'instance']) })),
+    ),
+  })
+  .meta({ id: 'EffectiveConfig' }) satisfies Describes<EffectiveConfig>
+
+const instanceReport = z
+  .object({
+    service: z.string(),
+    instance: z.string(),
+    labels,
+    place: z.number().describe('0..100: in a staged release whose share is above this'),
+    version: whole,
+    globalVersion: whole,
+    source: z.enum(['store', 'local-copy', 'none']),
+    problem: z
+      .object({
+        kind: z.enum(['schema', 'secret', 'behind', 'local-copy', 'unreadable']),
+        message: z.string(),
+        version: whole.optional(),
+      })
+      .optional(),
+    sinceMs: z.number(),
+  })
+  .meta({ id: 'ConfigInstance' }) satisfies Describes<InstanceReport>
+
+const scopeSummary = z
+  .object({
+    scope: z.string().describe("a service's name, or * for the layer that all share"),
+    latest: whole,
+    stable: whole,
+    staged: z.object({ version: whole, ...rule }).optional(),
+    keys: whole,
+    hasSchema: z.boolean(),
+    author: z.string(),
+    atMs: z.number(),
+  })
+  .meta({ id: 'ConfigScope' }) satisfies Describes<ScopeSummary>
+
+const scope = z.string().min(1).describe("a service's name, or * for the layer that all services share")
+
+const signature = {
+  author: z
+    .string()
+    .optional()
+    .describe('stands in the history; needed unless access control says who calls, who is then named too'),
+  message: z.string().optional(),
+  expectedVersion: wholeFrom(0)
+    .optional()
+    .describe('only if this is the newest version still (0: none yet), else `conflict`'),
+}
+
+const releaseRule = {
+  share: z.number().optional().describe('percent of the instances'),
+  match: labels.optional().describe('instances that have all these labels'),
+}
+
+const release = z
+  .strictObject(releaseRule)
+  .optional()
+  .describe('stage the version: only these instances run it until it is promoted')
+
+const labelsField = z
+  .string()
+  .regex(/^[^=,]+=[^=,]*(,[^=,]+=[^=,]*)*$/, 'labels such as zone=north,disk=ssd')
+  .transform(
+    (pairs): Record<string, string> =>
+      Object.fromEntries(pairs.split(',').map((pair) => pair.split('=') as [string, string])),
+  )
+
+interface Signature {
+  readonly author?: string | undefined
+  readonly message?: string | undefined
+  readonly expectedVersion?: number | undefined
+}
+
+/** The configurations as a desk may use them. Secrets are sealed by its keys, and never shown: no operation reveals them. */
+class ConfigDesk {
+  readonly #desk: Desk
+  #service: ConfigService | undefined
+
+  constructor(desk: Desk) {
+    this.#desk = desk
+  }
+
+  /** Throws what {@link Desk.secrets} throws, until the keys can be read. */
+  get service(): ConfigService {
+    const { store, world } = this.#desk
+    this.#service ??= new ConfigService({ store, world, secrets: this.#desk.secrets() })
+    return this.#service
+  }
+
+  /** Throws `invalid-argument` where nobody is named. */
+  signed({ author, message, expectedVersion }: Signature, { timeoutMs }: CallOptions): ConfigWriteOptions {
+    const name = this.#desk.signer(author)
+    if (name === undefined) throw invalidArgument('author', author, 'who makes the change: 1..128 characters')
+    return { author: name, message, expectedVersion, timeoutMs }
+  }
+}
+
+const { read, change } = operationsOn((desk) => new ConfigDesk(desk))
+
+/** Changes that may bring values, or large schemas: the audit log has none of them, for they may be secrets. The history has their authors. */
+const written = {
+  answer: configDocument,
+  isAudited: false,
+  show: ({ latest, staged }: ConfigDocument) =>
+    staged === undefined
+      ? `version ${latest}\n`
+      : `version ${latest}, staged for ${staged.share} % of the instances\n`,
+} as const
+const bodyBytesMax = 1_024 * 1_024
+const orderBytesMax = 64 * 1_024
+
+const endOfRelease = (end: 'promote' | 'abort', summary: string) =>
+  change({
+    ...written,
+    http: `POST /config/{scope}/${end}`,
+    id: `${end}ConfigRelease`,
+    summary,
+    input: { scope, ...signature },
+    bytesMax: orderBytesMax,
+    run: async (config, { scope, ...rest }, call) => config.service[end](scope, config.signed(rest, call)),
+  })
+
+export const operations = {
+  list: read({
+    id: 'listConfigs',
+    summary: 'Every scope that has a configuration, the layer that all share first',
+    answer: z.array(scopeSummary),
+    show: formatScopes,
+    run: async (config, _, call) => config.service.list(call),
+  }),
+  get: read({
+    http: 'GET /config/{scope}',
+    id: 'getConfig',
+    summary: 'A scope as it stands: the version of all, the one being released if there is one, the schema',
+    input: { scope },
+    answer: configDocument,
+    run: async (config, { scope }, call) => config.service.get(scope, call),
+  }),
+  effective: read({
+    http: 'GET /config/{scope}/effective',
+    id: 'getEffectiveConfig',
+    summary: 'What the service, or one of its instances, runs now, and which layer each value comes from',
+    input: {
+      scope,
+      instance: z.string().optional(),
+      labels: labelsField.optional().describe('of the instance: name=value,name=value'),
+    },
+    answer: effectiveConfig,
+    run: async (config, { scope, ...who }, call) => config.service.effective(scope, { ...call, ...who }),
+  }),
+  instances: read({
+    http: 'GET /config/{scope}/instances',
+    id: 'listConfigInstances',
+    summary: 'Which instance runs which version, as each says itself; of * those of all services',
+    input: { scope },
+    answer: z.array(instanceReport),
+    show: formatInstances,
+    run: async (config, { scope }, call) => config.service.instances(scope, call),
+  }),
+  history: read({
+    http: 'GET /config/{scope}/history',
+    id: 'getConfigHistory',
+    summary: 'Who made which version, when and why; the newest first',
+    input: {
+      scope,
+      limit: wholeFrom(0).optional().describe('1..1000, default 20'),
+      before: wholeFrom(0).optional().describe('only versions below this'),
+    },
+    answer: z.array(historyItem),
+    show: formatHistory,
+    run: async (config, { scope, ...page }, call) => config.service.history(scope, { ...call, ...page }),
+  }),
+  version: read({
+    http: 'GET /config/{scope}/versions/{version}',
+    id: 'getConfigVersion',
+    summary: 'One version with its values; `not-found` when it is not kept',
+    input: { scope, version: wholeFrom(0) },
+    answer: configVersion,
+    run: async (config, { scope, version }, call) => config.service.version(scope, version, call),
+  }),
+  diff: read({
+    http: 'GET /config/{scope}/diff',
+    id: 'diffConfig',
+    summary: 'What changed from one version to another; version 0 is the empty one',
+    input: { scope, from: wholeFrom(0), to: wholeFrom(0) },
+    answer: z.array(configDifference),
+    run: async (config, { scope, from, to }, call) => config.service.diff(scope, from, to, call),
+  }),
+  change: change({
+    ...written,
+    http: 'POST /config/{scope}/change',
+    id: 'changeConfig',
+    summary: 'Makes a version with these values set and taken away, in one step',
+    description:
+      'A value that does not fit the schema is refused: `details.field` names it, `details.issues` lists all that is wrong. Secrets need the master keys in the environment of the node.',
+    input: {
+      scope,
+      set: z.record(z.string(), z.unknown()).optional(),
+      unset: z.array(z.string()).optional(),
+      secret: z.array(z.string()).optional().describe('those of `set` to be sealed'),
+      instance: z.string().optional().describe("the layer of this instance in place of the service's"),
+      release,
+      ...signature,
+    },
+    bytesMax: bodyBytesMax,
+    run: async (config, { scope, set, unset, secret, instance, release, ...rest }, call) =>
+      config.service.change(
+        scope,
+        { set, unset, secret, instance },
+        { ...config.signed(rest, call), release },
+      ),
+  }),
+  schema: change({
+    ...written,
+    http: 'PUT /config/{scope}/schema',
+    id: 'setConfigSchema',
+    summary: 'Stores a JSON Schema (2020-12) that every later write must fit, or takes it away',
+    input: { scope, schema: z.record(z.string(), z.unknown()).nullable(), ...signature },
+    bytesMax: bodyBytesMax,
+    run: async (config, { scope, schema, ...rest }, call) =>
+      config.service.setSchema(scope, (schema ?? undefined) as JsonSchema, config.signed(rest, call)),
+  }),
+  rollback: change({
+    ...written,
+    http: 'POST /config/{scope}/rollback',
+    id: 'rollbackConfig',
+    summary: 'Makes a version with exactly the values of an older one, secrets as they were sealed',
+    input: { scope, to: wholeFrom(1), release, ...signature },
+    bytesMax: orderBytesMax,
+    run: async (config, { scope, to, release, ...rest }, call) =>
+      config.service.rollback(scope, to, { ...config.signed(rest, call), release }),
+  }),
+  release: change({
+    ...written,
+    http: 'POST /config/{scope}/release',
+    id: 'widenConfigRelease',
+    summary: 'Gives the version that is being released to more instances, never to fewer',
+    input: { scope, ...releaseRule, ...signature },
+    bytesMax: orderBytesMax,
+    run: async (config, { scope, share, match, ...rest }, call) =>
+      config.service.release(scope, { share, match }, config.signed(rest, call)),
+  }),
+  promote: endOfRelease('promote', 'Gives the version that is being released to all'),
+  abort: endOfRelease('abort', 'Takes the version that is being released back, under a new number'),
+}

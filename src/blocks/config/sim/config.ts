@@ -1,0 +1,164 @@
+import { pause } from '../../../core/contracts/waiting.ts'
+import {
+  type ConfigRecord,
+  currentKey,
+  decodeRecord,
+  emptyVersion,
+  globalScope,
+  instancesRange,
+  type StoredVersion,
+} from '../config-record.ts'
+import type { ConfigReader } from '../config-types.ts'
+import { ConfigService } from '../config.ts'
+import { versionFor } from '../staged-release.ts'
+import { checkConfigVersions, type SeenConfig } from './config-versions.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import {
+  insisted,
+  repeatedly,
+  succeeded,
+  tried,
+  untilClosing,
+  type User,
+} from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+/** Of the reports of instances. */
+const reportTtlMs = 15_000
+/** Others were faster, and what was to be done can be done no more. */
+const refusals = ['conflict', 'not-found', 'invalid-argument']
+
+const schema = {
+  type: 'object',
+  properties: { a: { type: 'integer', minimum: 0 }, b: { type: 'integer' }, shared: { type: 'integer' } },
+}
+const isAllowed = (values: Readonly<Record<string, unknown>>): boolean => Number(values['a'] ?? 0) >= 0
+
+const serviceName = (number: number): string => `service${number}`
+const instanceOf = (name: string): string => name.split('.')[0] as string
+
+async function isListed(user: User): Promise<boolean> {
+  const config = new ConfigService(user)
+  return (await insisted(user, () => config.instances('succession'))).length > 0
+}
+
+/** Users write, stage, widen, promote, abort, roll back, and try what the schema forbids; observers read, with copies on their disks. */
+class ConfigWorkload extends Workload<ConfigReader> {
+  readonly leavesNothingUnder = [instancesRange(globalScope).key]
+  readonly #seen: SeenConfig[] = []
+  readonly counts = { written: 0, staged: 0, ended: 0, fromCopies: 0, stale: 0 }
+  #number = 0
+
+  async take(user: User): Promise<void> {
+    new ConfigService(user).open('succession', { instance: 'mortal' })
+    while (!(await isListed(user))) await pause(user.world, 50)
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    while (await isListed(user)) await pause(user.world, 20)
+  }
+
+  override get takeOverMs(): number {
+    return reportTtlMs
+  }
+
+  async use(user: User): Promise<void> {
+    const config = new ConfigService({ ...user, historyMax: 1_000 })
+    await repeatedly(user, config, async () => {
+      if (await succeeded(user, () => this.#write(user, config), refusals)) this.rounds++
+      await pause(user.world, 200)
+    })
+  }
+
+  override async observe(user: User): Promise<void> {
+    const config = new ConfigService(user)
+    const instance = instanceOf(user.name)
+    for (let i = 1; i <= user.configuration.things; i++) {
+      const service = serviceName(i)
+      const localCopy = `copies/${instance}-${service}`
+      const pullEvery = user.random.pick([2_000, 10_000, 60_000])
+      const openedAt = {
+        version: this.#versionFor(service, instance).version,
+        globalVersion: this.#versionFor(globalScope, instance).version,
+      }
+      const reader = config.open(service, { instance, localCopy, pullEvery })
+      const name = `${user.name}/${service}`
+      this.present.set(reader, user.name)
+      reader.subscribe((state) => {
+        if (state.source === 'local-copy') this.counts.fromCopies++
+        if (state.stale) this.counts.stale++
+        const { version, globalVersion, values, source } = state
+        const told = { reader: name, service, instance, version, globalVersion, values }
+        this.#seen.push(source === 'store' ? { ...told, openedAt } : told)
+      })
+    }
+    await untilClosing(user)
+    await config.close()
+  }
+
+  /** All run what is theirs, by the word of the store. */
+  override hasConverged(): boolean {
+    const { configuration } = this.stage
+    return (
+      this.present.size === configuration.observers * configuration.things &&
+      [...this.present.keys()].every(({ service, instance, current }) => {
+        if (current === undefined || current.stale || current.source !== 'store') return false
+        return (
+          current.version === this.#versionFor(service, instance).version &&
+          current.globalVersion === this.#versionFor(globalScope, instance).version
+        )
+      })
+    )
+  }
+
+  override judge(): InvariantViolation | undefined {
+    return checkConfigVersions(this.#seen, isAllowed, this.stage.log.events)
+  }
+
+  override reached(): Readonly<Record<string, number>> {
+    return { ...this.counts, seen: this.#seen.length }
+  }
+
+  #versionFor(scope: string, instance: string): StoredVersion {
+    const key = currentKey(scope)
+    const [kv] = this.stage.log.model.range({ key }).kvs
+    const record: ConfigRecord | undefined = kv && decodeRecord(key, kv.value)
+    return record === undefined ? emptyVersion : versionFor(scope, record, { instance, labels: {} })
+  }
+
+  /** One step, as chance has it; rejects where others were faster. */
+  async #write(user: User, config: ConfigService): Promise<unknown> {
+    const { random, configuration } = user
+    const by = { author: user.name }
+    const scope = serviceName(random.integer(1, configuration.things))
+    const document = await tried(user, () => config.get(scope))
+    if (document === undefined) return undefined
+    const { latest, staged, stable } = document
+    if (latest === 0) return await config.setSchema(scope, schema, by)
+    const number = ++this.#number
+    const values = { a: number, b: number }
+    if (staged !== undefined && random.chance(0.5)) {
+      this.counts.ended++
+      const { share } = staged
+      return await random.pick([
+        () => config.promote(scope, by),
+        () => config.abort(scope, by),
+        () => config.release(scope, { share: Math.min(100, share + 30) }, by),
+      ])()
+    }
+    const written = await random.pick([
+      () => config.set(scope, values, by),
+      () => config.set(scope, values, { ...by, expectedVersion: latest }),
+      () => config.set(scope, { a: -number, b: number }, by),
+      () => config.set(scope, { own: number }, { ...by, instance: 'observer1' }),
+      () => config.set(globalScope, { shared: number, b: -number }, by),
+      () => config.rollback(scope, Math.max(1, stable.version - 1), by),
+      () => config.set(scope, values, { ...by, release: { share: 50 } }),
+    ])()
+    this.counts.written++
+    if (written.staged !== undefined) this.counts.staged++
+    return written
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new ConfigWorkload(stage)

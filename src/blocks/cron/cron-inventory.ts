@@ -1,0 +1,10 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const cronInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/cron/', lifetime: 'process' },
+    { prefix: '/althing/cron/schedules/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/cron-history/', lifetime: 'durable', decode: recordIn },
+  ],
+}

@@ -1,0 +1,138 @@
+import { z } from 'zod'
+import { textLines } from '../../core/base/text-lines.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { CronOffice } from './cron-office.ts'
+import type { CronActive, CronOverview, CronPending, CronRecord } from './cron-types.ts'
+import { formatHistory, formatSchedules } from './format-cron.ts'
+
+export const about = 'manage schedules that run once for all instances'
+export const tag = 'coordination'
+
+const kind = z.enum(['scheduled', 'missed', 'manual'])
+
+const pending = {
+  id: z.string().describe('the time of the occurrence, or `manual-…`'),
+  kind,
+  scheduledMs: z.number(),
+  attempt: whole,
+  missed: whole.describe('for so many more this run stands'),
+}
+
+const cronPending = z.object(pending) satisfies Describes<CronPending>
+
+const cronActive = z.object({
+  ...pending,
+  by: z.string().describe('the instance'),
+  startedMs: z.number(),
+}) satisfies Describes<CronActive>
+
+const cronSchedule = z
+  .object({
+    name: z.string(),
+    definition: z.object({
+      schedule: z.string().optional(),
+      everyMs: z.number().optional().describe('instead of `schedule`'),
+      timeZone: z.string(),
+      missed: z.enum(['skip', 'run-once', 'run-all']),
+      missedMax: whole,
+      startWithinMs: z.number(),
+      overlap: z.enum(['skip', 'queue', 'allow']),
+      runsMax: whole,
+      delivery: z.enum(['at-most-once', 'at-least-once']),
+      attemptsMax: whole,
+      timeoutMs: z.number().optional(),
+      ttlMs: z.number(),
+      historyMax: whole,
+    }),
+    nextMs: z.number().optional().describe('when it is due next; absent while it is paused'),
+    decidedUntilMs: z.number(),
+    paused: z.object({ by: z.string(), reason: z.string().optional(), atMs: z.number() }).optional(),
+    running: z.array(cronActive),
+    waiting: z.array(cronPending),
+  })
+  .meta({ id: 'Schedule' }) satisfies Describes<CronOverview>
+
+const cronRecord = z
+  .object({
+    id: z.string(),
+    kind,
+    scheduledMs: z.number(),
+    outcome: z.enum(['succeeded', 'failed', 'timed-out', 'interrupted', 'missed', 'skipped']),
+    count: whole.describe('occurrences that it tells of'),
+    attempt: whole.optional(),
+    by: z.string().optional(),
+    startedMs: z.number().optional(),
+    durationMs: z.number().optional(),
+    token: whole.optional(),
+    result: z.string().optional(),
+    error: z.string().optional(),
+  })
+  .meta({ id: 'ScheduleRecord' }) satisfies Describes<CronRecord>
+
+const paused = z.object({ name: z.string(), paused: z.boolean() })
+const name = text(256).describe('of the schedule')
+const { read, change } = operationsOn(({ store, world }) => new CronOffice(store, world))
+
+export const operations = {
+  list: read({
+    id: 'listSchedules',
+    summary: 'show each schedule: its next run, and what runs or waits now',
+    answer: z.array(cronSchedule),
+    run: (cron, _, call) => cron.list(call),
+    show: (schedules, _, nowMs) => formatSchedules(schedules, nowMs),
+  }),
+  history: read({
+    id: 'scheduleHistory',
+    summary: 'show the last runs of a schedule and how they ended, newest first',
+    input: { name, limit: wholeFrom(1, 1_000).default(20).describe('show at most this many') },
+    answer: z.array(cronRecord),
+    run: (cron, { name, limit }, call) => cron.history(name, { ...call, limit }),
+    show: formatHistory,
+  }),
+  pause: change({
+    id: 'pauseSchedule',
+    summary: 'start no more runs until you resume it; those under way go on',
+    input: {
+      name,
+      by: text(256).describe('your name, shown to others'),
+      reason: text(512).optional().describe('the reason, shown to others'),
+    },
+    commandDefaults: { by: 'althing cron' },
+    answer: paused,
+    run: async (cron, { name, by, reason }) => {
+      await cron.pause(name, { by, reason })
+      return { name, paused: true }
+    },
+    show: ({ name }) => textLines([`${name} is paused`]),
+  }),
+  resume: change({
+    id: 'resumeSchedule',
+    summary: 'continue with the next time it is due',
+    input: { name },
+    answer: paused,
+    run: async (cron, { name }) => {
+      await cron.resume(name)
+      return { name, paused: false }
+    },
+    show: ({ name }) => textLines([`${name} goes on`]),
+  }),
+  run: change({
+    id: 'runSchedule',
+    summary: 'run it once now, on any instance, even while it is paused',
+    input: { name },
+    answer: z.object({ name: z.string(), id: z.string().describe('of the run, in the history') }),
+    run: async (cron, { name }) => ({ name, id: await cron.runNow(name) }),
+    show: ({ id }) => textLines([`${id} waits for an instance that takes it`]),
+  }),
+  remove: change({
+    id: 'removeSchedule',
+    http: 'DELETE /cron/{name}',
+    summary: 'remove it and its history; instances that take part in it stop',
+    input: { name },
+    answer: z.object({ name: z.string(), removed: z.boolean() }),
+    run: async (cron, { name }) => ({ name, removed: await cron.remove(name) }),
+    show: ({ name, removed }) =>
+      textLines([removed ? `${name} is removed` : `there was no schedule ${name}`]),
+  }),
+}

@@ -1,0 +1,95 @@
+import type { Command } from 'commander'
+import { about, operations } from '../service-operations.ts'
+import type { Operation } from '../../../core/block/operation.ts'
+import { durationMs, entriesIn, wholeNumber } from '../../../cli/arguments.ts'
+import { runOperation } from '../../../cli/command-desk.ts'
+import { addCommand, required, type Typed } from '../../../cli/command-form.ts'
+
+const registration = {
+  '<name>': 'of the service',
+  '<id>': 'of the instance',
+  '--address <address>': ['HOST:PORT', required],
+  '--zone <zone>': '',
+  '--service-version <version>': '',
+  '--weight <number>': 'from 0 (gets no work) to 10000 (default: 100)',
+  '--meta <entry...>': 'NAME=VALUE',
+  '--ttl <duration>': 'remove it if it is not renewed within this time',
+  '--check-http <url>': 'a node requests this URL',
+  '--check-tcp <address>': 'a node connects to this address',
+  '--check-script <argv...>': 'a node runs this program',
+  '--interval <duration>': 'time between two checks (default: 5s)',
+  '--timeout <duration>': 'time limit of a check (default: 2s)',
+  '--remove-after <duration>': 'remove it after it was unhealthy for this time',
+  '--take-over': 'replace an instance that a process registered itself',
+} as const
+
+type RegisterOptions = Typed<typeof registration>
+
+const instanceCommands = [
+  ['renew', 'renew its registration'],
+  ['drain', 'send it no new work'],
+  ['deregister', 'remove it'],
+] as const
+
+const help = `
+The registration outlives this command. With --ttl, renew it in time: run \`althing service renew\` or the same command again. With a check, a node of the cluster
+watches the instance. You can use both. Only nodes started with --checks all run --check-script.`
+
+/** `althing service register|renew|drain|deregister`: what a shell script needs to be found. */
+export function registerServiceCommand(program: Command): void {
+  const service = program.command('service').description(about)
+  const command = addCommand(service, 'register', {
+    about: 'register, change or renew an instance',
+    more: help,
+    takes: registration,
+    run: register,
+  })
+  const checks = command.options.filter(({ long }) => long?.startsWith('--check-') === true)
+  for (const check of checks)
+    check.conflicts(checks.filter((each) => each !== check).map((each) => each.attributeName()))
+  for (const [name, text] of instanceCommands)
+    addCommand(service, name, {
+      about: text,
+      takes: { '<name>': '', '<id>': '' },
+      run: (typed) => runOperation(operations[name] as Operation, { name: typed.name, id: typed.id }, typed),
+    })
+}
+
+async function register(options: RegisterOptions): Promise<void> {
+  const { name, id, address, zone, serviceVersion: version, weight, meta, ttl, takeOver } = options
+  const check = checkFrom(options)
+  const wanted = {
+    name,
+    id,
+    address,
+    zone,
+    version,
+    weight: wholeNumber('--weight', weight, 0),
+    metadata: meta === undefined ? undefined : entriesIn('--meta', meta),
+    ttl: durationMs('--ttl', ttl),
+    takeOver,
+    check,
+  }
+  await runOperation(operations.register, wanted, options)
+}
+
+function checkFrom(options: RegisterOptions): Parameters<typeof operations.register.run>[1]['check'] {
+  const { checkHttp, checkTcp, checkScript, interval, timeout, removeAfter } = options
+  const schedule = {
+    by: 'cluster',
+    interval: durationMs('--interval', interval),
+    timeout: durationMs('--timeout', timeout),
+    removeAfter: durationMs('--remove-after', removeAfter),
+  } as const
+  if (checkHttp !== undefined) return { http: checkHttp, ...schedule }
+  if (checkTcp !== undefined) return { tcp: checkTcp, ...schedule }
+  const [program, ...args] = checkScript ?? []
+  if (program !== undefined) return { script: [program, ...args], ...schedule }
+  const idle = { '--interval': interval, '--timeout': timeout, '--remove-after': removeAfter }
+  for (const [flag, value] of Object.entries(idle))
+    if (value !== undefined)
+      process.stderr.write(
+        `althing: ${flag} is ignored without --check-http, --check-tcp or --check-script\n`,
+      )
+  return undefined
+}

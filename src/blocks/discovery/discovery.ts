@@ -1,0 +1,175 @@
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { abortedError, untilAborted } from '../../core/contracts/waiting.ts'
+import { createKeyHash } from '../../protocols/ring/key-hash.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import type {
+  LiveSet,
+  RegisterOptions,
+  Registration,
+  ServiceDirectory,
+  ServiceInstance,
+  WatchServiceOptions,
+} from './discovery-types.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { checkFields, checkSpec, checkTiming } from './check-plan.ts'
+import { HealthTracker } from './health-tracker.ts'
+import {
+  decodeInstance,
+  describeInstance,
+  type InstanceEntry,
+  instanceDefaults,
+  registryName,
+  serviceOfKey,
+  serviceRange,
+  servicesPrefix,
+} from './instance-entry.ts'
+import { WatchedLiveSet } from './live-set.ts'
+import { leaseTtlMs, randomId } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { RegistrationHandle } from './registration.ts'
+import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
+import { SharedLeases } from './shared-leases.ts'
+
+export const discoveryRequirements: Requirements = {
+  recipe: 'discovery',
+  needs: ['linearizable', 'lease-survives-failover', 'fencing', 'watch-resume'],
+}
+
+export const discoveryDefaults = { staleAfter: '10s' } as const
+
+export type DiscoveryOptions = ServiceOptions
+
+/** Who serves what, and where: a registry of instances under leases, and live copies of it that outlast an outage of the store. */
+export class Discovery extends Service implements ServiceDirectory {
+  readonly #leases: SharedLeases
+
+  constructor(options: DiscoveryOptions) {
+    super('discovery', discoveryRequirements, options, [RegistrationHandle])
+    const { store, world, keeper } = this
+    this.#leases = new SharedLeases({ store, world, keeper })
+  }
+
+  async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
+    this.assertOpen()
+    warnOfUnknownOptions(options, [
+      'service',
+      'id',
+      'address',
+      'metadata',
+      'check',
+      'takeOver',
+      'reregister',
+      'signal',
+      ...Object.keys(instanceDefaults),
+    ])
+    const { check, signal } = options
+    if (signal?.aborted === true) throw abortedError(signal)
+    if (check !== undefined) warnOfUnknownOptions(check, checkFields)
+    const spec = check === undefined ? undefined : checkSpec(check)
+    const tracker = new HealthTracker(check === undefined ? 'healthy' : 'unknown', checkTiming(check ?? {}))
+    const nonce = randomId(this.world)
+    const entry: InstanceEntry = {
+      ...describeInstance(options),
+      nonce,
+      check: spec,
+      state: 'up',
+      health: tracker.health,
+      registeredAtMs: this.world.clock.wallMs(),
+    }
+    const registration = new RegistrationHandle({
+      store: this.store,
+      world: this.world,
+      keeper: this.keeper,
+      leases: this.#leases,
+      nonce,
+      service: registryName('service', options.service),
+      id: registryName('id', options.id ?? randomId(this.world)),
+      ttlMs: leaseTtlMs('ttl', options.ttl ?? instanceDefaults.ttl),
+      entry,
+      check: check !== undefined && 'run' in check && check.run !== undefined ? check : undefined,
+      tracker,
+      reregister: options.reregister ?? true,
+      onEnd: () => this.held.delete(registration),
+    })
+    await registration.start({ takeOver: options.takeOver ?? false, signal })
+    this.held.set(registration, () => registration.deregister())
+    if (this.closing.aborted) {
+      await registration.deregister()
+      this.assertOpen()
+    }
+    return registration
+  }
+
+  async instances(
+    service: string,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<readonly ServiceInstance[]> {
+    this.assertOpen()
+    const { kvs } = await readWholeRange(this.store, serviceRange(service), options)
+    return kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+  }
+
+  async services(options: { readonly signal?: AbortSignal } = {}): Promise<readonly string[]> {
+    const range = { ...prefixRange(servicesPrefix), keysOnly: true }
+    this.assertOpen()
+    const { kvs } = await readWholeRange(this.store, range, options)
+    return [...new Set(kvs.map((kv) => serviceOfKey(kv.key)))].sort()
+  }
+
+  watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {
+    this.assertOpen()
+    const staleAfterMs = durationArgument(
+      'staleAfter',
+      options.staleAfter ?? discoveryDefaults.staleAfter,
+      100,
+    )
+    const { signal } = options
+    const onAbort = (): void => liveSet.close()
+    const liveSet = new WatchedLiveSet({
+      store: this.store,
+      world: this.world,
+      service,
+      staleAfterMs,
+      onClose: () => {
+        this.held.delete(liveSet)
+        signal?.removeEventListener('abort', onAbort)
+      },
+    })
+    this.held.set(liveSet, () => liveSet.close())
+    if (signal?.aborted === true) liveSet.close()
+    else signal?.addEventListener('abort', onAbort, { once: true })
+    return liveSet
+  }
+
+  /**
+   * Chooses among the instances of a service, by a live set of its own; close it when done. Resolves when the set has been read. Rejects with
+   * `invalid-argument` and `aborted`.
+   */
+  async balancer(
+    service: string,
+    options: BalancerOptions & WatchServiceOptions = {},
+  ): Promise<ServiceBalancer> {
+    warnOfUnknownOptions(options, [
+      'policy',
+      'zone',
+      'zoneShareMin',
+      'version',
+      'picksPerInstanceMax',
+      'loadFactor',
+      'failuresMax',
+      'staleAfter',
+      'signal',
+    ])
+    assertBalancerOptions(options)
+    const liveSet = this.watch(service, options)
+    try {
+      await untilAborted(liveSet.ready, options.signal)
+      return new ServiceBalancer(this.world, liveSet, await createKeyHash(), options)
+    } catch (error) {
+      liveSet.close()
+      throw error
+    }
+  }
+}

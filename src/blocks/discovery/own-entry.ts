@@ -1,0 +1,114 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
+import type { InstanceHealth, ServiceInstance } from './discovery-types.ts'
+import { decodeInstanceEntry, encodeInstanceEntry, type InstanceEntry, instanceOf } from './instance-entry.ts'
+import { enterRegistry, type RegistryDependencies } from './registry-entry.ts'
+
+const retryMs = 500
+
+/**
+ * Keeps the registry's entry of an instance equal to what its process wants: change `wanted`, then `sync`.
+ * Writes go one at a time, each with the whole entry. While the key is lost nothing is written: the next `enter` carries the changes.
+ */
+export class OwnEntry {
+  wanted: InstanceEntry
+  readonly #parts: RegistryDependencies
+  /** Undefined after a write that failed: the store may have either. */
+  #stored: InstanceEntry | undefined
+  #healthByCluster: InstanceHealth | undefined
+  #hold: ExclusiveHold | undefined
+  #revision = 0
+  #writing: Promise<void> = Promise.resolve()
+  #isRetrying = false
+
+  constructor(parts: RegistryDependencies, entry: InstanceEntry) {
+    this.#parts = parts
+    this.wanted = entry
+  }
+
+  get instance(): ServiceInstance {
+    const revisions = { createRevision: this.#hold?.fence.token ?? 0, modRevision: this.#revision }
+    return instanceOf(this.#parts.service, this.#parts.id, this.#withHealth(this.wanted), revisions)
+  }
+
+  get isHeld(): boolean {
+    return this.#hold?.isHeld === true
+  }
+
+  /** Creates the key, at first and after each loss. Resolves with the signal of its loss. */
+  async enter(takeOver: boolean): Promise<AbortSignal> {
+    const entry = this.wanted
+    const formerToken = this.#hold?.fence.token
+    this.#hold = await enterRegistry(this.#parts, encodeInstanceEntry(entry), { takeOver, formerToken })
+    this.#revision = this.#hold.fence.token
+    this.#stored = entry
+    return this.#hold.lost
+  }
+
+  /** Writes nothing if the store is up to date. */
+  sync(): Promise<void> {
+    const written = this.#writing.then(() => this.#write())
+    this.#writing = written.catch(() => {})
+    return written
+  }
+
+  /** For changes that no caller waits for. Never rejects. */
+  async syncUntilDone(signal: AbortSignal): Promise<void> {
+    if (this.#isRetrying) return
+    this.#isRetrying = true
+    const { world, service, id } = this.#parts
+    for (let failures = 0; this.#isBehind && !signal.aborted; ) {
+      try {
+        await this.sync()
+      } catch (error) {
+        const fields = { service, id, error: String(error) }
+        if (failures++ === 0)
+          world.logger.log('warn', 'what changed of an instance could not be told yet', fields)
+        await pause(world, retryMs, signal)
+      }
+    }
+    this.#isRetrying = false
+  }
+
+  async leave(): Promise<void> {
+    await this.#writing
+    await this.#hold?.release()
+  }
+
+  get #isBehind(): boolean {
+    return this.isHeld && this.#stored !== this.wanted
+  }
+
+  async #write(): Promise<void> {
+    const [hold, entry] = [this.#hold, this.wanted]
+    if (hold === undefined || !this.#isBehind) return
+    const { key } = hold.fence
+    this.#stored = undefined
+    try {
+      while (this.#stored === undefined) {
+        const compare = entry.check?.by === 'cluster' ? [writtenAt(key, await this.#readHealth(key))] : []
+        const value = encodeInstanceEntry(this.#withHealth(entry))
+        const reply = await hold.txn({ compare, then: [{ op: 'put', key, value, lease: 'keep' }] })
+        if (!reply.succeeded || hold !== this.#hold) continue
+        this.#revision = reply.revision
+        this.#stored = entry
+      }
+    } catch (error) {
+      if (!isAlthingError(error, 'lost') && !isAlthingError(error, 'stale-token')) throw error
+    }
+  }
+
+  /** The node that checks writes the health, so each write carries it over. Returns the revision of what was read. */
+  async #readHealth(key: string): Promise<number> {
+    const [kv] = (await this.#parts.store.range({ key })).kvs
+    const found = kv === undefined ? undefined : decodeInstanceEntry(kv.value)
+    if (found !== undefined) this.#healthByCluster = found.health
+    return kv?.modRevision ?? 0
+  }
+
+  #withHealth(entry: InstanceEntry): InstanceEntry {
+    return { ...entry, health: this.#healthByCluster ?? entry.health }
+  }
+}

@@ -1,0 +1,218 @@
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { failureText } from '../../core/base/failure-text.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import { runActiveCheck } from './active-check.ts'
+import { checkTiming } from './check-plan.ts'
+import type { FunctionCheck } from './check-types.ts'
+import type { InstanceUpdate, Registration, ServiceInstance } from './discovery-types.ts'
+import { runHealthChecks } from './health-checker.ts'
+import type { HealthTracker } from './health-tracker.ts'
+import { changeInstance, type InstanceEntry } from './instance-entry.ts'
+import { shortText } from '../../core/block/names.ts'
+import { OwnEntry } from './own-entry.ts'
+import type { RegistryDependencies } from './registry-entry.ts'
+
+export interface RegistrationOptions extends RegistryDependencies {
+  readonly entry: InstanceEntry
+  /** The check that is a function; an active one is in the entry. */
+  readonly check: FunctionCheck | undefined
+  readonly tracker: HealthTracker
+  readonly reregister: boolean
+  readonly onEnd: () => void
+}
+
+const pauses = { minMs: 500, maxMs: 5_000 }
+
+/** The life of a registration: it enters, runs its checks, enters again after a loss, and leaves. {@link OwnEntry} does the writing. */
+export class RegistrationHandle implements Registration {
+  readonly #options: RegistrationOptions
+  readonly #lost = new AbortController()
+  readonly #ending = new AbortController()
+  readonly #entry: OwnEntry
+  #deregistering: Promise<void> | undefined
+
+  constructor(options: RegistrationOptions) {
+    this.#options = options
+    this.#entry = new OwnEntry(options, options.entry)
+  }
+
+  get service(): string {
+    return this.#options.service
+  }
+
+  get id(): string {
+    return this.#options.id
+  }
+
+  get instance(): ServiceInstance {
+    return this.#entry.instance
+  }
+
+  get isRegistered(): boolean {
+    return this.#entry.isHeld
+  }
+
+  get lost(): AbortSignal {
+    return this.#lost.signal
+  }
+
+  /** To be called once. */
+  async start(options: {
+    readonly takeOver: boolean
+    readonly signal: AbortSignal | undefined
+  }): Promise<void> {
+    await this.#enter(options.takeOver)
+    if (options.signal?.aborted === true) {
+      await this.deregister()
+      throw abortedError(options.signal)
+    }
+    this.#startChecks()
+  }
+
+  #startChecks(): void {
+    const { check, world, tracker, entry } = this.#options
+    const spec = entry.check?.by === 'self' ? entry.check : undefined
+    if (check === undefined && spec === undefined) return
+    let logged: string | undefined
+    void runHealthChecks({
+      world,
+      timing: spec ?? checkTiming(check ?? {}),
+      run: async (signal) => {
+        if (spec !== undefined) return await runActiveCheck(world, spec, signal)
+        try {
+          const isHealthy = (await check?.run(signal)) !== false
+          logged = undefined
+          return isHealthy
+        } catch (error) {
+          if (!signal.aborted && logged !== failureText(error))
+            logUserError(world, 'warn', 'a health check has thrown', error, {
+              service: this.service,
+              id: this.id,
+            })
+          logged = failureText(error)
+          throw error
+        }
+      },
+      signal: this.#ending.signal,
+      hasVerdict: () => tracker.health.state !== 'unknown',
+      onResult: (ok, note) => {
+        this.#recordHealth(ok, note?.slice(0, 256))
+        void this.#entry.syncUntilDone(this.#ending.signal)
+      },
+    })
+  }
+
+  async update(changes: InstanceUpdate): Promise<void> {
+    this.#assertOpen()
+    warnOfUnknownOptions(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
+    this.#entry.wanted = changeInstance(this.#entry.wanted, changes)
+    await this.#entry.sync()
+  }
+
+  async reportHealth(ok: boolean, note?: string): Promise<void> {
+    this.#assertOpen()
+    if (this.#entry.wanted.check?.by === 'cluster') {
+      throw refusal('conflict', 'the cluster checks this instance: its health is not for it to report')
+    }
+    this.#recordHealth(ok, shortText('note', note, 256))
+    await this.#entry.sync()
+  }
+
+  async drain(): Promise<void> {
+    this.#assertOpen()
+    const { wanted } = this.#entry
+    if (wanted.state !== 'draining') this.#entry.wanted = { ...wanted, state: 'draining' }
+    await this.#entry.sync()
+  }
+
+  async deregister(options: { readonly drainFor?: Duration } = {}): Promise<void> {
+    this.#deregistering ??= this.#deregister(options.drainFor)
+    const deregistering = this.#deregistering
+    try {
+      await deregistering
+    } catch (error) {
+      // Another call may try again.
+      if (this.#deregistering === deregistering) this.#deregistering = undefined
+      throw error
+    }
+  }
+
+  close(): Promise<void> {
+    return this.deregister()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.deregister()
+  }
+
+  async #deregister(drainFor: Duration | undefined): Promise<void> {
+    if (drainFor !== undefined && !this.#ending.signal.aborted) {
+      const drainMs = durationArgument('drainFor', drainFor)
+      await this.drain()
+      await pause(this.#options.world, drainMs, this.#lost.signal, true)
+    }
+    this.#ending.abort()
+    this.#options.onEnd()
+    await this.#entry.leave()
+  }
+
+  #assertOpen(): void {
+    if (this.#lost.signal.aborted) throw this.#lost.signal.reason
+    if (!this.#ending.signal.aborted) return
+    throw refusal('closed', `${this.service}/${this.id} has been deregistered`)
+  }
+
+  async #enter(takeOver: boolean): Promise<void> {
+    const lost = await this.#entry.enter(takeOver)
+    const onLost = (): void => void this.#onLost(lost.reason as AlthingError)
+    if (lost.aborted) onLost()
+    else lost.addEventListener('abort', onLost, { once: true })
+    // The entry may have changed while it was on its way.
+    void this.#entry.syncUntilDone(this.#ending.signal)
+  }
+
+  async #onLost(cause: AlthingError): Promise<void> {
+    const { world, reregister } = this.#options
+    if (this.#ending.signal.aborted) return
+    world.logger.log('warn', 'a registration was lost', {
+      service: this.service,
+      id: this.id,
+      cause: cause.message,
+    })
+    if (!reregister) return this.#end(cause)
+    const backoff = new Backoff(world.random, pauses)
+    while (!this.#ending.signal.aborted) {
+      try {
+        await this.#enter(false)
+        // It may have been deregistered while the new entry was on its way.
+        if (this.#ending.signal.aborted) await this.#entry.leave()
+        return
+      } catch (error) {
+        if (isAlthingError(error) && ['conflict', 'closed', 'invalid-argument'].includes(error.code)) {
+          return this.#end(error)
+        }
+        // All instances lose the store at the same time, and must not all come back at the same time.
+        await pause(world, backoff.nextMs(), this.#ending.signal)
+      }
+    }
+  }
+
+  #end(cause: AlthingError): void {
+    this.#ending.abort()
+    this.#options.onEnd()
+    const { details } = cause
+    const message = `registration ${this.service}/${this.id} was lost: ${cause.message}`
+    this.#lost.abort(new AlthingError('lost', message, { outcome: 'none', cause, details }))
+  }
+
+  #recordHealth(ok: boolean, note: string | undefined): void {
+    const { world, tracker } = this.#options
+    const hasChanged = tracker.record({ ok, atMs: world.clock.wallMs(), note }, world.clock.monotonicMs())
+    if (hasChanged) this.#entry.wanted = { ...this.#entry.wanted, health: tracker.health }
+  }
+}

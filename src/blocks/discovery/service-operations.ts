@@ -1,0 +1,160 @@
+// Registration for programs that hold no lease themselves: scripts, and other languages.
+import { z } from 'zod'
+import { textLines } from '../../core/base/text-lines.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { durationField, flagField, whole } from '../../core/block/operation-fields.ts'
+import type { CheckSpec } from './check-types.ts'
+import type { ServiceInstance } from './discovery-types.ts'
+import { HostedRegistrations } from './hosted-registrations.ts'
+
+export const about = 'register an instance of a service from a script'
+export const tag = 'coordination'
+
+const checkSpec = z.object({
+  kind: z.enum(['http', 'tcp', 'script']),
+  target: z.string(),
+  args: z.array(z.string()).optional(),
+  expectStatus: z.tuple([whole, whole]).optional(),
+  by: z.enum(['self', 'cluster']),
+  removeAfterMs: z.number().optional(),
+  intervalMs: z.number(),
+  timeoutMs: z.number(),
+  unhealthyAfter: whole,
+  healthyAfter: whole,
+  flapChangesMax: whole,
+  flapWindowMs: z.number(),
+}) satisfies Describes<CheckSpec>
+
+export const instance = z
+  .object({
+    service: z.string(),
+    id: z.string(),
+    address: z.string(),
+    zone: z.string(),
+    version: z.string(),
+    weight: z.number(),
+    metadata: z.record(z.string(), z.string()),
+    state: z.enum(['up', 'draining']),
+    health: z.object({
+      state: z.enum(['healthy', 'unhealthy', 'unknown']),
+      flapping: z.boolean(),
+      results: z.array(z.object({ ok: z.boolean(), atMs: z.number(), note: z.string().optional() })),
+    }),
+    check: checkSpec.optional(),
+    registrar: z.enum(['process', 'api']),
+    registeredAtMs: z.number(),
+    registrationRevision: whole,
+    revision: whole,
+  })
+  .meta({ id: 'ServiceInstance' }) satisfies Describes<ServiceInstance>
+
+const place = {
+  name: z.string().min(1).describe('of the service'),
+  id: z.string().min(1).describe('of the instance, unique within the service'),
+}
+
+const schedule = {
+  interval: durationField.optional().describe("default '5s'"),
+  timeout: durationField.optional().describe("default '2s'"),
+  unhealthyAfter: whole.optional().describe('failures in a row; default 3'),
+  healthyAfter: whole.optional().describe('successes in a row; default 2'),
+  flap: z.strictObject({ changesMax: whole.optional(), window: durationField.optional() }).optional(),
+  removeAfter: durationField
+    .optional()
+    .describe('an instance that has been unhealthy for so long is removed'),
+}
+
+const checkBody = z
+  .union([
+    z.strictObject({
+      http: z.string(),
+      expectStatus: z.union([whole, z.tuple([whole, whole])]).optional(),
+      ...schedule,
+    }),
+    z.strictObject({ tcp: z.string(), ...schedule }),
+    z.strictObject({ script: z.tuple([z.string()], z.string()), ...schedule }),
+  ])
+  .describe('run by one of the nodes, wherever the instance is')
+
+const registration = {
+  ...place,
+  address: z.string().describe('host:port'),
+  zone: z.string().optional(),
+  version: z.string().optional(),
+  weight: z.number().optional(),
+  metadata: z.record(z.string(), z.string()).optional(),
+  ttl: durationField
+    .optional()
+    .describe('without a renewal within this time the instance is gone; needed unless there is a check'),
+  check: checkBody.optional(),
+  takeOver: z.boolean().optional().describe('replace an instance that a process has registered itself'),
+}
+
+const { change } = operationsOn(({ store, world, allowsScripts }) => ({
+  hosted: new HostedRegistrations(store, world),
+  allowsScripts,
+}))
+
+/** Instances renew and report all the time: that would flood the audit log. */
+const ofInstance = { input: place, answer: z.object({}), isAudited: false }
+
+export const operations = {
+  register: change({
+    ...ofInstance,
+    http: 'PUT /services/{name}/{id}',
+    id: 'registerInstance',
+    summary: 'Registers an instance, or changes it; the same request again renews it',
+    description: 'A check that runs a program is taken only by a node that was started with --checks all.',
+    input: registration,
+    bytesMax: 32 * 1_024,
+    answer: instance,
+    show: (_, { name, id, address }) => textLines([`registered ${name}/${id} at ${address}`]),
+    run: async ({ hosted, allowsScripts }, { name: service, ...given }, call) => {
+      if (given.check !== undefined && 'script' in given.check && allowsScripts !== true)
+        throw refusal('permission-denied', 'this node runs no programs as checks (--checks all)')
+      return await hosted.register({ ...given, service }, call)
+    },
+  }),
+  renew: change({
+    ...ofInstance,
+    http: 'POST /services/{name}/{id}/renew',
+    id: 'renewInstance',
+    summary: "Starts the instance's ttl anew; `not-found` when it has ended: register again",
+    answer: z.object({ ttlMs: z.number().nullable() }),
+    show: (_, { name, id }) => `renewed ${name}/${id}\n`,
+    run: async ({ hosted }, { name: service, id }, call) => ({
+      ttlMs: (await hosted.renew({ service, id }, call)).ttlMs ?? null,
+    }),
+  }),
+  report: change({
+    ...ofInstance,
+    http: 'POST /services/{name}/{id}/health',
+    id: 'reportInstance',
+    summary: 'What the instance says of its own health; `conflict` where the cluster checks it',
+    input: { ...place, ok: flagField, note: z.string().max(256).optional() },
+    bytesMax: 0,
+    run: ({ hosted }, { name: service, id, ok, note }, call) =>
+      hosted.report({ service, id }, ok, note, call).then(() => ({})),
+  }),
+  drain: change({
+    ...ofInstance,
+    http: 'POST /services/{name}/{id}/drain',
+    id: 'drainInstance',
+    summary: 'Marks the instance as draining: nothing new is sent to it; registering again ends it',
+    show: (_, { name, id }) => `${name}/${id} is draining\n`,
+    run: ({ hosted }, { name: service, id }, call) => hosted.drain({ service, id }, call).then(() => ({})),
+  }),
+  deregister: change({
+    ...ofInstance,
+    http: 'DELETE /services/{name}/{id}',
+    id: 'deregisterInstance',
+    summary: 'Removes an instance that was registered here',
+    answer: z.object({ removed: z.boolean() }),
+    show: ({ removed }, { name, id }) =>
+      removed ? `removed ${name}/${id}\n` : `${name}/${id} was not registered\n`,
+    run: async ({ hosted }, { name: service, id }, call) => ({
+      removed: await hosted.deregister({ service, id }, call),
+    }),
+  }),
+}

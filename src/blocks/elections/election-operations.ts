@@ -1,0 +1,37 @@
+import { z } from 'zod'
+import { textLines } from '../../core/base/text-lines.ts'
+import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
+import { whole } from '../../core/block/operation-fields.ts'
+import { type ElectionOverview, listElections } from './election-overview.ts'
+
+export const about = 'show who leads each election, and who would follow'
+export const tag = 'coordination'
+
+const election = z
+  .object({
+    name: z.string(),
+    leader: z
+      .object({ term: whole, candidate: z.string(), value: z.string(), electedAtMs: z.number() })
+      .nullable(),
+    candidates: z.array(z.object({ candidate: z.string(), since: z.number(), isHeir: z.boolean() })),
+  })
+  .meta({ id: 'Election' }) satisfies Describes<ElectionOverview>
+
+const { read } = operationsOn(({ store }) => store)
+
+export const operations = {
+  list: read({
+    id: 'listElections',
+    summary: 'Every election with its leader and its candidates',
+    answer: z.array(election),
+    run: (store, _, call) => listElections(store, call),
+    show: (elections) =>
+      elections.length === 0 ? 'there is no election\n' : textLines(elections.map(lineOf)),
+  }),
+}
+
+function lineOf({ name, leader, candidates }: Sent<ElectionOverview>): string {
+  const leads = leader === null ? 'nobody leads' : `${leader.candidate} leads (term ${leader.term})`
+  const others = candidates.map(({ candidate }) => candidate).filter((each) => each !== leader?.candidate)
+  return others.length === 0 ? `${name}: ${leads}` : `${name}: ${leads}, then ${others.join(', ')}`
+}

@@ -1,0 +1,69 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { followRange } from '../../core/block/range-follower.ts'
+import { type ElectionKeys, type ElectionView, electionView } from './election-view.ts'
+
+type Listener = (view: ElectionView, revision: number) => void
+
+interface Followed {
+  readonly listeners: Set<Listener>
+  readonly stop: AbortController
+  readonly ended: Promise<void>
+  newest: { readonly view: ElectionView; readonly revision: number } | undefined
+}
+
+/** What the candidates of one program see of their elections: one copy of each, read and followed once, however many of them stand. */
+export class ElectionViews {
+  readonly #dependencies: { readonly store: Store; readonly world: World }
+  readonly #followed = new Map<ByteString, Followed>()
+
+  constructor(dependencies: { readonly store: Store; readonly world: World }) {
+    this.#dependencies = dependencies
+  }
+
+  /** Tells the election as it is, or as it was a moment ago, and then each change. Resolves when the signal fires; rejects as `followRange` does. */
+  async follow(keys: ElectionKeys, signal: AbortSignal, listener: Listener): Promise<void> {
+    if (signal.aborted) return
+    const followed = this.#followed.get(keys.range.key) ?? this.#start(keys)
+    const left = createDeferred<void>()
+    const onLeave = (): void => left.resolve()
+    signal.addEventListener('abort', onLeave, { once: true })
+    followed.listeners.add(listener)
+    const { newest } = followed
+    if (newest !== undefined) listener(newest.view, newest.revision)
+    try {
+      await Promise.race([left.promise, followed.ended])
+    } finally {
+      signal.removeEventListener('abort', onLeave)
+      followed.listeners.delete(listener)
+      if (followed.listeners.size === 0) this.#end(keys, followed)
+    }
+  }
+
+  #start(keys: ElectionKeys): Followed {
+    const stop = new AbortController()
+    const listeners = new Set<Listener>()
+    const ended = followRange({
+      ...this.#dependencies,
+      range: keys.range,
+      signal: stop.signal,
+      onState: ({ kvs, revision }) => {
+        const view = electionView(keys, kvs)
+        followed.newest = { view, revision }
+        for (const listener of [...listeners]) listener(view, revision)
+      },
+    })
+    const followed: Followed = { listeners, stop, ended, newest: undefined }
+    this.#followed.set(keys.range.key, followed)
+    // Whoever comes after it has failed begins anew.
+    ended.catch(() => this.#end(keys, followed))
+    return followed
+  }
+
+  #end(keys: ElectionKeys, followed: Followed): void {
+    followed.stop.abort()
+    if (this.#followed.get(keys.range.key) === followed) this.#followed.delete(keys.range.key)
+  }
+}

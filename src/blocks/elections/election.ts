@@ -1,0 +1,92 @@
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { Campaign } from './campaign.ts'
+import { electionOverview } from './election-overview.ts'
+import type { CampaignOptions, Candidate, ElectionState, Leader, Leadership } from './election-types.ts'
+import { electionKeys, leaderOf } from './election-view.ts'
+import { ElectionViews } from './election-views.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { LeadershipHandle } from './leadership.ts'
+import { leaseTtlMs, randomId, shortText } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+
+export const electionRequirements: Requirements = {
+  recipe: 'election',
+  needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
+}
+
+export const electionDefaults = { ttl: '10s' } as const
+
+export type ElectionServiceOptions = ServiceOptions
+
+/**
+ * Elections by name: at most one leader per election at each revision of the store, terms that only grow, and candidates that follow
+ * in the order in which they came unless the leader names its heir.
+ */
+export class ElectionService extends Service {
+  readonly #views: ElectionViews
+
+  constructor(options: ElectionServiceOptions) {
+    super('elections', electionRequirements, options, [LeadershipHandle])
+    this.#views = new ElectionViews(options)
+  }
+
+  /** Stands as a candidate and resolves when elected. Survives outages of the store. Rejects with `aborted`, `conflict` or `closed`. */
+  async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
+    warnOfUnknownOptions(options, ['candidate', 'value', 'ttl', 'signal'])
+    const keys = electionKeys(name)
+    const candidate = options.candidate ?? randomId(this.world)
+    keys.candidate(candidate)
+    const { store, world, keeper } = this
+    const request = {
+      election: name,
+      keys,
+      candidate,
+      value: shortText('value', options.value, 65_536) ?? '',
+      ttlMs: leaseTtlMs('ttl', options.ttl ?? electionDefaults.ttl),
+    }
+    const hold = await this.whileOpen(options.signal, (signal) =>
+      new Campaign({ store, world, keeper, views: this.#views }, { ...request, signal }).run(),
+    )
+    const leadership = new LeadershipHandle(
+      { store, election: name, keys, candidate, electedAtMs: world.clock.wallMs() },
+      hold,
+      () => this.held.delete(leadership),
+    )
+    this.held.set(leadership, () => leadership.resign())
+    return leadership
+  }
+
+  /** The leader by a linearizable read; undefined while nobody leads. */
+  async leader(name: string, options: { readonly signal?: AbortSignal } = {}): Promise<Leader | undefined> {
+    this.assertOpen()
+    const reply = await this.store.range({ key: electionKeys(name).leader }, options)
+    return leaderOf(reply.kvs[0])
+  }
+
+  /** Who waits, in the order in which they will lead. */
+  async candidates(
+    name: string,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<readonly Candidate[]> {
+    this.assertOpen()
+    const { kvs } = await readWholeRange(this.store, electionKeys(name).range, options)
+    return electionOverview(name, kvs).candidates
+  }
+
+  /**
+   * The state now and each later change: another leader, none, or another value. In the store's order, so terms only grow. A slow reader, or one
+   * that was cut off, skips to the newest: a leader that is known to be gone is never reported as new. Ends with the signal.
+   */
+  observe(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectionState> {
+    const read = (kv: KeyValue | undefined, revision: number) => ({ leader: leaderOf(kv), revision })
+    return this.follow(electionKeys(name).leader, read, options.signal, (before, now) =>
+      isSameLeader(before.leader, now.leader),
+    )
+  }
+}
+
+function isSameLeader(a: Leader | undefined, b: Leader | undefined): boolean {
+  return a?.term === b?.term && a?.value === b?.value
+}

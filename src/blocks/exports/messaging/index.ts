@@ -1,0 +1,60 @@
+export { type Bridge, type BridgeOptions } from '../../../compat/rabbitmq/bridge.ts'
+export type {
+  BridgedMessage,
+  BridgeEnd,
+  BridgePlace,
+  BridgeReceiveOptions,
+} from '../../../compat/rabbitmq/bridge-end.ts'
+export type { BridgedQueue } from '../../../compat/rabbitmq/queue-end.ts'
+export { rabbit, type RabbitOptions } from '../../../compat/rabbitmq/rabbit.ts'
+export { type BusOptions, busRequirements, BusService } from '../../bus/bus.ts'
+export type { PublishOptions, RequestOptions, SubscribeOptions } from '../../bus/bus.ts'
+export type { Message } from '../../bus/bus-message.ts'
+export type { Exchange, ExchangeOptions, Routed, RouteOptions } from '../../bus/exchange.ts'
+export type { BindingRule, ExchangeKind, HeaderRule } from '../../bus/routes.ts'
+export type { Subscription } from '../../bus/subscription.ts'
+export { type CloudEvent, fromCloudEvent, toCloudEvent } from '../../../core/messages/cloud-event.ts'
+export type {
+  AppendOptions,
+  Decide,
+  EventStore,
+  EventStoreOptions,
+  ExecuteOptions,
+  Fold,
+  ReadStreamOptions,
+} from '../../topics/events/event-store.ts'
+export type { EventTypes, NewEvent, StreamEvent } from '../../topics/events/event-types.ts'
+export type {
+  Projection,
+  ProjectionOptions,
+  ProjectionState,
+  StartOptions,
+} from '../../topics/events/projection.ts'
+export type { ReadModel, ReadModelListOptions, ReadModelPage } from '../../topics/events/read-model.ts'
+export type { Loaded, SnapshotOptions } from '../../topics/events/snapshots.ts'
+export type { FeedOptions } from '../../topics/feeds/store-feed.ts'
+export type { SinkOptions } from '../../topics/feeds/store-sink.ts'
+export type { Headers, MessageHeader, MessageOptions } from '../../../core/messages/message.ts'
+export type { Delivery } from '../../queues/delivery.ts'
+export { reject, retryAfter } from '../../queues/job-errors.ts'
+export type { JobFailure, JobHeader } from '../../queues/job-record.ts'
+export type { JobOptions } from '../../queues/job-options.ts'
+export type { AddedJob, JobWrites, ProcessOptions, Queue, QueueOptions } from '../../queues/queue.ts'
+export type { ReplayOptions } from '../../queues/queue-overview.ts'
+export { queueRequirements, QueueService, type QueueServiceOptions } from '../../queues/queue-service.ts'
+export type { BackoffOption, RateOption } from '../../queues/queue-settings.ts'
+export type { ReceivedJob, ReceiveOptions } from '../../queues/receiver.ts'
+export type { RepeatedJob, RepeatOption } from '../../queues/repeats.ts'
+export type { Handler, JobWorker } from '../../queues/worker.ts'
+export type { Runner } from '../../topics/runner.ts'
+export type { Consumer } from '../../topics/consumer.ts'
+export type { Topic } from '../../topics/topic.ts'
+export { topicRequirements, TopicService, type TopicServiceOptions } from '../../topics/topic-service.ts'
+export type * from '../../topics/topic-types.ts'
+export type { TopicTransaction } from '../../topics/transaction-draft.ts'
+export {
+  type MessageType,
+  messageType,
+  type MessageTypeOptions,
+  type Upgrade,
+} from '../../../core/messages/types/message-type.ts'

@@ -1,0 +1,170 @@
+import { backoffMs } from '../../../../core/base/backoff.ts'
+import type { BlobFence } from '../../../../core/contracts/blobs.ts'
+import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
+import { pause } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { ChunkFramer, chunkBytes, chunksIn } from '../checked-chunks.ts'
+import { type BlockLink, hopTimeoutMs, type Placement } from './block-link.ts'
+import { windowChunks } from './block-reader.ts'
+import { type BlockRecord, pieceName, whole } from '../../server/block-record.ts'
+
+export interface WriteCall {
+  readonly world: World
+  readonly link: BlockLink
+  readonly signal: AbortSignal | undefined
+  /** For so long it goes on trying after a failure. */
+  readonly timeoutMs: number
+  readonly fence: BlobFence | undefined
+}
+
+/** Requests of 1 MiB that are under way at a time. */
+const requestsMax = 4
+const backoff = { minMs: 50, maxMs: 1_000 }
+/** Failures that other nodes would not mend. */
+const lasting = new Set([
+  'aborted',
+  'closed',
+  'stale-token',
+  'permission-denied',
+  'unauthenticated',
+  'incompatible-peer',
+])
+
+/** Sends one block through a pipeline of nodes while it is being filled. It keeps the bytes, so that it can begin again with other nodes when one fails. */
+export class BlockWriter {
+  readonly #call: WriteCall
+  readonly #id: string
+  readonly #frames: { readonly first: number; readonly framed: Uint8Array }[] = []
+  #placement: Placement
+  #capacity: number
+  #framer: ChunkFramer
+  /** In `#frames`. */
+  #bytes = 0
+  #attempt = 0
+  #sent = 0
+  #underWay: Promise<unknown>[] = []
+
+  static async open(call: WriteCall, id: string): Promise<BlockWriter> {
+    return new BlockWriter(
+      call,
+      id,
+      await place(call, call.link.shunned, call.world.clock.monotonicMs() + call.timeoutMs),
+    )
+  }
+
+  private constructor(call: WriteCall, id: string, placement: Placement) {
+    this.#call = call
+    this.#id = id
+    this.#placement = placement
+    this.#capacity = placement.blockBytes
+    this.#framer = this.#newFramer()
+  }
+
+  get isFull(): boolean {
+    return this.#bytes + this.#framer.bytes === this.#capacity
+  }
+
+  /** Takes as much as fits, and resolves with the rest when there is room for more. */
+  async add(bytes: Uint8Array): Promise<Uint8Array> {
+    let rest = this.#framer.add(bytes)
+    while (this.#framer.isFull && !this.isFull) {
+      this.#closeFrame()
+      await this.#mending(() => this.#send(this.#frames.length, requestsMax - 1))
+      rest = this.#framer.add(rest)
+    }
+    return rest
+  }
+
+  /** Resolves when the block is durable on the nodes that the record names. */
+  async finish(): Promise<BlockRecord> {
+    this.#closeFrame()
+    await this.#mending(async () => {
+      await this.#send(this.#frames.length - 1, 0)
+      await this.#request(this.#frames.length - 1, this.#bytes)
+    })
+    const pieces = this.#placement.nodes.map((node) => ({ node, index: whole, generation: this.#attempt }))
+    return { id: this.#id, size: this.#bytes, writtenMs: Math.floor(this.#call.world.clock.wallMs()), pieces }
+  }
+
+  #newFramer(): ChunkFramer {
+    const room = Math.min(windowChunks * chunkBytes, this.#capacity - this.#bytes)
+    return new ChunkFramer(pieceName(this.#id, whole), chunksIn(this.#bytes), room)
+  }
+
+  #closeFrame(): void {
+    this.#frames.push({ first: chunksIn(this.#bytes), framed: this.#framer.finish() })
+    this.#bytes += this.#framer.bytes
+    this.#framer = this.#newFramer()
+  }
+
+  /** Sends the first `count` frames, and waits until only `underWayMax` are under way. */
+  async #send(count: number, underWayMax: number): Promise<void> {
+    while (this.#sent < count) {
+      const request = this.#request(this.#sent++, null)
+      request.catch(() => {})
+      if (this.#underWay.push(request) >= requestsMax) await this.#underWay.shift()
+    }
+    while (this.#underWay.length > underWayMax) await this.#underWay.shift()
+  }
+
+  #request(frame: number, size: number | null): Promise<unknown> {
+    const { link, signal, fence = null } = this.#call
+    const [node = 0, ...next] = this.#placement.nodes
+    const { first = 0, framed = new Uint8Array(0) } = this.#frames[frame] ?? {}
+    const request = {
+      verb: 'write',
+      block: this.#id,
+      generation: this.#attempt,
+      first,
+      framed,
+      size,
+      next,
+      fence,
+    } as const
+    return link.call(node, request, { signal, timeoutMs: hopTimeoutMs * (next.length + 1) })
+  }
+
+  /** After a failure the whole block goes to a new pipeline, without the node at fault. */
+  async #mending(work: () => Promise<void>): Promise<void> {
+    const { link, world, timeoutMs } = this.#call
+    for (let endMs: number | undefined; ; ) {
+      try {
+        return await work()
+      } catch (cause) {
+        const error = asAlthingError(cause)
+        endMs ??= world.clock.monotonicMs() + timeoutMs
+        if (lasting.has(error.code) || world.clock.monotonicMs() >= endMs) throw error
+        link.shun(Number(error.details?.['node']))
+        this.#placement = await place(this.#call, link.shunned, endMs, error)
+        this.#attempt++
+        this.#sent = 0
+        this.#underWay = []
+      }
+    }
+  }
+}
+
+/** Nodes that have failed lately are taken only where the others are too few, and then after a pause. */
+async function place(
+  call: WriteCall,
+  shunned: readonly number[],
+  endMs: number,
+  failure?: AlthingError,
+): Promise<Placement> {
+  const { link, world, signal } = call
+  for (let failures = 0, without = shunned; ; failures++, without = []) {
+    const timeoutMs = Math.max(1, endMs - world.clock.monotonicMs())
+    const placement = await link.place(without, { signal, timeoutMs }).catch((error: AlthingError) => {
+      throw withOutcome(lasting.has(error.code) ? error : (failure ?? error), 'none')
+    })
+    const { nodes, nodesMin } = placement
+    if (nodes.length >= nodesMin) return placement
+    // Waiting makes no room.
+    if (failure?.code === 'no-space') throw failure
+    await pause(world, backoffMs(world.random, backoff, failures + 2), signal, true)
+    if (world.clock.monotonicMs() >= endMs)
+      throw (
+        failure ?? refusal('unavailable', `a block needs ${nodesMin} nodes, but only ${nodes.length} answer`)
+      )
+  }
+}

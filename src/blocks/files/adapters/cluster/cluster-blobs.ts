@@ -1,0 +1,440 @@
+import { byteStringFromText, prefixRange } from '../../../../core/base/bytes.ts'
+import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
+import {
+  assertConditions,
+  checkAttributes,
+  checkBlobKey,
+  checkConditions,
+  checkFence,
+  checkPartNames,
+  checkPartNumber,
+  chosenParts,
+  chunksOf,
+  noSuchBlob,
+  noSuchUpload,
+  spanOf,
+} from '../../../../core/contracts/blob-arguments.ts'
+import type * as contract from '../../../../core/contracts/blobs.ts'
+import { blobLimits } from '../../../../core/contracts/blobs.ts'
+import { asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  Operation,
+  OperationReply,
+  Store,
+} from '../../../../core/contracts/store.ts'
+import { traceMethods } from '../../../../core/contracts/tracing.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { BlobCall } from '../blob-calls.ts'
+import { joinedEtag, tagged } from '../etags.ts'
+import { endOfWrite } from '../../server/abandoned-writes.ts'
+import { BlobReads } from '../../server/blob-reads.ts'
+import { jsonOf } from '../../server/block-catalog.ts'
+import type { BlockLink } from './block-link.ts'
+import {
+  blobKeys,
+  contentIdForm,
+  type ObjectRecord,
+  type OpenRecord,
+  type PartRecord,
+} from '../../server/block-record.ts'
+import { staleFence } from '../../server/stale-fence.ts'
+import type { WriteCall } from './block-writer.ts'
+import { ClusterBlockAdmin } from './cluster-block-admin.ts'
+import { infoOf, listBlobs } from '../../server/list-blobs.ts'
+import { droppingPart, OpenWrite, putting } from '../../server/open-write.ts'
+
+const clusterBlobCapabilities: contract.BlobCapabilities = {
+  durability: 'replicated',
+  conditionalWrites: true,
+  verifiesReads: true,
+  partBytesMin: 0,
+}
+
+/** {@link contract.Blobs} on a cluster: the bytes go to the nodes as blocks, and one transaction in the default store then makes them a blob. See `block-record.ts`. */
+export class ClusterBlobs implements contract.Blobs {
+  readonly capabilities = clusterBlobCapabilities
+  readonly admin: ClusterBlockAdmin
+  readonly #world: World
+  readonly #store: Store
+  readonly #link: BlockLink
+  readonly #reads: BlobReads
+  readonly #closing = sharedAbortController()
+
+  /** It closes both. */
+  constructor(world: World, store: Store, link: BlockLink) {
+    traceMethods('blobs', ClusterBlobs)
+    this.#world = world
+    this.#store = store
+    this.#link = link
+    this.#reads = new BlobReads(world, store, link)
+    this.admin = new ClusterBlockAdmin(link)
+  }
+
+  async put(
+    key: string,
+    body: contract.BlobBody,
+    options: contract.PutBlobOptions = {},
+  ): Promise<contract.BlobInfo> {
+    const attributes = checkAttributes(options)
+    checkConditions(options)
+    if (options.fence !== undefined) checkFence(options.fence)
+    const given = this.#whileWanted(chunksOf(body), options)
+    const { write, before } = await this.#begin({ key, isUpload: false }, options, options.fence)
+    const { content } = write
+    try {
+      assertConditions(key, objectOf(before)?.etag, options)
+      const { chunks, etag } = tagged(given, options.md5, content)
+      const { size, blocks, last } = await write.write('0', chunks)
+      const object = { size, etag: etag(), modifiedMs: this.#nowMs, ...attributes, content, blocks }
+      return await this.#commit(write, object, before, options, [], last)
+    } catch (error) {
+      write.giveUp()
+      throw error
+    }
+  }
+
+  async head(key: string, options: CallOptions = {}): Promise<contract.BlobInfo | undefined> {
+    const object = objectOf(await this.#get(blobKeys.object(checkBlobKey(key)), options))
+    return object && infoOf(key, object)
+  }
+
+  async get(key: string, options: contract.GetBlobOptions = {}): Promise<contract.BlobContent> {
+    spanOf(options)
+    checkConditions(options)
+    const object = await this.#object(key, options)
+    assertConditions(key, object.etag, options)
+    const { start, end } = spanOf(options, object.size)
+    return { info: infoOf(key, object), body: this.#reads.bytes(object, start, end, timed(options)) }
+  }
+
+  list(options: contract.ListBlobsOptions = {}): Promise<contract.BlobList> {
+    return listBlobs(this.#store, options, timed(options))
+  }
+
+  async delete(
+    key: string,
+    options: CallOptions & Pick<contract.BlobConditions, 'ifMatch'> = {},
+  ): Promise<void> {
+    const objectKey = blobKeys.object(checkBlobKey(key))
+    checkConditions(options)
+    for (let isDone = false; !isDone; ) {
+      const before = await this.#get(objectKey, options).catch(unchanged)
+      assertConditions(key, objectOf(before)?.etag, options)
+      if (before === undefined) return
+      const request = {
+        compare: [isAsRead(objectKey, before)],
+        then: [{ op: 'delete', key: objectKey } as const, ...dropping(before)],
+      }
+      isDone = (await this.#store.txn(request, timed(options))).succeeded
+    }
+  }
+
+  async beginUpload(
+    key: string,
+    options: CallOptions & contract.BlobAttributes = {},
+  ): Promise<contract.BlobUpload> {
+    const { write } = await this.#begin({ key, isUpload: true, ...checkAttributes(options) }, options)
+    return { key, id: write.content, startedMs: write.record.startedMs }
+  }
+
+  async putPart(
+    upload: contract.UploadName,
+    number: number,
+    body: contract.BlobBody,
+    options: contract.PutPartOptions = {},
+  ): Promise<contract.BlobPart> {
+    checkPartNumber(number)
+    const given = this.#whileWanted(chunksOf(body), options)
+    const write = await this.#upload(upload, options)
+    const attempt = this.#randomHex(6)
+    const { chunks, etag } = tagged(given, options.md5, attempt)
+    const { size, blocks, last } = await write.write(attempt, chunks).catch((error: unknown) => {
+      write.giveUp(attempt)
+      throw error
+    })
+    const part = { number, size, etag: etag(), modifiedMs: this.#nowMs }
+    const key = blobKeys.parts(write.content) + String(number).padStart(5, '0')
+    const touch = putting(blobKeys.open(write.content), write.record)
+    for (let before: KeyValue | undefined; ; ) {
+      const then = [
+        putting(key, { ...part, blocks }),
+        touch,
+        ...last,
+        ...(before === undefined ? [] : droppingParts(write, [partOf(before)])),
+      ]
+      const replies = await write.transact([isAsRead(key, before)], then, [{ op: 'range', key }])
+      if (replies === undefined) return part
+      before = kvIn(replies[0])
+    }
+  }
+
+  async listParts(
+    upload: contract.UploadName,
+    options: CallOptions = {},
+  ): Promise<readonly contract.BlobPart[]> {
+    const { content } = await this.#upload(upload, options)
+    return (await this.#all(blobKeys.parts(content), options))
+      .map(partOf)
+      .map(({ number, size, etag, modifiedMs }) => ({ number, size, etag, modifiedMs }))
+  }
+
+  async completeUpload(
+    upload: contract.UploadName,
+    names: readonly contract.PartName[],
+    options: CallOptions & contract.BlobConditions = {},
+  ): Promise<contract.BlobInfo> {
+    checkPartNames(names)
+    checkConditions(options)
+    const write = await this.#upload(upload, options)
+    const { content, record } = write
+    const stored = (await this.#all(blobKeys.parts(content), options).catch(unchanged)).map(partOf)
+    const parts = chosenParts(names, stored)
+    const size = parts.reduce((sum, part) => sum + part.size, 0)
+    const blocks = parts.flatMap((part) => part.blocks)
+    const object = {
+      size,
+      etag: joinedEtag(parts, content),
+      modifiedMs: this.#nowMs,
+      ...checkAttributes(record),
+      content,
+      blocks,
+    }
+    // Every part touches the upload's key. So none has been replaced since it was read.
+    const untouched = {
+      target: 'modRevision',
+      key: blobKeys.open(content),
+      op: '=',
+      value: write.modRevision,
+    } as const
+    const before = await this.#get(blobKeys.object(record.key), options).catch(unchanged)
+    const info = await this.#commit(
+      write,
+      object,
+      before,
+      options,
+      [untouched],
+      [{ op: 'delete', ...prefixRange(blobKeys.parts(content)) }],
+    ).catch((error: unknown) => (error === touched ? undefined : Promise.reject(error as Error)))
+    if (info === undefined) return await this.completeUpload(upload, names, options)
+    await this.#dropUnused(object).catch(() => {})
+    return info
+  }
+
+  async abortUpload(upload: contract.UploadName, options: CallOptions = {}): Promise<void> {
+    const write = await this.#upload(upload, options)
+    await write.transact([], endOfWrite(write.content))
+  }
+
+  async listUploads(prefix = '', options: CallOptions = {}): Promise<readonly contract.BlobUpload[]> {
+    checkBlobKey(prefix, 'prefix', true)
+    const order = (a: string, b: string): number =>
+      a === b ? 0 : byteStringFromText(a) < byteStringFromText(b) ? -1 : 1
+    return (await this.#all(blobKeys.open(''), options))
+      .sort((a, b) => a.createRevision - b.createRevision)
+      .map((kv) => ({ id: kv.key.slice(blobKeys.open('').length), ...(jsonOf(kv) as OpenRecord) }))
+      .filter(({ isUpload, key }) => isUpload && key.startsWith(prefix))
+      .sort((a, b) => order(a.key, b.key))
+      .map(({ key, id, startedMs }) => ({ key, id, startedMs }))
+  }
+
+  async raiseFence(fence: contract.BlobFence, options: CallOptions = {}): Promise<void> {
+    checkFence(fence)
+    const key = blobKeys.fence(fence.name)
+    for (let before: KeyValue | undefined; ; ) {
+      const request = {
+        compare: [isAsRead(key, before)],
+        then: [putting(key, fence.token)],
+        else: [{ op: 'range', key } as const],
+      }
+      const { succeeded, replies } = await this.#store.txn(request, timed(options))
+      if (succeeded) return
+      before = kvIn(replies[0])
+      const greatest = before === undefined ? 0 : Number(jsonOf(before))
+      if (greatest > fence.token) throw staleFence(fence, greatest)
+    }
+  }
+
+  async locate(key: string, options: CallOptions = {}): Promise<readonly contract.BlobLocation[]> {
+    return await this.#reads.locate(await this.#object(key, options), timed(options))
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    this.#link.close()
+    await this.#store.close()
+  }
+
+  /** A body that waits must not outlast its call. */
+  async *#whileWanted(
+    chunks: AsyncIterable<Uint8Array>,
+    { signal }: CallOptions,
+  ): AsyncGenerator<Uint8Array> {
+    // Only the body is waited for here: the steps of the write have their own timeouts.
+    const call = new BlobCall(this.#world, { signal }, this.#closing.signal)
+    try {
+      for await (const chunk of call.taking(chunks)) {
+        call.waitForCaller(true)
+        yield chunk
+      }
+    } catch (error) {
+      throw call.failure(error, asAlthingError)
+    } finally {
+      call.end()
+    }
+  }
+
+  get #nowMs(): number {
+    return Math.floor(this.#world.clock.wallMs())
+  }
+
+  #randomHex(bytes: number): string {
+    return Buffer.from(this.#world.random.bytes(bytes)).toString('hex')
+  }
+
+  #callOf(options: CallOptions, fence?: contract.BlobFence): WriteCall {
+    return {
+      world: this.#world,
+      link: this.#link,
+      ...timed(options),
+      fence: fence && { name: fence.name, token: fence.token },
+    }
+  }
+
+  /** `before`: the blob of that key as it is now. */
+  async #begin(
+    given: Omit<OpenRecord, 'startedMs'>,
+    options: CallOptions,
+    fence?: contract.BlobFence,
+  ): Promise<{ write: OpenWrite; before: KeyValue | undefined }> {
+    const key = blobKeys.object(checkBlobKey(given.key))
+    const write = new OpenWrite(this.#store, this.#callOf(options, fence), this.#randomHex(12), {
+      ...given,
+      startedMs: this.#nowMs,
+    })
+    const then = [putting(blobKeys.open(write.content), write.record), { op: 'range', key } as const]
+    const { replies } = await this.#store.txn({ then }, timed(options)).catch(unchanged)
+    return { write, before: kvIn(replies[1]) }
+  }
+
+  async #upload(
+    upload: contract.UploadName,
+    options: CallOptions,
+  ): Promise<OpenWrite & { readonly modRevision: number }> {
+    const key = checkBlobKey(upload?.key, 'upload.key')
+    const kv = contentIdForm.test(upload.id)
+      ? await this.#get(blobKeys.open(upload.id), options).catch(unchanged)
+      : undefined
+    const record = kv && (jsonOf(kv) as OpenRecord)
+    if (kv === undefined || record?.isUpload !== true || record.key !== key) throw noSuchUpload(upload.id)
+    return Object.assign(new OpenWrite(this.#store, this.#callOf(options), upload.id, record), {
+      modRevision: kv.modRevision,
+    })
+  }
+
+  /** Replaces whatever blob is there by then, with its blocks. Rejects with {@link touched} when one of `compare` fails. */
+  async #commit(
+    write: OpenWrite,
+    object: ObjectRecord,
+    seen: KeyValue | undefined,
+    conditions: contract.BlobConditions,
+    compare: readonly Compare[],
+    more: readonly Operation[],
+  ): Promise<contract.BlobInfo> {
+    const { key } = write.record
+    const objectKey = blobKeys.object(key)
+    const own = [
+      putting(objectKey, object),
+      { op: 'delete', key: blobKeys.open(write.content) } as const,
+      ...more,
+    ]
+    for (let before = seen; ; ) {
+      assertConditions(key, objectOf(before)?.etag, conditions)
+      const replies = await write.transact(
+        [isAsRead(objectKey, before), ...compare],
+        [...own, ...dropping(before)],
+        [{ op: 'range', key: objectKey }],
+      )
+      if (replies === undefined) return infoOf(key, object)
+      if (kvIn(replies[0])?.modRevision === before?.modRevision && compare.length > 0) throw touched
+      before = kvIn(replies[0])
+    }
+  }
+
+  /** Of parts that were not chosen, or not finished. If this fails they go with the blob. */
+  async #dropUnused({ content, blocks }: ObjectRecord): Promise<void> {
+    const used = new Set(blocks.map(([suffix]) => blobKeys.block(content + suffix)))
+    const unused = (await this.#all(blobKeys.block(content), {})).filter(({ key }) => !used.has(key))
+    while (unused.length > 0)
+      await this.#store.txn({ then: unused.splice(0, 100).map(({ key }) => ({ op: 'delete', key })) })
+  }
+
+  async #object(key: string, options: CallOptions): Promise<ObjectRecord> {
+    const object = objectOf(await this.#get(blobKeys.object(checkBlobKey(key)), options))
+    if (object === undefined) throw noSuchBlob(key)
+    return object
+  }
+
+  async #get(key: string, options: CallOptions): Promise<KeyValue | undefined> {
+    return (await this.#store.range({ key }, timed(options))).kvs[0]
+  }
+
+  async #all(prefix: string, options: CallOptions): Promise<KeyValue[]> {
+    let kvs: KeyValue[] = []
+    for (let key = prefix, more = true; more; key = `${kvs.at(-1)?.key}\0`) {
+      const page = await this.#store.range({ ...prefixRange(prefix), key }, timed(options))
+      kvs = kvs.concat(page.kvs)
+      more = page.more
+    }
+    return kvs
+  }
+}
+
+const touched = refusal('conflict', 'a part of the upload has changed meanwhile')
+
+function timed({ signal, timeoutMs = blobLimits.timeoutMsDefault }: CallOptions): {
+  signal: AbortSignal | undefined
+  timeoutMs: number
+} {
+  return { signal, timeoutMs }
+}
+
+/** For a step before the one that changes a blob. */
+function unchanged(error: unknown): never {
+  throw withOutcome(asAlthingError(error), 'none')
+}
+
+function objectOf(kv: KeyValue | undefined): ObjectRecord | undefined {
+  if (kv === undefined) return undefined
+  const object = jsonOf(kv) as ObjectRecord | undefined
+  // Without this check its blocks would be all blocks.
+  if (!contentIdForm.test(object?.content ?? ''))
+    throw refusal('corrupt', `${kv.key} is not the record of a blob`)
+  return object
+}
+
+function partOf(kv: KeyValue): PartRecord {
+  return jsonOf(kv) as PartRecord
+}
+
+function kvIn(reply: OperationReply | undefined): KeyValue | undefined {
+  return reply?.op === 'range' ? reply.kvs[0] : undefined
+}
+
+function isAsRead(key: string, kv: KeyValue | undefined): Compare {
+  return { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
+}
+
+/** Deletes the blocks of a blob. */
+function dropping(kv: KeyValue | undefined): Operation[] {
+  const object = objectOf(kv)
+  return object === undefined ? [] : [{ op: 'delete', ...prefixRange(blobKeys.block(object.content)) }]
+}
+
+function droppingParts({ content }: OpenWrite, parts: readonly PartRecord[]): Operation[] {
+  return parts.flatMap(({ blocks: [first] }) =>
+    first === undefined ? [] : [droppingPart(content, first[0].split('.')[1] ?? '')],
+  )
+}

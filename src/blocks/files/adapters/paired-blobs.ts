@@ -1,0 +1,95 @@
+import { lateModule } from '../../../core/base/late-module.ts'
+import { withoutCredentials } from '../../../core/base/url-text.ts'
+import type { Blobs } from '../../../core/contracts/blobs.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { ClientSecurity } from '../../../engines/open/client-security.ts'
+import {
+  engineKindOf,
+  type EngineOptions,
+  localPlaceOf,
+  quietWorld,
+  simulatedPlaceOf,
+  timeoutMsOf,
+} from '../../../engines/open/open-engine.ts'
+
+/** Where blobs are kept, with the login for that server. S3 takes the id of an access key as `user`, its secret as `password`, and a session's `token`. */
+export interface BlobPlace extends ClientSecurity {
+  readonly url: string
+}
+
+/** A place that keeps the blobs for a store elsewhere. */
+export interface PairedBlobs {
+  openBlobs(): Promise<Blobs>
+  /** After its clients. */
+  close(): Promise<void>
+}
+
+const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
+const form = "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT' or 's3://BUCKET/PREFIX'"
+
+/** The option `blobs` of `open`. The store's login is not shown to another server. */
+export async function openPairedBlobs(
+  given: string | BlobPlace,
+  { world, timeout, awaitStore }: EngineOptions,
+): Promise<PairedBlobs> {
+  const place = typeof given === 'object' && given !== null ? given : { url: given }
+  assertKnownOptions(place, ['url', ...logins])
+  const { url, ...security } = place
+  return await blobsAt('blobs', url, { ...security, world, timeout, awaitStore })
+}
+
+/** One client, which closes its place with it. */
+export async function openOwnBlobs(url: string, options: EngineOptions): Promise<Blobs> {
+  const place = await blobsAt('url', url, options)
+  try {
+    const blobs = await place.openBlobs()
+    const closeClient = blobs.close.bind(blobs)
+    const close = async (): Promise<void> => {
+      await closeClient()
+      await place.close()
+    }
+    return Object.assign(blobs, { close })
+  } catch (error) {
+    await place.close()
+    throw error
+  }
+}
+
+/** Connects, so that a wrong address or login shows at once. */
+async function blobsAt(field: string, url: unknown, options: EngineOptions): Promise<PairedBlobs> {
+  if (typeof url !== 'string') throw invalidArgument(field, url, form)
+  if (url === 'memory:' || url.startsWith('file:')) {
+    const { world, directory } = localPlaceOf(url, options)
+    const { BlobFolder } = await lateModule(() => import('./folder/blob-folder.ts'))
+    return await BlobFolder.open(world, { directory: directory && `${directory}/blobs` })
+  }
+  if (url.startsWith('s3:')) {
+    const simulated = await simulatedPlaceOf(options)?.openStore(url, { timeoutMs: timeoutMsOf(options) })
+    return simulated === undefined ? await pairS3(url, options) : blobsOf(simulated)
+  }
+  if (!url.startsWith('althing:')) throw invalidArgument(field, withoutCredentials(url), form)
+  return blobsOf((await engineKindOf(url).open(url, options)).store)
+}
+
+function blobsOf(store: Store): PairedBlobs {
+  const openBlobs = (): Promise<Blobs> =>
+    store.openBlobs?.() ?? Promise.reject(refusal('missing-guarantee', 'this store keeps no blobs'))
+  return { openBlobs, close: () => store.close() }
+}
+
+async function pairS3(url: string, options: EngineOptions): Promise<PairedBlobs> {
+  const { user, password, token, world = quietWorld('.') } = options
+  for (const field of ['secret', 'tls'] as const)
+    if (options[field] !== undefined)
+      throw invalidArgument(field, 'given', 'absent: S3 takes user, password and token')
+  const hasKey = typeof user === 'string' && typeof password === 'string'
+  if (!hasKey && (user ?? password ?? token) !== undefined)
+    throw invalidArgument('the login of S3', 'incomplete', 'user and password together, or nothing')
+  const credentials = hasKey
+    ? { accessKeyId: user, secretAccessKey: password, sessionToken: token }
+    : undefined
+  const { openS3 } = await import('./s3/open-s3.ts')
+  return await openS3(world, { url, credentials, timeoutMs: timeoutMsOf(options) })
+}

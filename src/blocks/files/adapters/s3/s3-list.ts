@@ -1,0 +1,77 @@
+import { bytesFromText, compareBytes } from '../../../../core/base/bytes.ts'
+import type { checkListing } from '../../../../core/contracts/blob-arguments.ts'
+import { type BlobInfo, blobLimits, type BlobList } from '../../../../core/contracts/blobs.ts'
+import type { BlobCall } from '../blob-calls.ts'
+import { etagOf, type S3Bucket } from './s3-bucket.ts'
+
+type Listing = ReturnType<typeof checkListing>
+interface Entry {
+  readonly name: string
+  /** Absent for a prefix. */
+  readonly info?: BlobInfo
+}
+
+/** Of the blobs that try out a server's conditions. Lists leave them out. */
+export const trialPrefix = '.althing-trial-'
+
+export function compareKeys(a: string, b: string): number {
+  return compareBytes(bytesFromText(a), bytesFromText(b))
+}
+
+/** Of an answer to a request with `EncodingType: 'url'`, which lets keys with control characters through XML. */
+export function decodedKey(answer: { readonly EncodingType?: string | undefined }, key = ''): string {
+  return answer.EncodingType === 'url' ? decodeURIComponent(key.replaceAll('+', ' ')) : key
+}
+
+export async function listObjects(bucket: S3Bucket, call: BlobCall, listing: Listing): Promise<BlobList> {
+  const { prefix, delimiter, limit } = listing
+  const blobs: BlobInfo[] = []
+  const prefixes: string[] = []
+  let last = listing.after
+  // SeaweedFS forgets the prefix when `after` lies beyond it.
+  if (compareKeys(last, prefix) > 0 && !last.startsWith(prefix)) return { blobs, prefixes }
+  for await (const entry of entries(bucket, call, listing)) {
+    const at = delimiter === '' ? -1 : entry.name.indexOf(delimiter, prefix.length)
+    const name = at < 0 ? entry.name : entry.name.slice(0, at + delimiter.length)
+    // S3 names a prefix again when `after` lies within it.
+    if (compareKeys(name, last) <= 0 || entry.name.startsWith(trialPrefix)) continue
+    if (blobs.length + prefixes.length === limit) return { blobs, prefixes, next: last }
+    if (at < 0 && entry.info !== undefined) blobs.push(entry.info)
+    else prefixes.push(name)
+    last = name
+    if (blobs.length + prefixes.length === blobLimits.listedMax) return { blobs, prefixes, next: last }
+  }
+  return { blobs, prefixes }
+}
+
+async function* entries(
+  bucket: S3Bucket,
+  call: BlobCall,
+  { prefix, delimiter, after, limit }: Listing,
+): AsyncGenerator<Entry> {
+  const request = {
+    Bucket: bucket.name,
+    Prefix: bucket.prefix + prefix,
+    // Many servers know no other delimiter.
+    Delimiter: delimiter === '/' ? delimiter : undefined,
+    StartAfter: compareKeys(after, prefix) < 0 || after === '' ? undefined : bucket.prefix + after,
+    MaxKeys: delimiter === '' || delimiter === '/' ? Math.min(limit + 2, blobLimits.listedMax) : undefined,
+    EncodingType: 'url',
+  } as const
+  let token: string | undefined
+  do {
+    const ContinuationToken = token
+    const page = await bucket.ask(call, (s3, options) =>
+      s3.listObjectsV2({ ...request, ContinuationToken }, options),
+    )
+    const nameOf = (key: string | undefined): string => decodedKey(page, key).slice(bucket.prefix.length)
+    const objects = (page.Contents ?? []).map((each): Entry => {
+      const key = nameOf(each.Key)
+      const modifiedMs = each.LastModified?.getTime() ?? 0
+      return { name: key, info: { key, size: each.Size ?? 0, etag: etagOf(each), modifiedMs } }
+    })
+    const folded = (page.CommonPrefixes ?? []).map(({ Prefix }): Entry => ({ name: nameOf(Prefix) }))
+    yield* [...objects, ...folded].sort((a, b) => compareKeys(a.name, b.name))
+    token = page.IsTruncated === true ? page.NextContinuationToken : undefined
+  } while (token !== undefined)
+}

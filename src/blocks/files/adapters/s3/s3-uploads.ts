@@ -1,0 +1,118 @@
+import { noSuchUpload } from '../../../../core/contracts/blob-arguments.ts'
+import type {
+  BlobAttributes,
+  BlobConditions,
+  BlobPart,
+  BlobUpload,
+  PartName,
+  UploadName,
+} from '../../../../core/contracts/blobs.ts'
+import type { BlobCall } from '../blob-calls.ts'
+import { attributesToS3 } from './s3-attributes.ts'
+import { conditionHeaders, etagOf, missingAsConflict, type S3Bucket } from './s3-bucket.ts'
+import { compareKeys, decodedKey } from './s3-list.ts'
+
+/** S3's requests about uploads. `send` says whether a request is the call's change, or only a step towards it. */
+export class S3Uploads {
+  readonly #bucket: S3Bucket
+
+  constructor(bucket: S3Bucket) {
+    this.#bucket = bucket
+  }
+
+  async begin(
+    call: BlobCall,
+    send: 'ask' | 'change',
+    key: string,
+    attributes: BlobAttributes,
+  ): Promise<BlobUpload> {
+    const request = { ...this.#bucket.objectOf(key), ...attributesToS3(attributes) }
+    const { UploadId = '' } = await this.#bucket[send](call, (s3, options) =>
+      s3.createMultipartUpload(request, options),
+    )
+    return { key, id: UploadId, startedMs: this.#bucket.world.clock.wallMs() }
+  }
+
+  async putPart(
+    call: BlobCall,
+    send: 'ask' | 'change',
+    upload: UploadName,
+    number: number,
+    bytes: Uint8Array,
+  ): Promise<BlobPart> {
+    const request = { ...this.nameOf(upload), PartNumber: number, Body: bytes }
+    const etag = etagOf(await this.#bucket[send](call, (s3, options) => s3.uploadPart(request, options)))
+    return { number, etag, size: bytes.byteLength, modifiedMs: this.#bucket.world.clock.wallMs() }
+  }
+
+  /** By number, and then by time: SeaweedFS lists replaced parts too. It also answers for an upload that has ended, with no parts. */
+  async listParts(call: BlobCall, upload: UploadName): Promise<BlobPart[]> {
+    const parts = await this.#listedParts(call, upload)
+    const isOpen = parts.length > 0 || (await this.list(call, upload.key)).some(({ id }) => id === upload.id)
+    if (!isOpen) throw noSuchUpload(upload.id)
+    return parts.sort((a, b) => a.number - b.number || a.modifiedMs - b.modifiedMs)
+  }
+
+  async #listedParts(call: BlobCall, upload: UploadName): Promise<BlobPart[]> {
+    const name = this.nameOf(upload)
+    const parts: BlobPart[] = []
+    for (let marker: string | undefined; ; ) {
+      const request = { ...name, PartNumberMarker: marker }
+      const page = await this.#bucket.ask(call, (s3, options) => s3.listParts(request, options))
+      for (const part of page.Parts ?? []) {
+        const modifiedMs = part.LastModified?.getTime() ?? 0
+        parts.push({ number: part.PartNumber ?? 0, etag: etagOf(part), size: part.Size ?? 0, modifiedMs })
+      }
+      marker = page.NextPartNumberMarker
+      if (page.IsTruncated !== true || marker === undefined) return parts
+    }
+  }
+
+  /** Resolves with the etag. */
+  async complete(
+    call: BlobCall,
+    upload: UploadName,
+    parts: readonly PartName[],
+    conditions: BlobConditions,
+  ): Promise<string> {
+    const Parts = parts.map(({ number, etag }) => ({ PartNumber: number, ETag: `"${etag}"` }))
+    const request = { ...this.nameOf(upload), ...conditionHeaders(conditions), MultipartUpload: { Parts } }
+    const completing = this.#bucket.change(call, (s3, options) =>
+      s3.completeMultipartUpload(request, options),
+    )
+    return etagOf(await completing.catch(missingAsConflict))
+  }
+
+  async abort(call: BlobCall, upload: UploadName): Promise<void> {
+    const request = this.nameOf(upload)
+    await this.#bucket.change(call, (s3, options) => s3.abortMultipartUpload(request, options))
+  }
+
+  async list(call: BlobCall, prefix: string): Promise<BlobUpload[]> {
+    const bucket = this.#bucket
+    const uploads: BlobUpload[] = []
+    for (let markers = {}; ; ) {
+      const request = {
+        Bucket: bucket.name,
+        Prefix: bucket.prefix + prefix,
+        EncodingType: 'url',
+        ...markers,
+      } as const
+      const page = await bucket.ask(call, (s3, options) => s3.listMultipartUploads(request, options))
+      for (const { Key, UploadId = '', Initiated } of page.Uploads ?? []) {
+        const key = decodedKey(page, Key).slice(bucket.prefix.length)
+        uploads.push({ key, id: UploadId, startedMs: Initiated?.getTime() ?? 0 })
+      }
+      if (page.IsTruncated !== true)
+        return uploads.sort((a, b) => compareKeys(a.key, b.key) || a.startedMs - b.startedMs)
+      markers = { KeyMarker: decodedKey(page, page.NextKeyMarker), UploadIdMarker: page.NextUploadIdMarker }
+    }
+  }
+
+  /** Throws for what cannot name an upload: without an id, S3 would take the request for one about the blob. */
+  nameOf(upload: UploadName): { readonly Bucket: string; readonly Key: string; readonly UploadId: string } {
+    const object = this.#bucket.objectOf(upload?.key)
+    if (typeof upload.id !== 'string' || !/^[!-~]+$/.test(upload.id)) throw noSuchUpload(upload.id)
+    return { ...object, UploadId: upload.id }
+  }
+}

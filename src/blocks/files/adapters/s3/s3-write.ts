@@ -1,0 +1,124 @@
+import {
+  type BlobAttributes,
+  type BlobConditions,
+  type BlobInfo,
+  blobLimits,
+  type BlobPart,
+  type UploadName,
+} from '../../../../core/contracts/blobs.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
+import type { BlobCall } from '../blob-calls.ts'
+import { attributesToS3 } from './s3-attributes.ts'
+import { conditionHeaders, etagOf, missingAsConflict, type S3Bucket } from './s3-bucket.ts'
+import { S3Uploads } from './s3-uploads.ts'
+
+export interface S3Write {
+  readonly key: string
+  readonly attributes: BlobAttributes
+  readonly conditions: BlobConditions
+}
+
+const mebibyte = 1024 * 1024
+/** All parts have one size, as some servers demand. */
+const partBytes = 8 * mebibyte
+const partsAtOnce = 3
+/** S3 wants the length of a request first, so a stream that must be one request is held in memory. */
+const heldBytesMax = 64 * mebibyte
+
+export async function putObject(
+  bucket: S3Bucket,
+  call: BlobCall,
+  write: S3Write,
+  bytes: Uint8Array,
+): Promise<BlobInfo> {
+  const { key, attributes, conditions } = write
+  const request = {
+    ...bucket.objectOf(key),
+    ...attributesToS3(attributes),
+    ...conditionHeaders(conditions),
+    Body: bytes,
+  }
+  const answer = await bucket
+    .change(call, (s3, options) => s3.putObject(request, options))
+    .catch(missingAsConflict)
+  return {
+    key,
+    size: bytes.byteLength,
+    etag: etagOf(answer),
+    modifiedMs: bucket.world.clock.wallMs(),
+    ...attributes,
+  }
+}
+
+/** One request if the stream ends within a part, else an upload. `giveUp` gets the upload of a write that has failed. */
+export async function putStream(
+  bucket: S3Bucket,
+  call: BlobCall,
+  write: S3Write,
+  chunks: AsyncIterable<Uint8Array>,
+  giveUp: (upload: UploadName) => Promise<void>,
+): Promise<BlobInfo> {
+  const { key, attributes, conditions } = write
+  const uploads = new S3Uploads(bucket)
+  const parts: Promise<BlobPart>[] = []
+  let upload: UploadName | undefined
+  let size = 0
+  try {
+    for await (const { bytes, isLast } of piecesOf(chunks, partBytes)) {
+      if (isLast && upload === undefined) return await putObject(bucket, call, write, bytes)
+      if (parts.length === blobLimits.partsMax) throw tooLong('a blob', size)
+      upload ??= await uploads.begin(call, 'ask', key, attributes)
+      const part = uploads.putPart(call, 'ask', upload, parts.length + 1, bytes)
+      // It is awaited in its turn.
+      part.catch(() => {})
+      parts.push(part)
+      size += bytes.byteLength
+      await parts.at(-partsAtOnce)
+    }
+    const etag = await uploads.complete(call, upload as UploadName, await Promise.all(parts), conditions)
+    return { key, size, etag, modifiedMs: bucket.world.clock.wallMs(), ...attributes }
+  } catch (error) {
+    await Promise.allSettled(parts)
+    if (upload !== undefined) await giveUp(upload)
+    throw error
+  }
+}
+
+/** All bytes of a stream. Throws `too-large`. */
+export async function wholeOf(chunks: AsyncIterable<Uint8Array>, what: string): Promise<Uint8Array> {
+  for await (const { bytes, isLast } of piecesOf(chunks, heldBytesMax)) {
+    if (isLast) return bytes
+    break
+  }
+  throw tooLong(what, heldBytesMax)
+}
+
+/** Copies of the bytes in pieces of `pieceBytes`, the last one shorter. There is always one. */
+async function* piecesOf(
+  chunks: AsyncIterable<Uint8Array>,
+  pieceBytes: number,
+): AsyncGenerator<{ readonly bytes: Uint8Array; readonly isLast: boolean }> {
+  let piece = Buffer.alloc(0)
+  let filled = 0
+  for await (const chunk of chunks) {
+    for (let rest = chunk; rest.byteLength > 0; ) {
+      if (filled === pieceBytes) {
+        yield { bytes: piece, isLast: false }
+        piece = Buffer.allocUnsafe(pieceBytes)
+        filled = 0
+      }
+      const taken = rest.subarray(0, pieceBytes - filled)
+      const needed = filled + taken.byteLength
+      if (needed > piece.byteLength)
+        piece = Buffer.concat([piece], Math.min(pieceBytes, Math.max(needed, 4 * filled)))
+      piece.set(taken, filled)
+      filled = needed
+      rest = rest.subarray(taken.byteLength)
+    }
+  }
+  yield { bytes: piece.subarray(0, filled), isLast: true }
+}
+
+function tooLong(what: string, limit: number): Error {
+  return refusal('too-large', `on S3, ${what} may have at most ${limit} bytes`, { field: 'body', limit })
+}

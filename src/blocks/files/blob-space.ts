@@ -1,0 +1,204 @@
+import { detached } from '../../core/base/async-context.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import type { BlobBody, Blobs, PutBlobOptions } from '../../core/contracts/blobs.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { isAbsent } from '../../core/block/key-operations.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { randomId } from '../../core/block/names.ts'
+import type { Draft } from './draft.ts'
+import { fileKeys } from './file-keys.ts'
+import { pageOf } from './store-view.ts'
+import { assertRightBlobs } from './wrong-blobs.ts'
+
+export interface BlobSpaceParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly ttlMs: number
+  readonly closing: AbortSignal
+  openBlobs(): Promise<Blobs>
+}
+
+/** The blobs of one store. Each is named `SESSION/UPLOAD.NUMBER` below `prefix`, and no name is used twice. */
+export interface Bucket {
+  readonly blobs: Blobs
+  readonly identity: string
+  readonly prefix: string
+}
+
+interface Session {
+  readonly id: string
+  readonly lease: KeptLease
+  begun: number
+  underWay: number
+  /** It takes no new uploads, and ends with its last. The collector then deletes what it has left. */
+  isRetired: boolean
+}
+
+/**
+ * Where this program writes blobs. It does so in a session: a key on a lease, which the commit of each upload compares. Once that key
+ * is gone, a blob of the session that has no record never gets one.
+ */
+export class BlobSpace {
+  readonly #parts: BlobSpaceParts
+  readonly #sessions = new Set<Session>()
+  #blobs: Promise<Blobs> | undefined
+  #bucket: Promise<Bucket> | undefined
+  #current: Session | undefined
+  #starting: Promise<void> | undefined
+
+  constructor(parts: BlobSpaceParts) {
+    this.#parts = parts
+  }
+
+  bucket(): Promise<Bucket> {
+    this.#bucket ??= this.#openBucket().catch((error: unknown) => {
+      this.#bucket = undefined
+      throw error
+    })
+    return this.#bucket
+  }
+
+  /** The caller ends it. */
+  async begin(signal: AbortSignal): Promise<Upload> {
+    const bucket = await untilAborted(this.bucket(), signal)
+    while (this.#current === undefined || this.#current.isRetired || !this.#current.lease.isValid) {
+      this.#starting ??= detached(() => this.#startSession()).finally(() => (this.#starting = undefined))
+      await untilAborted(this.#starting, signal)
+    }
+    const session = this.#current
+    session.underWay++
+    return new Upload(bucket, session, () => {
+      session.underWay--
+      if (session.isRetired && session.underWay === 0) void this.#end(session)
+    })
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#starting, this.#bucket])
+    await Promise.all([...this.#sessions].map((session) => this.#end(session)))
+    await (await this.#blobs?.catch(() => undefined))?.close()
+  }
+
+  async #openBucket(): Promise<Bucket> {
+    const { store, world, closing: signal } = this.#parts
+    signal.throwIfAborted()
+    this.#blobs ??= this.#parts.openBlobs().catch((error: unknown) => {
+      this.#blobs = undefined
+      throw error
+    })
+    const blobs = await this.#blobs
+    const key = fileKeys.identity
+    // Read first: a program that only reads files may have no right to write.
+    let value = (await store.range({ key }, { signal })).kvs[0]?.value
+    if (value === undefined) {
+      const own = bytesFromText(randomId(world))
+      const { replies } = await store.txn(
+        {
+          compare: [isAbsent(key)],
+          then: [{ op: 'put', key, value: own }],
+          else: [{ op: 'range', key }],
+        },
+        { signal },
+      )
+      value = pageOf(replies[0]).kvs[0]?.value ?? own
+    }
+    const identity = textFromBytes(value)
+    return { blobs, identity, prefix: fileBlobsPrefix(identity) }
+  }
+
+  async #startSession(): Promise<void> {
+    const { store, world, keeper, ttlMs, closing: signal } = this.#parts
+    if (this.#current === undefined) await assertRightBlobs(store, await this.bucket(), signal)
+    else {
+      this.#current.isRetired = true
+      if (this.#current.underWay === 0) void this.#end(this.#current)
+    }
+    const lease = await keeper.keep(ttlMs, { signal })
+    const session = { id: randomId(world), lease, begun: 0, underWay: 0, isRetired: false }
+    this.#sessions.add(session)
+    const value = new Uint8Array()
+    try {
+      const live = { op: 'put', key: fileKeys.liveSession(session.id), value, lease: lease.id } as const
+      await store.txn({ then: [live, { op: 'put', key: fileKeys.session(session.id), value }] }, { signal })
+    } catch (error) {
+      void this.#end(session)
+      throw error
+    }
+    this.#current = session
+  }
+
+  async #end(session: Session): Promise<void> {
+    // Where the store cannot be told, the lease runs out.
+    if (this.#sessions.delete(session)) await session.lease.release().catch(() => {})
+  }
+}
+
+/** Blobs that one transaction is to make part of files. */
+export class Upload {
+  readonly id: string
+  /** Counts from 1 within its session. */
+  readonly number: number
+  readonly liveKey: string
+  readonly #bucket: Bucket
+  readonly #session: Session
+  readonly #ended: () => void
+  readonly #names: string[] = []
+  #hasEnded = false
+
+  constructor(bucket: Bucket, session: Session, ended: () => void) {
+    this.number = ++session.begun
+    this.id = `${session.id}-${this.number.toString(36)}`
+    this.liveKey = fileKeys.liveSession(session.id)
+    this.#bucket = bucket
+    this.#session = session
+    this.#ended = ended
+  }
+
+  /** Returns the blob's name. `upload` names the record that is to refer to it. */
+  async put(number: number, body: BlobBody, options: PutBlobOptions, upload = this.id): Promise<string> {
+    const name = `${this.#session.id}/${upload}.${number}`
+    this.#names.push(name)
+    try {
+      await this.#bucket.blobs.put(this.#bucket.prefix + name, body, options)
+    } catch (error) {
+      // It may still arrive.
+      this.#session.isRetired = true
+      throw error
+    }
+    return name
+  }
+
+  /** Part of the change that commits it. */
+  assertLive(draft: Draft): void {
+    if (draft.get(this.liveKey) !== undefined) return
+    this.#session.isRetired = true
+    const message = 'the lease of this program ended during the write, so nothing was changed; write again'
+    throw new AlthingError('lost', message, { outcome: 'none', retryable: true })
+  }
+
+  /** The outcome of its commit is known: deletes the other blobs. Never rejects. */
+  async end(isCommitted: (name: string) => boolean): Promise<void> {
+    const { blobs, prefix } = this.#bucket
+    this.#hasEnded = true
+    try {
+      for (const name of this.#names) if (!isCommitted(name)) await blobs.delete(prefix + name)
+    } catch {
+      this.#session.isRetired = true
+    }
+    this.#ended()
+  }
+
+  /** Its commit may have happened, or may still happen. Only the collector can tell, once the session is over. */
+  leaveToCollector(): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.#session.isRetired = true
+    this.#ended()
+  }
+}

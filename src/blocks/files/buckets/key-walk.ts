@@ -1,0 +1,132 @@
+// Lists a bucket in the order of its keys' UTF-8. That is not the order of a directory: `a-b` comes after the name `a`, but before
+// the keys `a/…`.
+import {
+  type ByteString,
+  byteStringFromText,
+  prefixEnd,
+  textFromByteString,
+} from '../../../core/base/bytes.ts'
+import type { KeyValue, Store } from '../../../core/contracts/store.ts'
+import { fileKeys } from '../file-keys.ts'
+import { decodeEntry, type DirectoryEntry, type Entry } from '../records.ts'
+import { readKeys } from '../store-view.ts'
+import { isImplied, objectOf, type StoredObject, uploadsName } from './object-rules.ts'
+
+export interface Listing {
+  readonly prefix: string
+  /** Empty: none. */
+  readonly delimiter: string
+  /** Only greater keys and prefixes. */
+  readonly after: string
+  readonly limit: number
+}
+
+export interface ObjectList {
+  readonly objects: readonly StoredObject[]
+  readonly prefixes: readonly string[]
+  /** There are more: give this as `after`. */
+  readonly next?: string
+}
+
+interface Found<Kind extends Entry = Entry> {
+  /** Of a directory, with its last '/'. */
+  readonly key: ByteString
+  readonly entry: Kind
+}
+
+/** The start of a key, up to and with the first delimiter behind the prefix. */
+export function commonPrefixOf(key: string, { prefix, delimiter }: Listing): string | undefined {
+  const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length)
+  return at < 0 ? undefined : key.slice(0, at + delimiter.length)
+}
+
+/** Each directory is read at its own moment. A key that is there all the while is never missed. */
+export async function listKeys(
+  store: Store,
+  bucket: DirectoryEntry,
+  listing: Listing,
+  signal: AbortSignal,
+): Promise<ObjectList> {
+  const [prefix, after] = [byteStringFromText(listing.prefix), byteStringFromText(listing.after)]
+  const walk = new KeyWalk(store, after < prefix ? prefix : `${after}\u0000`, signal)
+  const objects: StoredObject[] = []
+  const prefixes: string[] = []
+  let last = listing.after
+  for await (const found of walk.inside({ key: '', entry: bucket })) {
+    if (!found.key.startsWith(prefix)) break
+    const key = textFromByteString(found.key)
+    const common = commonPrefixOf(key, listing)
+    if (common !== undefined) {
+      const bytes = byteStringFromText(common)
+      // UTF-8 has no byte 0xff, so every prefix has an end.
+      walk.from = prefixEnd(bytes) as ByteString
+      if (bytes <= after) continue
+    }
+    if (objects.length + prefixes.length === listing.limit) return { objects, prefixes, next: last }
+    if (common === undefined) objects.push(objectOf(key, found.entry))
+    else prefixes.push(common)
+    last = common ?? key
+  }
+  return { objects, prefixes }
+}
+
+class KeyWalk {
+  /** The least key that is wanted. The reader raises it to skip keys. */
+  from: ByteString
+  readonly #store: Store
+  readonly #signal: AbortSignal
+
+  constructor(store: Store, from: ByteString, signal: AbortSignal) {
+    this.from = from
+    this.#store = store
+    this.#signal = signal
+  }
+
+  async *inside(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
+    /** Directories whose name has come, and whose keys come later. Each name extends the one before, so the last is due first. */
+    const waiting: Found<DirectoryEntry>[] = []
+    for await (const { key, entry } of this.#entries(directory)) {
+      for (let due = waiting.at(-1); due !== undefined && due.key < key; due = waiting.at(-1)) {
+        waiting.pop()
+        yield* this.#directory(due)
+      }
+      if (key === uploadsName) continue
+      if (entry.kind === 'directory') waiting.push({ key: `${key}/`, entry })
+      else if (key >= this.from) yield { key, entry }
+    }
+    for (const due of waiting.reverse()) yield* this.#directory(due)
+  }
+
+  async *#directory(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
+    if (!isImplied(directory.entry) && directory.key >= this.from) yield directory
+    yield* this.inside(directory)
+  }
+
+  /** In the order of their names, and without a last '/'. Pages grow, since one key is often all that is wanted. */
+  async *#entries(directory: Found<DirectoryEntry>): AsyncGenerator<Found> {
+    const isPassed = (): boolean => this.from > directory.key && !this.from.startsWith(directory.key)
+    if (isPassed()) return
+    const { key: start, end } = fileKeys.entries(directory.entry.id)
+    const found = ({ key, value }: KeyValue): Found => ({
+      key: directory.key + key.slice(start.length),
+      entry: decodeEntry(value),
+    })
+    const rest = this.from.startsWith(directory.key) ? this.from.slice(directory.key.length) : ''
+    const earlier = namesReaching(rest).map((name) => start + name)
+    for (const kv of await readKeys(this.#store, earlier, this.#signal)) if (kv !== undefined) yield found(kv)
+    for (let [key, limit] = [start + rest, 16]; !isPassed(); limit = Math.min(8 * limit, 1_000)) {
+      const { kvs, more } = await this.#store.range({ key, end, limit }, { signal: this.#signal })
+      for (const kv of kvs) yield found(kv)
+      if (!more) return
+      key = `${kvs.at(-1)?.key}\u0000`
+    }
+  }
+}
+
+/** Names below `from` whose directory may have keys from there on. */
+function namesReaching(from: ByteString): ByteString[] {
+  const names: ByteString[] = []
+  for (let at = 0; at < from.length && from[at - 1] !== '/'; at++)
+    if (at > 0 && from.charAt(at) <= '/') names.push(from.slice(0, at))
+  return names
+}

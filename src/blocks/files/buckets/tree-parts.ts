@@ -1,0 +1,20 @@
+import type { Store } from '../../../core/contracts/store.ts'
+import type { Committer } from '../committer.ts'
+import type { DirectoryChanges } from '../directory-changes.ts'
+import type { FileReader } from '../file-reader.ts'
+import type { FileWrites } from '../file-writes.ts'
+import type { Stamps } from '../namespace.ts'
+
+/** Names the method by which a file service lends its parts. The package does not export it. */
+export const treeParts = Symbol('treeParts')
+
+export interface TreeParts {
+  readonly store: Store
+  readonly stamps: Stamps
+  readonly committer: Committer
+  readonly reader: FileReader
+  readonly writes: FileWrites
+  readonly directories: DirectoryChanges
+  /** Runs work that changes files. It ends with the service, and with `signal`. */
+  changing<T>(signal: AbortSignal, work: (either: AbortSignal) => Promise<T>): Promise<T>
+}

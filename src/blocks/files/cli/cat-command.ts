@@ -1,0 +1,47 @@
+import type { Command } from 'commander'
+import { visibleLines } from '../../../core/base/visible-text.ts'
+import type { ReadFileOptions } from '../file-types.ts'
+import { withFiles } from '../operating/file-desk.ts'
+import { wholeNumber } from '../../../cli/arguments.ts'
+import { type DeskOptions, withDesk } from '../../../cli/command-desk.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { write } from '../../../cli/output.ts'
+import { storePath } from './store-place.ts'
+
+export function registerCatCommand(parent: Command): void {
+  addCommand(parent, 'cat', {
+    about: 'write the bytes of files to standard output',
+    takes: {
+      '<paths...>': 'of files',
+      '--offset <bytes>': 'begin here',
+      '--length <bytes>': 'at most so many of each file',
+    },
+    more: '\nOn a terminal, control characters are shown as escapes. --json changes only how errors are told.',
+    run: ({ rest, offset, length, ...options }) =>
+      printFiles(rest.map(storePath), options, {
+        offset: wholeNumber('--offset', offset, 0),
+        length: wholeNumber('--length', length, 0),
+      }),
+  })
+}
+
+export function printFiles(
+  paths: readonly string[],
+  options: DeskOptions,
+  span: ReadFileOptions = {},
+): Promise<void> {
+  return withDesk(options, (desk) =>
+    withFiles(desk, async (files) => {
+      for (const path of paths) {
+        const { body } = await files.stream(path, span)
+        for await (const chunk of process.stdout.isTTY ? visible(body) : body) await write(chunk)
+      }
+    }),
+  )
+}
+
+async function* visible(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  for await (const chunk of chunks) yield visibleLines(decoder.decode(chunk, { stream: true }))
+  yield decoder.decode()
+}

@@ -1,0 +1,183 @@
+import { constants } from 'node:os'
+import { basename } from 'node:path'
+import type { Command } from 'commander'
+import { counted } from '../../../core/base/counted.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { FileService } from '../file-service.ts'
+import { withFiles } from '../operating/file-desk.ts'
+import { expandHome } from '../../../world/home-folder.ts'
+import { requireOnce } from '../../../cli/arguments.ts'
+import { withDesk } from '../../../cli/command-desk.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { withLongProgress } from '../../../cli/progress.ts'
+import { printFiles } from './cat-command.ts'
+import type { CopyPlace, Found } from './copy-place.ts'
+import { LocalPlace, PartFiles } from './local-place.ts'
+import { isInStore, storeMark, storePath, StorePlace } from './store-place.ts'
+import { type CopyTotals, TreeCopy } from './tree-copy.ts'
+
+const takes = {
+  '<paths...>': `the sources, then the target: ${storeMark}/PATH in the store, - for standard input or output, all else local`,
+  '-r, --recursive': 'copy directories with all that is in them',
+  '--skip-existing': 'keep files that the target has, as when you continue a copy',
+} as const
+
+const more = `
+Examples:
+  althing fs cp report.pdf fs:/reports/
+  althing fs cp -r photos fs:/photos
+  althing fs cp -r fs:/photos/. restored
+  tar c src | althing fs cp - fs:/backups/src.tar
+
+A target that is a directory, or ends with /, takes the sources under their own names. DIRECTORY/. is what the directory holds.
+Inside a tree, symbolic links and special files are skipped and named. Modes, owners and times are not copied.`
+
+/** Entries that are left out are all counted, and so many are listed in JSON. */
+const listedMax = 1_000
+
+interface Pair {
+  readonly found: Found
+  readonly from: CopyPlace
+  readonly to: CopyPlace
+}
+
+export function registerCopyCommand(parent: Command): void {
+  addCommand(parent, 'cp', { about: 'copy files or trees in, out, or within the store', takes, more, run })
+}
+
+async function run({ rest: paths, ...options }: Typed<typeof takes>): Promise<void> {
+  const [sources, target = ''] = [paths.slice(0, -1), paths.at(-1)]
+  checkEnds(sources, target)
+  if (target === '-') return await printFiles(sources.map(storePath), { ...options, onlyReads: true })
+  const leftOut: { how: string; path: string; reason: string }[] = []
+  const onLeftOut = (how: string, path: string, reason: string): void => {
+    if (options.json !== true) process.stderr.write(textLines([`althing: ${how} ${path}: ${reason}`]))
+    else if (leftOut.length < listedMax) leftOut.push({ how, path, reason })
+  }
+  await withDesk({ ...options, onlyReads: !isInStore(target) }, (desk) =>
+    withFiles(desk, (files) =>
+      withPartFiles(async (parts) => {
+        const { world } = desk
+        const copy = new TreeCopy({ world, skipExisting: options.skipExisting === true, onLeftOut })
+        const placeAt = (typed: string) => placeOf(files, parts, typed)
+        const isStream = sources[0] === '-'
+        const pairs = isStream ? [] : await pairsOf(sources, target, options.recursive === true, placeAt)
+        const tell = teller(world, copy.totals)
+        await withLongProgress(
+          world.timers,
+          options.json !== true,
+          () => `Copying: ${tell(pairs)}`,
+          async () => {
+            if (isStream) await copy.stream(process.stdin, placeAt(target))
+            for (const { found, from, to } of pairs) await copy.add(found, from, to)
+            await copy.finish()
+          },
+        )
+        await print(options.json, { ...copy.totals, leftOut }, textLines([`copied ${tell()}`]))
+        if (copy.totals.failed > 0) process.exitCode = 1
+      }),
+    ),
+  )
+}
+
+/** Throws `invalid-argument`. */
+function checkEnds(sources: readonly string[], target: string): void {
+  if (sources.length === 0) throw invalidArgument('paths', target, 'a source and a target')
+  for (const typed of [...sources, target]) {
+    if (typed === '') throw invalidArgument('path', typed, 'a path; . is this directory')
+    if (isInStore(typed)) storePath(withoutDot(typed))
+  }
+  const local = sources.find((source) => !isInStore(source))
+  if (local !== undefined && !isInStore(target))
+    throw invalidArgument(
+      'paths',
+      `${local} ${target}`,
+      `a source or a target in the store, written as ${storeMark}/PATH`,
+    )
+  if (sources.includes('-') && (sources.length > 1 || /\/\.?$/.test(target)))
+    throw invalidArgument('paths', [...sources, target].join(' '), `- alone, and a file: - ${storeMark}/FILE`)
+}
+
+const withoutDot = (typed: string): string => typed.replace(/\/\.$/, '/')
+
+function placeOf(files: FileService, parts: PartFiles, typed: string): CopyPlace {
+  return isInStore(typed)
+    ? new StorePlace(files, storePath(withoutDot(typed)))
+    : new LocalPlace(parts, expandHome(typed))
+}
+
+/** Where each source goes. All is checked before the target's directory is made. */
+async function pairsOf(
+  sources: readonly string[],
+  typedTarget: string,
+  isRecursive: boolean,
+  placeAt: (typed: string) => CopyPlace,
+): Promise<readonly Pair[]> {
+  const target = placeAt(typedTarget)
+  const isInto =
+    sources.length > 1 || /\/\.?$/.test(typedTarget) || (await target.look())?.kind === 'directory'
+  const pairs: Pair[] = []
+  for (const typed of sources) {
+    const from = placeAt(typed)
+    const found = await from.look()
+    if (found === undefined) throw refusal('not-found', `there is no ${from.shown}`)
+    if (found.kind === 'other') throw invalidArgument('source', typed, 'a file or directory; - reads a pipe')
+    if (found.kind === 'directory' && !isRecursive)
+      throw invalidArgument('source', typed, 'a file; add -r to copy a directory')
+    const name = basename(isInStore(typed) ? typed.slice(storeMark.length) : expandHome(typed))
+    const to = isInto && !['', '.', '..'].includes(name) ? target.child(name) : target
+    if (
+      from instanceof StorePlace &&
+      to instanceof StorePlace &&
+      `${to.path}/`.startsWith(from.path.replace(/\/?$/, '/'))
+    )
+      throw invalidArgument('target', to.shown, `a path outside ${from.shown}`)
+    pairs.push({ found, from, to })
+  }
+  requireOnce(
+    'target',
+    pairs.flatMap(({ found, to }) => (found.kind === 'file' ? [to.shown] : [])),
+  )
+  if (isInto) await target.makeDirectory()
+  return pairs
+}
+
+/** How far the copy is. Its whole size is known where it has no directories. */
+function teller({ clock }: World, totals: CopyTotals): (pairs?: readonly Pair[]) => string {
+  const startedMs = clock.monotonicMs()
+  return (pairs = []) => {
+    const { files, directories, bytes, kept, skipped, failed } = totals
+    const seconds = (clock.monotonicMs() - startedMs) / 1_000
+    const size = pairs.reduce((sum, { found }) => sum + (found.kind === 'file' ? found.size : Number.NaN), 0)
+    const facts = [
+      counted(files, 'file'),
+      directories > 0 && counted(directories, 'directory', 'directories'),
+      formatBytes(bytes) + (size > 0 ? ` of ${formatBytes(size)}` : ''),
+      seconds >= 1 && `${Math.round(seconds)} s, ${formatBytes(bytes / seconds)}/s`,
+      kept > 0 && `${kept} kept`,
+      skipped > 0 && `${skipped} skipped`,
+      failed > 0 && `${failed} failed`,
+    ]
+    return facts.filter(Boolean).join(', ')
+  }
+}
+
+/** Ctrl-C leaves no part of a file behind. */
+async function withPartFiles(work: (parts: PartFiles) => Promise<void>): Promise<void> {
+  const parts = new PartFiles()
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+  const stop = (signal: NodeJS.Signals): void => {
+    parts.discard()
+    process.exit(128 + constants.signals[signal])
+  }
+  for (const signal of signals) process.on(signal, stop)
+  try {
+    await work(parts)
+  } finally {
+    for (const signal of signals) process.off(signal, stop)
+  }
+}

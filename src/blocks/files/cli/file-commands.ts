@@ -1,0 +1,153 @@
+import type { Command } from 'commander'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { operations } from '../file-operations.ts'
+import type { FileService } from '../file-service.ts'
+import { existingEntry, withFiles } from '../operating/file-desk.ts'
+import { formatCheck, formatStorage, formatUsage } from '../operating/format-files.ts'
+import { type DeskOptions, withDesk } from '../../../cli/command-desk.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { registerOperation } from '../../../cli/operation-commands.ts'
+import { print } from '../../../cli/output.ts'
+import { withSlowProgress } from '../../../cli/progress.ts'
+import { registerCatCommand } from './cat-command.ts'
+import { registerCopyCommand } from './copy-command.ts'
+import { registerListCommand } from './list-command.ts'
+import { pathBelow, storePath } from './store-place.ts'
+
+/** `althing fs …`: under the names that a shell has for them. */
+export function registerFileCommands(parent: Command): void {
+  registerListCommand(parent)
+  registerCopyCommand(parent)
+  registerCatCommand(parent)
+  registerChanges(parent)
+  registerReports(parent)
+  for (const name of ['stat', 'quota', 'collect', 'scrub', 'configure'] as const)
+    registerOperation(parent, name, operations[name]).registeredArguments[0]?.argParser(storePath)
+  for (const command of parent.commands)
+    command.option(
+      '--blobs <url>',
+      'where the bytes are kept, such as s3://BUCKET/PREFIX (or $ALTHING_BLOBS_URL; default: with the store)',
+    )
+}
+
+function registerChanges(parent: Command): void {
+  addCommand(parent, 'mkdir', {
+    about: 'make directories',
+    takes: {
+      '<paths...>': 'such as /reports',
+      '-p, --parents': 'and those above; one that exists is no error',
+    },
+    run: ({ rest, parents, ...options }) =>
+      changeEach(rest, options, async (files, path) => {
+        await files.mkdir(path, { parents })
+        return [{ path }, `made ${path}`]
+      }),
+  })
+  addCommand(parent, 'mv', {
+    about: 'move or rename files and directories, each in one step',
+    takes: {
+      '<paths...>': 'the sources, then the new path or a directory',
+      '--replace': 'a file takes the place of a file of that name',
+    },
+    run: async ({ rest, replace, ...options }) => {
+      const [sources, typed = ''] = [rest.slice(0, -1), rest.at(-1)]
+      if (sources.length === 0) throw invalidArgument('paths', typed, 'a source and a target')
+      const target = storePath(typed)
+      await changeEach(sources, options, async (files, from) => {
+        const isInto =
+          sources.length > 1 || typed.endsWith('/') || (await files.stat(target))?.kind === 'directory'
+        const to = isInto ? pathBelow(target, from.slice(from.lastIndexOf('/') + 1)) : target
+        await files.rename(from, to, { replace })
+        return [{ from, to }, `moved ${from} to ${to}`]
+      })
+    },
+  })
+  addCommand(parent, 'rm', {
+    about: 'remove files and directories, each in one step',
+    takes: {
+      '<paths...>': 'of files or empty directories',
+      '-r, --recursive': 'a directory goes with all that is in it',
+      '-f, --force': 'a missing path is no error',
+    },
+    more: '\nThe space stays taken for readers that have begun. See althing fs collect.',
+    run: ({ rest, recursive, force = false, ...options }) =>
+      changeEach(rest, options, async (files, path) => {
+        if (!force) await existingEntry(files, path)
+        const removed = await files.remove(path, { recursive }).catch(inWordsOfFlags)
+        return [{ path, removed }, removed ? `removed ${path}` : `there was no ${path}`]
+      }),
+  })
+}
+
+/** Checks all paths first. Stops at the first failure, and tells what was done until then. */
+async function changeEach(
+  typed: readonly string[],
+  options: DeskOptions,
+  change: (files: FileService, path: string) => Promise<readonly [json: object, line: string]>,
+): Promise<void> {
+  const paths = typed.map(storePath)
+  const done: (readonly [json: object, line: string])[] = []
+  try {
+    await withDesk(options, (desk) =>
+      withFiles(desk, async (files) => {
+        for (const path of paths) done.push(await change(files, path))
+      }),
+    )
+  } finally {
+    if (done.length > 0)
+      await print(
+        options.json,
+        done.map(([json]) => json),
+        textLines(done.map(([, line]) => line)),
+      )
+  }
+}
+
+function inWordsOfFlags(error: unknown): never {
+  if (!isAlthingError(error, 'conflict') || error.details?.['reason'] !== 'not-empty') throw error
+  throw refusal('conflict', error.message.replace(/recursive: true$/, '-r'), error.details)
+}
+
+function registerReports(parent: Command): void {
+  const directory = { '[path]': ['of a directory', '/'] } as const
+  addCommand(parent, 'df', {
+    about: "show what a directory holds, each node's free space, and repairs",
+    takes: directory,
+    run: async ({ path: typed, ...options }) => {
+      const path = storePath(typed)
+      await withDesk(options, async (desk) => {
+        const storage = await storageAt(desk)
+        const usage = await withSlowProgress(desk.world.timers, 'Counting', options.json !== true, () =>
+          operations.usage.run(desk, { path }, {}),
+        )
+        await print(options.json, { usage, ...storage }, formatUsage(path, usage) + formatStorage(storage))
+      })
+    },
+  })
+  addCommand(parent, 'fsck', {
+    about: 'check names and blocks, and name the damaged files; the exit code is 1 if there are any',
+    more: '\nIf your programs keep the bytes in another place than the store, name it with --blobs. Otherwise they all seem lost.',
+    takes: { ...directory, '--deep': 'read every byte, not only the last of each block' },
+    run: async ({ path: typed, deep = false, ...options }) => {
+      const path = storePath(typed)
+      await withDesk(options, async (desk) => {
+        const check = await withSlowProgress(desk.world.timers, 'Checking', options.json !== true, () =>
+          operations.check.run(desk, { path, deep }, {}),
+        )
+        const cluster = (await storageAt(desk))?.cluster
+        await print(options.json, { ...check, cluster }, formatCheck(check, cluster))
+        if (check.problems.length > 0) process.exitCode = 1
+      })
+    },
+  })
+}
+
+/** `undefined` for a caller who is no operator. */
+function storageAt(desk: Desk) {
+  return operations.storage.run(desk, {}, {}).catch((error: unknown) => {
+    if (isAlthingError(error, 'permission-denied')) return undefined
+    throw error
+  })
+}

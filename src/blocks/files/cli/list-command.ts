@@ -1,0 +1,55 @@
+import type { Command } from 'commander'
+import { formatTime } from '../../../core/base/format-time.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { visibleJson } from '../../../core/base/visible-text.ts'
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import type { FileService } from '../file-service.ts'
+import type { EntryInfo } from '../file-types.ts'
+import { existingEntry, withFiles } from '../operating/file-desk.ts'
+import { withDesk } from '../../../cli/command-desk.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { write } from '../../../cli/output.ts'
+import { entriesOf, storePath } from './store-place.ts'
+
+/** It prints page by page, so a directory may have any size. */
+export function registerListCommand(parent: Command): void {
+  addCommand(parent, 'ls', {
+    about: 'show what a directory holds',
+    takes: { '[path]': ['of a directory or a file', '/'], '-r, --recursive': 'and all below it' },
+    run: async ({ path: typed, recursive = false, ...options }) => {
+      const path = storePath(typed)
+      await withDesk(options, (desk) =>
+        withFiles(desk, async (files) => {
+          const entry = await existingEntry(files, path)
+          const pages = entry.kind === 'file' ? [[entry]] : pagesBelow(files, path, recursive)
+          let before = '['
+          for await (const page of pages) {
+            if (page.length === 0) continue
+            if (options.json === true) await write(before + visibleJson(JSON.stringify(page).slice(1, -1)))
+            else await write(textLines(page.map((each) => lineOf(each, recursive ? each.path : each.name))))
+            before = ','
+          }
+          if (options.json === true) await write(before === '[' ? '[]\n' : ']\n')
+        }),
+      )
+    },
+  }).alias('list')
+}
+
+async function* pagesBelow(
+  files: FileService,
+  path: string,
+  isRecursive: boolean,
+): AsyncGenerator<readonly EntryInfo[]> {
+  for await (const page of entriesOf(files, path)) {
+    yield page
+    if (isRecursive)
+      for (const entry of page) if (entry.kind === 'directory') yield* pagesBelow(files, entry.path, true)
+  }
+}
+
+function lineOf(entry: EntryInfo, name: string): string {
+  return entry.kind === 'file'
+    ? `${formatTime(entry.modifiedMs)}  ${formatBytes(entry.size).padStart(10)}  ${name}`
+    : `${formatTime(entry.createdMs)}  ${'-'.padStart(10)}  ${name}/`
+}

@@ -1,0 +1,161 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { type ErrorCode, isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { fileReason } from '../../../world/system-errors.ts'
+import { type Content, type CopyPlace, type Found, smallBytesMax } from './copy-place.ts'
+import { WorkBudget } from './work-budget.ts'
+
+export interface CopyTotals {
+  files: number
+  directories: number
+  bytes: number
+  /** Files that the target had already. */
+  kept: number
+  /** Links and special files. */
+  skipped: number
+  failed: number
+}
+
+export interface TreeCopyOptions {
+  readonly world: World
+  readonly skipExisting: boolean
+  /** Told of each entry that is left out. */
+  onLeftOut(how: 'skipped' | 'failed', path: string, reason: string): void
+}
+
+const mebibyte = 1_024 * 1_024
+/** Room for 640 small files, which fill several packs at a time, or for two large ones, each with a block in memory. */
+const budgetBytes = 160 * mebibyte
+const directoriesAtOnce = 32
+/** About half a minute in all: enough for a cluster to get over the loss of a node. */
+const attemptsMax = 8
+const backoff = { minMs: 250, maxMs: 10_000 }
+/** These concern one entry. After any other failure, such as a full disk, the rest would fail too. */
+const entryCodes: readonly ErrorCode[] = ['invalid-argument', 'not-found', 'conflict', 'corrupt', 'too-large']
+const entrySystemCodes = [
+  'EACCES',
+  'EPERM',
+  'ENOENT',
+  'ENOTDIR',
+  'EISDIR',
+  'EEXIST',
+  'ENAMETOOLONG',
+  'EILSEQ',
+]
+
+/** Copies files and trees, many at a time, in bounded memory. */
+export class TreeCopy {
+  readonly totals: CopyTotals = { files: 0, directories: 0, bytes: 0, kept: 0, skipped: 0, failed: 0 }
+  readonly #options: TreeCopyOptions
+  readonly #files = new WorkBudget(budgetBytes)
+  readonly #directories = new WorkBudget(directoriesAtOnce)
+  readonly #stop = sharedAbortController()
+
+  constructor(options: TreeCopyOptions) {
+    this.#options = options
+  }
+
+  /** Resolves when the next may be added. The work may go on until {@link TreeCopy.finish}. */
+  async add(found: Found, from: CopyPlace, to: CopyPlace): Promise<void> {
+    if (found.kind === 'other') {
+      this.totals.skipped++
+      this.#options.onLeftOut('skipped', from.shown, `it is ${found.what}`)
+    } else if (found.kind === 'file') {
+      const { size } = found
+      const cost = size <= smallBytesMax ? smallBytesMax : Math.min(size, 64 * mebibyte) + 4 * mebibyte
+      await this.#files.start(cost, () => this.#guarded(from.shown, () => this.#file(size, from, to)))
+    } else {
+      const work = () => this.#guarded(from.shown, () => this.#directory(from, to))
+      // Waiting for room could wait for ever: those that hold it may be waiting too.
+      await (this.#directories.hasRoom(1) ? this.#directories.start(1, work) : work())
+    }
+  }
+
+  /** What cannot be read twice, such as standard input. */
+  async stream(content: AsyncIterable<Uint8Array>, to: CopyPlace): Promise<void> {
+    if (!(await this.#isKept(to))) await this.#write(content, to)
+  }
+
+  /** Rejects with the failure that ended the copy early. */
+  async finish(): Promise<void> {
+    await this.#directories.idle()
+    await this.#files.idle()
+    this.#stop.signal.throwIfAborted()
+  }
+
+  async #directory(from: CopyPlace, to: CopyPlace): Promise<void> {
+    await this.#retried(() => to.makeDirectory())
+    this.totals.directories++
+    for await (const { name, look } of from.children()) {
+      if (this.#stop.signal.aborted) return
+      const path = `${from.shown.replace(/\/$/, '')}/${name}`
+      await this.#guarded(path, () => this.add(look(), from.child(name), to.child(name)))
+    }
+  }
+
+  #file(size: number, from: CopyPlace, to: CopyPlace): Promise<void> {
+    return this.#retried(async () => {
+      if (!(await this.#isKept(to))) await this.#write(await from.read(size, this.#stop.signal), to)
+    })
+  }
+
+  async #isKept(to: CopyPlace): Promise<boolean> {
+    const isKept = this.#options.skipExisting && (await to.look())?.kind === 'file'
+    if (isKept) this.totals.kept++
+    return isKept
+  }
+
+  async #write(content: Content, to: CopyPlace): Promise<void> {
+    const { totals } = this
+    let passed = 0
+    async function* counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        passed += chunk.length
+        totals.bytes += chunk.length
+        yield chunk
+      }
+    }
+    try {
+      await to.write(content instanceof Uint8Array ? content : counted(content), this.#stop.signal)
+    } catch (error) {
+      totals.bytes -= passed
+      throw error
+    }
+    if (content instanceof Uint8Array) totals.bytes += content.length
+    totals.files++
+  }
+
+  /** Each step replaces its target whole, so it may be repeated whatever its outcome was. */
+  async #retried(step: () => Promise<void>): Promise<void> {
+    const { world } = this.#options
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await step()
+      } catch (error) {
+        if (!isAlthingError(error) || !error.retryable || attempt + 1 === attemptsMax) throw error
+        await pause(world, backoffMs(world.random, backoff, attempt), this.#stop.signal, true)
+        if (this.#stop.signal.aborted) throw error
+      }
+    }
+  }
+
+  /** Never rejects. */
+  async #guarded(path: string, work: () => Promise<void>): Promise<void> {
+    try {
+      if (!this.#stop.signal.aborted) await work()
+    } catch (error) {
+      if (this.#stop.signal.aborted) return
+      if (!concernsOneEntry(error)) return this.#stop.abort(error)
+      this.totals.failed++
+      this.#options.onLeftOut('failed', path, isAlthingError(error) ? error.message : fileReason(error))
+    }
+  }
+}
+
+function concernsOneEntry(error: unknown): boolean {
+  return isAlthingError(error)
+    ? entryCodes.includes(error.code) && error.details?.['reason'] !== 'wrong-blobs'
+    : entrySystemCodes.includes((error as NodeJS.ErrnoException).code ?? '')
+}

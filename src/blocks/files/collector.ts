@@ -1,0 +1,268 @@
+// Gives space back. Every step acts on a fact that stays true for ever: garbage is never referred to again, and a session that has
+// ended commits nothing. So a collector may be paused at any point, and several may run at once.
+import { bytesFromText, type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { isPresent, writtenAt } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import { blockName, ownersOf } from './blob-names.ts'
+import type { BlobSpace } from './blob-space.ts'
+import { fileKeys, lastPartOf } from './file-keys.ts'
+import { type FileReader, offsetOf } from './file-reader.ts'
+import {
+  decodeEntry,
+  decodeGarbage,
+  decodePack,
+  encodeGarbage,
+  encodePack,
+  type Extent,
+  type Pack,
+} from './records.ts'
+import { readKeys } from './store-view.ts'
+import { eachAtOnce, pagesOf } from './tree-walk.ts'
+
+export interface CollectorParts {
+  readonly store: Store
+  readonly world: World
+  readonly space: BlobSpace
+  readonly reader: FileReader
+  /** How long readers may go on with bytes that were deleted. */
+  readonly keepDeletedMs: number
+}
+
+const sweepEveryMs = 24 * 3_600_000
+
+/** One pass. */
+export class Collector {
+  readonly #parts: CollectorParts
+  readonly #store: Store
+  readonly #signal: AbortSignal
+  readonly #failures: unknown[] = []
+
+  constructor(parts: CollectorParts, signal: AbortSignal) {
+    this.#parts = parts
+    this.#store = parts.store
+    this.#signal = signal
+  }
+
+  /** A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end. */
+  async run(sweepsAll: boolean): Promise<void> {
+    const { world, keepDeletedMs } = this.#parts
+    const nowMs = world.clock.wallMs()
+    await this.#collect({ key: fileKeys.allGarbage.key, end: fileKeys.garbage(nowMs - keepDeletedMs + 1) })
+    // From a clock that was ahead.
+    await this.#collect({ key: fileKeys.garbage(nowMs + keepDeletedMs + 1), end: fileKeys.allGarbage.end })
+    await this.#sweepEndedSessions()
+    // A paused writer may store a blob after its session has been swept.
+    const [swept] = await readKeys(this.#store, [fileKeys.swept], this.#signal)
+    if (sweepsAll || !(Math.abs(nowMs - Number(swept && textFromBytes(swept.value))) < sweepEveryMs)) {
+      await this.#sweep('')
+      const value = bytesFromText(String(nowMs))
+      await this.#store.txn({ then: [{ op: 'put', key: fileKeys.swept, value }] }, { signal: this.#signal })
+    }
+    if (this.#failures.length > 0) throw this.#failures[0]
+  }
+
+  async #collect(span: KeySpan): Promise<void> {
+    const signal = this.#signal
+    const limit = limitsOf(this.#store.capabilities).txnOperationsMax
+    for await (const kvs of pagesOf(this.#store, span, { signal, limit })) {
+      const records = kvs.map(({ key, value }) => ({ key, ...decodeGarbage(value) }))
+      const failed = await this.#free(records.flatMap(({ extents }) => extents))
+      const done: string[] = []
+      for (const { key, extents, directories, blobs } of records) {
+        const isDone = await this.#tried(async () => {
+          await this.#deleteBlobs(blobs)
+          for (const directory of directories) await this.#empty(directory)
+        })
+        if (isDone && !extents.some(({ upload }) => failed.has(upload))) done.push(key)
+      }
+      await this.#store.txn({ then: done.map((key) => ({ op: 'delete', key })) }, { signal })
+    }
+  }
+
+  /** Of a removed directory. An entry goes only after all that it refers to. */
+  async #empty(directory: string): Promise<void> {
+    const signal = this.#signal
+    const span = fileKeys.entries(directory)
+    for await (const kvs of pagesOf(this.#store, span, { signal })) {
+      const entries = kvs.map(({ value }) => decodeEntry(value))
+      for (const entry of entries) if (entry.kind === 'directory') await this.#empty(entry.id)
+      const failed = await this.#free(
+        entries.flatMap((entry) => (entry.kind === 'file' ? entry.extents : [])),
+      )
+      if (failed.size > 0) throw this.#failures[0]
+      await this.#store.txn(
+        { then: [{ op: 'delete', key: span.key, end: `${kvs.at(-1)?.key}\u0000` }] },
+        { signal },
+      )
+    }
+    const own = [fileKeys.touched(directory), fileKeys.counter(directory)]
+    await this.#store.txn({ then: own.map((key) => ({ op: 'delete', key })) }, { signal })
+  }
+
+  /** Returns the uploads for which it failed. */
+  async #free(extents: readonly Extent[]): Promise<ReadonlySet<string>> {
+    const failed = new Set<string>()
+    await eachAtOnce(
+      grouped(extents, ({ upload }) => upload),
+      async ([upload, own]) => {
+        const [first] = own as [Extent]
+        const slots = new Set(own.flatMap((extent) => ('slot' in extent ? [extent.slot] : [])))
+        const free = () => ('slot' in first ? this.#freeSlots(upload, slots) : this.#freeBlocks(first))
+        if (!(await this.#tried(free))) failed.add(upload)
+      },
+    )
+    return failed
+  }
+
+  async #freeBlocks({ upload, length, blockBytes }: Extent & { blockBytes: number }): Promise<void> {
+    await this.#deleteBlobs(
+      Array.from({ length: Math.ceil(length / blockBytes) }, (_, i) => blockName(upload, i)),
+    )
+    await this.#store.txn(
+      { then: [{ op: 'delete', key: fileKeys.upload(upload) }] },
+      { signal: this.#signal },
+    )
+  }
+
+  async #freeSlots(upload: string, freed: ReadonlySet<number>): Promise<void> {
+    const key = fileKeys.upload(upload)
+    const signal = this.#signal
+    // Each round that is lost is another collector's progress, and a pack has few slots.
+    for (;;) {
+      const [kv] = await readKeys(this.#store, [key], signal)
+      if (kv === undefined) return
+      const { blob, slots: before } = decodePack(kv.value)
+      const slots = before.map(({ length, isFree }, slot) => ({ length, isFree: isFree || freed.has(slot) }))
+      const usedBytes = slots.reduce((sum, { length, isFree }) => sum + (isFree ? 0 : length), 0)
+      const pack = { blob, slots }
+      if (usedBytes > 0 && usedBytes * 2 < offsetOf(pack, slots.length)) {
+        if (await this.#rewrite(upload, kv, pack)) return
+        continue
+      }
+      if (usedBytes === 0) await this.#deleteBlobs([blob])
+      const then = [
+        usedBytes === 0
+          ? ({ op: 'delete', key } as const)
+          : ({ op: 'put', key, value: encodePack(pack) } as const),
+      ]
+      if ((await this.#store.txn({ compare: [writtenAt(key, kv.modRevision)], then }, { signal })).succeeded)
+        return
+    }
+  }
+
+  /** Copies the slots in use to a new blob. False when another has changed the pack meanwhile. */
+  async #rewrite(id: string, record: KeyValue, pack: Pack): Promise<boolean> {
+    const { world, space, reader } = this.#parts
+    const signal = this.#signal
+    const former = await reader
+      .whole(pack.blob, { start: 0, end: offsetOf(pack, pack.slots.length) }, signal)
+      .catch(async (error: unknown) => {
+        const [now] = await readKeys(this.#store, [record.key], signal)
+        if (now?.modRevision === record.modRevision) throw error
+      })
+    if (former === undefined) return false
+    const slots = pack.slots.map(({ length, isFree }) => ({ length: isFree ? 0 : length, isFree }))
+    const kept = slots.map(({ length }, slot) => former.subarray(offsetOf(pack, slot)).subarray(0, length))
+    const upload = await space.begin(signal)
+    try {
+      // Above the numbers that the pack's first writer can have used: one for each attempt.
+      const blob = await upload.put(1_000 + upload.number, Buffer.concat(kept), { signal }, id)
+      const garbage = fileKeys.garbage(0, randomId(world))
+      const { succeeded } = await this.#store.txn(
+        {
+          compare: [writtenAt(record.key, record.modRevision), isPresent(upload.liveKey)],
+          then: [
+            { op: 'put', key: record.key, value: encodePack({ blob, slots }) },
+            { op: 'put', key: garbage, value: encodeGarbage({ blobs: [pack.blob] }) },
+          ],
+        },
+        { signal },
+      )
+      if (!succeeded) {
+        // The session may be what failed, so the next try takes another.
+        upload.leaveToCollector()
+        return false
+      }
+      void upload.end(() => true)
+      await this.#tried(() => this.#collect({ key: garbage, end: `${garbage}\u0000` }))
+      return true
+    } catch (error) {
+      upload.leaveToCollector()
+      throw error
+    }
+  }
+
+  async #sweepEndedSessions(): Promise<void> {
+    const signal = this.#signal
+    for await (const kvs of pagesOf(this.#store, fileKeys.sessions, { signal })) {
+      const sessions = kvs.map(({ key }) => lastPartOf(key))
+      const live = await readKeys(this.#store, sessions.map(fileKeys.liveSession), signal)
+      await eachAtOnce(
+        sessions.filter((_, i) => live[i] === undefined),
+        (session) =>
+          this.#tried(async () => {
+            await this.#sweep(`${session}/`)
+            await this.#store.txn({ then: [{ op: 'delete', key: fileKeys.session(session) }] }, { signal })
+          }),
+      )
+    }
+  }
+
+  /** Deletes the blobs of ended sessions that have no record. */
+  async #sweep(below: string): Promise<void> {
+    const signal = this.#signal
+    const { blobs, prefix, identity } = await this.#parts.space.bucket()
+    for (let after: string | undefined, isFirst = true; isFirst || after !== undefined; isFirst = false) {
+      const list = await blobs.list({ prefix: prefix + below, after, signal })
+      after = list.next
+      const found = list.blobs.flatMap(({ key }) => {
+        const name = key.slice(prefix.length)
+        const owners = ownersOf(name)
+        return owners === undefined ? [] : [{ name, ...owners }]
+      })
+      // In this order: a session that lives when the records are read may commit just after.
+      const live = await this.#keysOf(found.map(({ session }) => fileKeys.liveSession(session)))
+      const ended = found.filter(({ session }) => live.get(fileKeys.liveSession(session)) === undefined)
+      const records = await this.#keysOf([
+        ...ended.map(({ upload }) => fileKeys.upload(upload)),
+        fileKeys.identity,
+      ])
+      if (textFromBytes(records.get(fileKeys.identity)?.value ?? new Uint8Array()) !== identity)
+        throw refusal('conflict', `the store is no longer the one that owns the blobs below ${prefix}`)
+      const stray = ended.filter(({ name, upload }) => !refersTo(records.get(fileKeys.upload(upload)), name))
+      await this.#deleteBlobs(stray.map(({ name }) => name))
+    }
+  }
+
+  async #keysOf(keys: readonly string[]): Promise<ReadonlyMap<string, KeyValue | undefined>> {
+    const distinct = [...new Set(keys)]
+    const kvs = await readKeys(this.#store, distinct, this.#signal)
+    return new Map(distinct.map((key, i) => [key, kvs[i]]))
+  }
+
+  async #deleteBlobs(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return
+    const { blobs, prefix } = await this.#parts.space.bucket()
+    await eachAtOnce(names, (name) => blobs.delete(prefix + name, { signal: this.#signal }))
+  }
+
+  async #tried(work: () => Promise<unknown>): Promise<boolean> {
+    try {
+      await work()
+      return true
+    } catch (error) {
+      if (this.#signal.aborted) throw error
+      this.#failures[0] ??= error
+      return false
+    }
+  }
+}
+
+/** The record of a run of blocks is empty, and stands for all of them. */
+function refersTo(record: KeyValue | undefined, name: string): boolean {
+  return record !== undefined && (record.value.length === 0 || decodePack(record.value).blob === name)
+}

@@ -1,0 +1,221 @@
+import { detached } from '../../core/base/async-context.ts'
+import { backoffMs } from '../../core/base/backoff.ts'
+import { Batcher } from '../../core/base/batcher.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { AlthingError, asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { isStoreFull } from '../../core/contracts/store-reserve.ts'
+import { limitsOf, type Operation, type Store, type TxnReply } from '../../core/contracts/store.ts'
+import { pause, untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { randomId } from '../../core/block/names.ts'
+import { type Batch, planBatch, type Submission, verdictOf } from './batch.ts'
+import type { BlobSpace, Upload } from './blob-space.ts'
+import { type Change, Draft } from './draft.ts'
+import { fileKeys } from './file-keys.ts'
+import { encodeGarbage, encodePack } from './records.ts'
+import { type PathCache, StoreView } from './store-view.ts'
+
+export interface CommitterParts {
+  readonly store: Store
+  readonly world: World
+  readonly space: BlobSpace
+  readonly packBytesMax: number
+  readonly closing: AbortSignal
+}
+
+interface Waiting extends Submission {
+  readonly done: Deferred<unknown>
+  readonly signal: AbortSignal
+  isTaken: boolean
+}
+
+/** A pack that has been stored, with the length of each slot. */
+interface StoredPack {
+  readonly blob: string
+  readonly lengths: readonly number[]
+}
+
+/** One batch on its way. */
+interface Flight {
+  waiting: Waiting[]
+  upload?: Upload
+  pack?: StoredPack
+  packsStored: number
+  /** A transaction that writes has been sent, and is not answered. */
+  isInDoubt: boolean
+}
+
+const flightsMax = 4
+const waitingMax = 100_000
+const waitingBytesMax = 256 * 1024 * 1024
+const attemptsMax = 200
+const backoff = { minMs: 1, maxMs: 50 }
+
+/** Runs changes against the store. Those that wait at the same time share one transaction, and their small files one blob. */
+export class Committer {
+  readonly #parts: CommitterParts
+  readonly #cache: PathCache = new Map()
+  readonly #queue: Batcher<Waiting>
+
+  constructor(parts: CommitterParts) {
+    this.#parts = parts
+    this.#queue = new Batcher({
+      lanes: flightsMax,
+      bytesMax: parts.packBytesMax,
+      bytesOf: ({ bytes }) => bytes?.length ?? 0,
+      // Some comparisons go to the directories, so no more than this would fit.
+      countMax: () => Math.max(1, limitsOf(parts.store.capabilities).txnOperationsMax - 8),
+      defer: (start) => parts.world.timers.immediate(start),
+      run: (waiting) => detached(() => this.#fly(this.#take(waiting))),
+    })
+  }
+
+  /** What `look` makes of the store at one moment. It may write to its draft: nothing of that is kept. `also` is read at the same moment. */
+  async read<T>(
+    look: Change<T>,
+    signal: AbortSignal,
+    also?: (seen: T) => Operation[],
+  ): Promise<{ readonly seen: T; readonly reply: TxnReply | undefined }> {
+    const view = new StoreView(this.#parts.store, this.#cache, signal)
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const { draft, verdict } = await view.settle(() => {
+        const own = new Draft(view)
+        return { draft: own, verdict: verdictOf(own, look) }
+      })
+      const then = 'value' in verdict ? (also?.(verdict.value as T) ?? []) : []
+      const isSure = view.isOfOneMoment && then.length === 0
+      const reply = isSure
+        ? undefined
+        : await this.#parts.store.txn({ compare: draft.compares(), then }, { signal })
+      if (reply?.succeeded === false) await view.refresh()
+      else if ('error' in verdict) throw verdict.error
+      else return { seen: verdict.value as T, reply }
+    }
+    throw contended()
+  }
+
+  /** Rejects with what the change throws. Any other failure says by its `outcome` whether the change may have happened. */
+  async submit<T>(submission: Submission<T>, signal: AbortSignal): Promise<T> {
+    const length = submission.bytes?.length ?? 0
+    if (this.#queue.length >= waitingMax || this.#queue.bytes + length > waitingBytesMax)
+      throw refusal(
+        'overloaded',
+        'too many changes of files wait in this program; await some before you start more',
+      )
+    const waiting: Waiting = { ...submission, done: createDeferred(), signal, isTaken: false }
+    if (signal.aborted) throw this.#ended(waiting)
+    this.#queue.add(waiting)
+    // Closing ends every flight, so most calls need no listener of their own.
+    if (signal === this.#parts.closing) return (await waiting.done.promise) as T
+    return (await untilAborted(waiting.done.promise, signal, () => this.#ended(waiting))) as T
+  }
+
+  #ended({ isTaken }: Pick<Waiting, 'isTaken'>): AlthingError {
+    const outcome = isTaken ? 'unknown' : 'none'
+    return this.#parts.closing.aborted
+      ? withOutcome(asAlthingError(this.#parts.closing.reason), outcome)
+      : new AlthingError('aborted', 'the call was aborted by its signal', { outcome })
+  }
+
+  #take(waiting: readonly Waiting[]): Waiting[] {
+    return waiting.filter((each) => {
+      each.isTaken = !each.signal.aborted
+      if (!each.isTaken) each.done.reject(this.#ended(each))
+      return each.isTaken
+    })
+  }
+
+  async #fly(waiting: Waiting[]): Promise<void> {
+    if (waiting.length === 0) return
+    const flight: Flight = { waiting, packsStored: 0, isInDoubt: false }
+    try {
+      const batch = await this.#commit(flight)
+      const committed = slotsUsed(flight, batch).some((length) => length > 0) ? flight.pack?.blob : undefined
+      void flight.upload?.end((name) => name === committed)
+      for (const [i, verdict] of batch.verdicts.entries()) {
+        if ('value' in verdict) waiting[i]?.done.resolve(verdict.value)
+        else waiting[i]?.done.reject(verdict.error)
+      }
+    } catch (failure) {
+      const error = asAlthingError(failure)
+      const isTaken = flight.isInDoubt && error.outcome !== 'none'
+      if (isTaken) flight.upload?.leaveToCollector()
+      else void flight.upload?.end(() => false)
+      const told = this.#parts.closing.aborted
+        ? this.#ended({ isTaken })
+        : withOutcome(error, isTaken ? 'unknown' : 'none')
+      // A full store still takes the removals among them.
+      const isSplit = !isTaken && isStoreFull(error) && flight.waiting.length > 1
+      for (const each of flight.waiting) {
+        if (isSplit && each.bytes === undefined) await this.#fly([each])
+        else each.done.reject(told)
+      }
+    }
+  }
+
+  async #commit(flight: Flight): Promise<Batch> {
+    const { store, world, space, closing: signal } = this.#parts
+    const limits = limitsOf(store.capabilities)
+    if (flight.waiting.some(({ bytes }) => (bytes?.length ?? 0) > 0))
+      flight.upload = await space.begin(signal)
+    const view = new StoreView(store, this.#cache, signal)
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const batch = await view.settle(() => planBatch(view, flight.waiting, flight.upload, limits))
+      const { draft, verdicts } = batch
+      this.#putBack(flight.waiting.splice(verdicts.length))
+      if (draft.writes.size === 0 && view.isOfOneMoment) return batch
+      await this.#addPack(flight, batch)
+      if (draft.garbage.extents.length + draft.garbage.directories.length > 0)
+        draft.put(fileKeys.garbage(world.clock.wallMs(), randomId(world)), encodeGarbage(draft.garbage))
+      flight.isInDoubt = draft.writes.size > 0
+      const { succeeded } = await store.txn(
+        { compare: draft.compares(), then: draft.operations() },
+        { signal },
+      )
+      flight.isInDoubt = false
+      if (succeeded) return batch
+      if (attempt > 0) await pause(world, backoffMs(world.random, backoff, attempt), signal, true)
+      await view.refresh()
+    }
+    throw contended()
+  }
+
+  #putBack(waiting: readonly Waiting[]): void {
+    for (const each of waiting) each.isTaken = false
+    this.#queue.putBack(waiting)
+  }
+
+  /** A pack is stored once, unless a later attempt accepts a file that an earlier one refused. */
+  async #addPack(flight: Flight, batch: Batch): Promise<void> {
+    const { upload, waiting } = flight
+    const used = slotsUsed(flight, batch)
+    if (upload === undefined || used.every((length) => length === 0)) return
+    if (
+      flight.pack === undefined ||
+      used.some((length, slot) => length > (flight.pack?.lengths[slot] ?? 0))
+    ) {
+      const body = Buffer.concat(
+        waiting.flatMap(({ bytes }, slot) => (bytes && used[slot] !== 0 ? [bytes] : [])),
+      )
+      const blob = await upload.put(flight.packsStored++, body, { signal: this.#parts.closing })
+      flight.pack = { blob, lengths: used }
+    }
+    const { blob, lengths } = flight.pack
+    const slots = lengths.map((length, slot) => ({ length, isFree: (used[slot] ?? 0) === 0 }))
+    batch.draft.put(fileKeys.upload(upload.id), encodePack({ blob, slots }))
+  }
+}
+
+/** The length of each slot that a file of this batch refers to, else 0. */
+function slotsUsed({ waiting }: Flight, { verdicts }: Batch): number[] {
+  return verdicts.map((verdict, slot) => ('value' in verdict ? (waiting[slot]?.bytes?.length ?? 0) : 0))
+}
+
+export function contended(): AlthingError {
+  const message = 'others changed the same files or directories again and again; nothing was changed'
+  return new AlthingError('conflict', message, {
+    outcome: 'none',
+    retryable: true,
+    details: { reason: 'contended' },
+  })
+}

@@ -1,0 +1,83 @@
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { type Committer, contended } from './committer.ts'
+import { type Draft, Unprepared } from './draft.ts'
+import { fileKeys } from './file-keys.ts'
+import type { Path } from './file-path.ts'
+import { unchanged } from './file-writes.ts'
+import { directoryAt, type Look, type Stamps } from './namespace.ts'
+import { beginCount, decodeCounter } from './quotas.ts'
+import { pageOf } from './store-view.ts'
+import { countBelow } from './tree-walk.ts'
+
+const attemptsMax = 20
+
+/** Runs changes that may have to know what is in a directory, which a transaction cannot ask. */
+export class DirectoryChanges {
+  readonly #store: Store
+  readonly #committer: Committer
+  readonly #stamps: Stamps
+
+  constructor(store: Store, committer: Committer, stamps: Stamps) {
+    this.#stamps = stamps
+    this.#store = store
+    this.#committer = committer
+  }
+
+  /** `path` is the directory that `change` may be unprepared for. */
+  async run<T>(
+    path: Path,
+    change: (draft: Draft, look: Look | undefined) => T,
+    signal: AbortSignal,
+  ): Promise<T> {
+    let look: Look | undefined
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      try {
+        return await this.#committer.submit({ change: (draft) => change(draft, look) }, signal)
+      } catch (error) {
+        if (!(error instanceof Unprepared)) throw error
+        if (error.needs === 'count') await this.#count(path, signal).catch(unchanged)
+        else look = await this.#lookInside(error.directory, signal).catch(unchanged)
+      }
+    }
+    throw contended()
+  }
+
+  async #lookInside(directory: string, signal: AbortSignal): Promise<Look> {
+    const then = [
+      { op: 'range', key: fileKeys.touched(directory) },
+      { op: 'range', ...fileKeys.entries(directory), limit: 1, keysOnly: true },
+    ] as const
+    const [touched, first] = (await this.#store.txn({ then }, { signal })).replies.map(
+      (each) => pageOf(each).kvs[0],
+    )
+    return { directory, touchedRevision: touched?.modRevision ?? 0, isEmpty: first === undefined }
+  }
+
+  /** Writers go on meanwhile. Anyone can finish a count that another has begun. */
+  async #count(path: Path, signal: AbortSignal): Promise<void> {
+    const begin = (draft: Draft): string => {
+      const step = directoryAt(draft, path)
+      beginCount(draft, step, this.#stamps.newId())
+      return step.entry.id
+    }
+    const directory = await this.#committer.submit({ change: begin }, signal)
+    const key = fileKeys.counter(directory)
+    const [begun] = (await this.#store.range({ key }, { signal })).kvs
+    const pending = begun && decodeCounter(begun.value).pending
+    if (begun === undefined || pending === undefined) return
+    const revision = begun.createRevision
+    const base = await countBelow(this.#store, directory, { signal, revision }).catch((error: unknown) => {
+      if (!isAlthingError(error, 'compacted')) throw error
+    })
+    const finish = (draft: Draft): void => {
+      const seen = draft.get(key)
+      const since = seen && decodeCounter(seen.value)
+      if (since?.pending !== pending) return
+      if (base === undefined) draft.delete(key)
+      else draft.put(key, jsonBytes({ bytes: since.bytes + base.bytes, names: since.names + base.names }))
+    }
+    await this.#committer.submit({ change: finish }, signal)
+  }
+}

@@ -1,0 +1,104 @@
+import type { ByteString, KeySpan } from '../../core/base/bytes.ts'
+import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import type { Garbage } from './records.ts'
+
+/** A key as a change sees it. One that the same transaction writes has the revisions -1. */
+export type Seen = Pick<KeyValue, 'value' | 'createRevision' | 'modRevision'>
+
+/** What is known of the store. It may be out of date: the transaction compares all that was used. */
+export interface Known {
+  /** `undefined`: there is no such key. Throws where it has to be fetched first. */
+  get(key: ByteString): KeyValue | undefined
+  /** The key seldom changes, and is worth keeping for later calls. */
+  keep(key: ByteString): void
+}
+
+/** A function of the store's keys, without I/O. It may run many times, and refuses by throwing. */
+export type Change<T> = (draft: Draft) => T
+
+/** Thrown by a change that needs other work first. Its caller does that, and tries again. */
+export class Unprepared extends Error {
+  readonly directory: string
+  readonly needs: 'count' | 'look-inside'
+
+  constructor(needs: Unprepared['needs'], directory: string) {
+    super(`directory ${directory} needs a ${needs}`)
+    this.needs = needs
+    this.directory = directory
+  }
+}
+
+/** The reads and writes of a transaction in the making. A draft on top of another sees that one's writes. */
+export class Draft {
+  /** Mod revisions by key. */
+  readonly reads = new Map<ByteString, number>()
+  /** `undefined` deletes. */
+  readonly writes = new Map<ByteString, Uint8Array | undefined>()
+  /** Ranges that are deleted. No path leads into them any more, so `get` need not know. */
+  readonly cleared: KeySpan[] = []
+  readonly garbage: Garbage = { extents: [], directories: [], blobs: [] }
+  /** Ids of directories that this transaction makes. The store has nothing below them. */
+  readonly newDirectories: Set<string>
+  readonly #known: Known
+  readonly #below: Draft | undefined
+
+  constructor(known: Known, below?: Draft) {
+    this.#known = known
+    this.#below = below
+    this.newDirectories = below?.newDirectories ?? new Set()
+  }
+
+  get(key: ByteString): Seen | undefined {
+    const writes = this.writes.has(key) ? this.writes : this.#below?.writes
+    if (writes?.has(key) === true) {
+      const value = writes.get(key)
+      return value && { value, createRevision: -1, modRevision: -1 }
+    }
+    const kv = this.#known.get(key)
+    this.reads.set(key, kv?.modRevision ?? 0)
+    return kv
+  }
+
+  isWritten(key: ByteString): boolean {
+    return this.writes.has(key) || this.#below?.writes.has(key) === true
+  }
+
+  keep(key: ByteString): void {
+    this.#known.keep(key)
+  }
+
+  put(key: ByteString, value: Uint8Array): void {
+    this.writes.set(key, value)
+  }
+
+  delete(key: ByteString): void {
+    this.writes.set(key, undefined)
+  }
+
+  /** Leaves only the reads: a refusal must be as up to date as a success. */
+  undo(): void {
+    this.writes.clear()
+    this.cleared.length = 0
+    this.garbage.extents.length = 0
+    this.garbage.directories.length = 0
+  }
+
+  absorb({ reads, writes, cleared, garbage }: Draft): void {
+    this.cleared.push(...cleared)
+    for (const [key, revision] of reads) this.reads.set(key, revision)
+    for (const [key, value] of writes) this.writes.set(key, value)
+    this.garbage.extents.push(...garbage.extents)
+    this.garbage.directories.push(...garbage.directories)
+  }
+
+  compares(): Compare[] {
+    return [...this.reads].map(([key, value]) => ({ target: 'modRevision', key, op: '=', value }))
+  }
+
+  operations(): Operation[] {
+    const writes = [...this.writes].map(
+      ([key, value]): Operation => (value === undefined ? { op: 'delete', key } : { op: 'put', key, value }),
+    )
+    return [...writes, ...this.cleared.map((span): Operation => ({ op: 'delete', ...span }))]
+  }
+}

@@ -1,0 +1,32 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
+import { decodeCounter } from './quotas.ts'
+
+export const fileInventory: BlockData = {
+  toFree: 'althing files rm PATH, then althing files collect',
+  keys: [
+    { prefix: '/althing/files/', lifetime: 'durable' },
+    { prefix: '/althing/files/l/', lifetime: 'process' },
+    {
+      prefix: '/althing/files/q/',
+      lifetime: 'durable',
+      decode: ({ value }) => decodeCounter(value),
+      // An unfinished count relies on the old store's history. The next reader starts it again.
+      rewrite: async ({ key, value }) => (decodeCounter(value).pending === undefined ? undefined : { key }),
+    },
+  ],
+  blobs: fileBlobsPrefix(),
+  async check({ store, world }) {
+    const { fileRequirements, FileService } = await import('./file-service.ts')
+    const { LeaseKeeper } = await import('../../core/leases/lease-keeper.ts')
+    const keeper = new LeaseKeeper(store, world)
+    const files = new FileService({ store, world, keeper, accept: fileRequirements.needs })
+    try {
+      const { problems } = await files.check('/', { deep: true })
+      return problems.map(({ path, problem }) => `${path}: ${problem}`)
+    } finally {
+      await files.close()
+      await keeper.close()
+    }
+  },
+}

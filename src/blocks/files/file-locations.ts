@@ -1,0 +1,72 @@
+import type { BlobLocation } from '../../core/contracts/blobs.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { blockName } from './blob-names.ts'
+import type { Bucket } from './blob-space.ts'
+import { fileKeys } from './file-keys.ts'
+import { offsetOf } from './file-reader.ts'
+import { decodePack, type Extent } from './records.ts'
+import { eachAtOnce } from './tree-walk.ts'
+
+/** A block of a file, or its slot of a pack. */
+interface Stretch {
+  /** In the file. */
+  readonly offset: number
+  readonly length: number
+  readonly upload: string
+  readonly place: { readonly block: number } | { readonly slot: number }
+}
+
+/** Covers the file in order. Bytes whose place is unknown have no hosts. */
+export async function locateExtents(
+  store: Store,
+  { blobs, prefix }: Bucket,
+  extents: readonly Extent[],
+  signal: AbortSignal,
+): Promise<BlobLocation[]> {
+  const inBlob = async ({ upload, place }: Stretch) => {
+    if ('block' in place) return { name: blockName(upload, place.block), start: 0 }
+    const [kv] = (await store.range({ key: fileKeys.upload(upload) }, { signal })).kvs
+    const pack = kv && decodePack(kv.value)
+    return pack && { name: pack.blob, start: offsetOf(pack, place.slot) }
+  }
+  const locate = async (stretch: Stretch): Promise<BlobLocation[]> => {
+    const { offset, length } = stretch
+    const blob = blobs.locate && (await inBlob(stretch))
+    const found = blob && (await blobs.locate?.(prefix + blob.name, { signal }).catch(ifGone))
+    if (blob === undefined || found === undefined) return [{ offset, length, hosts: [], zones: [] }]
+    return found.flatMap((each) => {
+      const from = Math.max(0, each.offset - blob.start)
+      const to = Math.min(length, each.offset + each.length - blob.start)
+      return from < to ? [{ ...each, offset: offset + from, length: to - from }] : []
+    })
+  }
+  const located: BlobLocation[][] = []
+  await eachAtOnce([...stretchesOf(extents)].entries(), async ([i, stretch]) => {
+    located[i] = await locate(stretch)
+  })
+  return located.flat()
+}
+
+function* stretchesOf(extents: readonly Extent[]): Generator<Stretch> {
+  let offset = 0
+  for (const extent of extents) {
+    const { upload, length } = extent
+    if ('slot' in extent) yield { offset, length, upload, place: { slot: extent.slot } }
+    else
+      for (let at = 0, block = 0; at < length; at += extent.blockBytes, block++)
+        yield {
+          offset: offset + at,
+          length: Math.min(extent.blockBytes, length - at),
+          upload,
+          place: { block },
+        }
+    offset += length
+  }
+}
+
+/** A pack may have been rewritten just now. */
+function ifGone(error: unknown): undefined {
+  if (isAlthingError(error, 'not-found')) return undefined
+  throw error
+}

@@ -1,0 +1,41 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+
+/** The names on the way from the root. */
+export type Path = readonly string[]
+
+/** A transaction compares every directory of two paths. */
+const depthMax = 32
+const nameCharsMax = 255
+
+/** Throws `invalid-argument`. Names are neither folded nor normalized. */
+export function parsePath(field: string, path: string): Path {
+  if (typeof path !== 'string' || !path.startsWith('/'))
+    throw invalidArgument(field, path, "a path that begins with '/', such as '/reports/may.csv'")
+  const names = path === '/' ? [] : path.slice(1).split('/')
+  const allowed =
+    names.length > depthMax ? `a path of at most ${depthMax} names` : names.map(flawOf).find(Boolean)
+  if (allowed !== undefined) throw invalidArgument(field, path, allowed)
+  return names
+}
+
+/** For what cannot be done to the root. */
+export function parseInnerPath(field: string, path: string): Path {
+  if (path === '/') throw invalidArgument(field, path, 'a path below the root')
+  return parsePath(field, path)
+}
+
+export function pathText(path: Path): string {
+  return `/${path.join('/')}`
+}
+
+export function isWithin(path: Path, above: Path): boolean {
+  return above.every((name, i) => name === path[i])
+}
+
+function flawOf(name: string): string | undefined {
+  if (name === '') return "a path without '//', and without '/' at its end"
+  if (name === '.' || name === '..') return "a path without '.' and '..'"
+  if (name.length > nameCharsMax) return `a path whose names have at most ${nameCharsMax} characters`
+  if (/[\p{Cc}\p{Surrogate}]/u.test(name)) return 'well-formed text without control characters'
+  return undefined
+}

@@ -1,0 +1,135 @@
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import { blockName } from './blob-names.ts'
+import type { BlobSpace } from './blob-space.ts'
+import type { Committer } from './committer.ts'
+import { fileKeys } from './file-keys.ts'
+import { type Path, pathText } from './file-path.ts'
+import { conflict, fileAt } from './namespace.ts'
+import { PackReads } from './pack-reads.ts'
+import { decodePack, type Extent, type FileEntry, isSameExtent, type Pack, type Span } from './records.ts'
+
+/** Bytes are not where the store said. Either they were moved or collected meanwhile, or they are lost. */
+class Gone extends Error {}
+
+/** Fetches the bytes of files. */
+export class FileReader {
+  readonly #store: Store
+  readonly #space: BlobSpace
+  readonly #committer: Committer
+  readonly #packs: PackReads
+
+  constructor(store: Store, space: BlobSpace, committer: Committer, closing: AbortSignal) {
+    this.#store = store
+    this.#space = space
+    this.#committer = committer
+    this.#packs = new PackReads({
+      record: (upload) => this.#record(upload, closing),
+      bytes: (blob, span) => this.whole(blob, span, closing),
+    })
+  }
+
+  /** Of this version of the file. `conflict` when it was replaced and its bytes are collected; `corrupt` when they are lost. */
+  async *bytes(path: Path, file: FileEntry, span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    let { extents } = file
+    for (let { start } = span; start < span.end; ) {
+      try {
+        for await (const chunk of this.extents(extents, { start, end: span.end }, signal)) {
+          start += chunk.length
+          yield chunk
+        }
+      } catch (error) {
+        if (!(error instanceof Gone)) throw error
+        const now = await this.#sameVersion(path, file, signal)
+        if (extents.every((extent, i) => isSameExtent(extent, now.extents[i])))
+          throw new AlthingError(
+            'corrupt',
+            `bytes of ${pathText(path)} are lost, or lie in other blobs: ${error.message}`,
+          )
+        extents = now.extents
+      }
+    }
+  }
+
+  async *extents(extents: readonly Extent[], span: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    let at = 0
+    for (const extent of extents) {
+      const [start, end] = [Math.max(0, span.start - at), Math.min(extent.length, span.end - at)]
+      at += extent.length
+      if (start >= end) continue
+      if ('slot' in extent) yield await this.#packed(extent.upload, extent.slot, { start, end }, signal)
+      else {
+        const { upload, blockBytes } = extent
+        for (let block = Math.floor(start / blockBytes); block * blockBytes < end; block++) {
+          const from = block * blockBytes
+          const within = { start: Math.max(0, start - from), end: Math.min(blockBytes, end - from) }
+          yield* this.#blob(blockName(upload, block), within, signal)
+        }
+      }
+    }
+  }
+
+  /** All of a span of a blob at once. */
+  async whole(name: string, span: Span, signal: AbortSignal): Promise<Uint8Array> {
+    const chunks: Uint8Array[] = []
+    for await (const chunk of this.#blob(name, span, signal)) chunks.push(chunk)
+    return chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks)
+  }
+
+  async #sameVersion(path: Path, { etag }: FileEntry, signal: AbortSignal): Promise<FileEntry> {
+    try {
+      return (await this.#committer.read((draft) => fileAt(draft, path, etag), signal)).seen
+    } catch (error) {
+      if (!isAlthingError(error, 'not-found') && !isAlthingError(error, 'conflict')) throw error
+      throw conflict(
+        'changed',
+        path,
+        'was changed or removed while it was read, and the former bytes are gone',
+      )
+    }
+  }
+
+  /** Follows the pack when it is rewritten meanwhile. */
+  async #packed(
+    upload: string,
+    slot: number,
+    { start, end }: Span,
+    signal: AbortSignal,
+  ): Promise<Uint8Array> {
+    const shared = await untilAborted(this.#packs.read(upload, slot, { start, end }), signal)
+    if (shared !== undefined) return shared
+    for (let tried: string | undefined; ; ) {
+      const pack = await this.#record(upload, signal)
+      if (pack?.slots[slot]?.isFree !== false) throw new Gone(`pack ${upload} has no slot ${slot}`)
+      const offset = offsetOf(pack, slot)
+      try {
+        return await this.whole(pack.blob, { start: offset + start, end: offset + end }, signal)
+      } catch (error) {
+        if (!(error instanceof Gone) || pack.blob === tried) throw error
+        tried = pack.blob
+      }
+    }
+  }
+
+  async #record(upload: string, signal: AbortSignal): Promise<Pack | undefined> {
+    const [kv] = (await this.#store.range({ key: fileKeys.upload(upload) }, { signal })).kvs
+    return kv && decodePack(kv.value)
+  }
+
+  async *#blob(name: string, { start, end }: Span, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { blobs, prefix } = await this.#space.bucket()
+    const key = prefix + name
+    try {
+      const { info, body } = await blobs.get(key, { offset: start, length: end - start, signal })
+      if (info.size < end) throw new Gone(`blob ${key} has only ${info.size} of ${end} bytes`)
+      yield* body
+    } catch (error) {
+      throw isAlthingError(error, 'not-found') ? new Gone(`there is no blob ${key}`) : error
+    }
+  }
+}
+
+export function offsetOf({ slots }: Pack, slot: number): number {
+  return slots.slice(0, slot).reduce((sum, { length }) => sum + length, 0)
+}

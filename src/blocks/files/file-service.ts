@@ -1,0 +1,471 @@
+import { createHash } from 'node:crypto'
+import { eachWithAnySignal } from '../../core/base/any-signal.ts'
+import { detached } from '../../core/base/async-context.ts'
+import { backoffMs } from '../../core/base/backoff.ts'
+import { decodeText } from '../../core/base/decode-text.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { checkConditions, spanOf } from '../../core/contracts/blob-arguments.ts'
+import type { BlobLocation, Blobs } from '../../core/contracts/blobs.ts'
+import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { beginOperation, bytesAttribute } from '../../core/contracts/tracing.ts'
+import { closedOr, pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { lockRequirements, LockService } from '../locks/lock.ts'
+import { leaseTtlMs, randomId } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { BlobSpace } from './blob-space.ts'
+import { treeParts, type TreeParts } from './buckets/tree-parts.ts'
+import { checkData } from './byte-source.ts'
+import { Collector, type CollectorParts } from './collector.ts'
+import { Committer } from './committer.ts'
+import { DirectoryChanges } from './directory-changes.ts'
+import type { Change, Draft } from './draft.ts'
+import { FileChecker } from './file-check.ts'
+import { fileKeys, lastPartOf } from './file-keys.ts'
+import { locateExtents } from './file-locations.ts'
+import { isWithin, parseInnerPath, parsePath } from './file-path.ts'
+import { FileReader } from './file-reader.ts'
+import type {
+  CheckFilesOptions,
+  EntryInfo,
+  FileCallOptions,
+  FileCheck,
+  FileContent,
+  FileData,
+  FileInfo,
+  FileList,
+  FileUsage,
+  ListFilesOptions,
+  MakeDirectoryOptions,
+  OpenWriterOptions,
+  Quota,
+  ReadFileOptions,
+  RemoveFileOptions,
+  RenameFileOptions,
+  WriteFileOptions,
+} from './file-types.ts'
+import { FileWriter } from './file-writer.ts'
+import { FileWrites, unchanged } from './file-writes.ts'
+import {
+  claimFile,
+  directoryAt,
+  fileAt,
+  infoOf,
+  makeDirectory,
+  placeOf,
+  removeEntry,
+  renameEntry,
+  setQuota,
+  type Stamps,
+} from './namespace.ts'
+import { counterOf } from './quotas.ts'
+import { decodeEntry } from './records.ts'
+import { pageOf } from './store-view.ts'
+import { countBelow } from './tree-walk.ts'
+
+export const fileRequirements: Requirements = { recipe: 'files', needs: lockRequirements.needs }
+
+export interface FileServiceOptions extends ServiceOptions {
+  /** Where the bytes are kept; the service closes what this gives. Default: in the store's own blobs. */
+  readonly openBlobs?: () => Promise<Blobs>
+  /** Of new blocks: 64 bytes to 64 MiB, the default. */
+  readonly blockSize?: ByteSize
+  /** Of the leases under which this program writes. Default 30 s. */
+  readonly ttl?: Duration
+  /** How long the bytes of a deleted or replaced file stay for readers that have begun. Default 10 minutes. */
+  readonly keepDeletedFor?: Duration
+  /** How often space is given back, once this program has changed a file. Default 1 minute. */
+  readonly collectEvery?: Duration
+}
+
+const mebibyte = 1024 * 1024
+const defaults = { blockSize: 64 * mebibyte, ttl: '30s', keepDeletedFor: '10m', collectEvery: '1m' } as const
+const readBytesMax = 1024 * mebibyte
+const readAttemptsMax = 10
+
+/**
+ * A tree of directories and files: the names in the store, the bytes in blobs. Every change is one transaction, so it is atomic and
+ * linearizable. A `conflict` names its cause in `details.reason`.
+ */
+export class FileService extends Service {
+  readonly #ttlMs: number
+  readonly #collectEveryMs: number
+  readonly #stamps: Stamps
+  readonly #space: BlobSpace
+  readonly #committer: Committer
+  readonly #reader: FileReader
+  readonly #writes: FileWrites
+  readonly #directories: DirectoryChanges
+  readonly #locks: LockService
+  readonly #collectorParts: CollectorParts
+  #collecting: Promise<void> | undefined
+
+  constructor(options: FileServiceOptions) {
+    super('files', fileRequirements, options, [FileWriter])
+    const { store, world, keeper, closing } = this
+    const blockSize = byteCount('blockSize', options.blockSize ?? defaults.blockSize)
+    const blockBytes = wholeNumber('blockSize', blockSize, 64, defaults.blockSize)
+    const keepDeletedMs = durationArgument(
+      'keepDeletedFor',
+      options.keepDeletedFor ?? defaults.keepDeletedFor,
+    )
+    this.#collectEveryMs = durationArgument('collectEvery', options.collectEvery ?? defaults.collectEvery, 10)
+    this.#ttlMs = leaseTtlMs('ttl', options.ttl ?? defaults.ttl)
+    const openBlobs = options.openBlobs ?? (() => store.openBlobs?.() ?? Promise.reject(noBlobs()))
+    const stamps = createStamps(world)
+    const space = new BlobSpace({ store, world, keeper, closing, openBlobs, ttlMs: this.#ttlMs })
+    const packBytesMax = Math.min(blockBytes, 8 * mebibyte)
+    const committer = new Committer({ store, world, space, closing, packBytesMax })
+    const reader = new FileReader(store, space, committer, closing)
+    const smallBytesMax = Math.min(Math.floor(blockBytes / 4), mebibyte / 4)
+    this.#stamps = stamps
+    this.#space = space
+    this.#committer = committer
+    this.#reader = reader
+    this.#writes = new FileWrites({ world, space, committer, reader, stamps, blockBytes, smallBytesMax })
+    this.#directories = new DirectoryChanges(store, committer, stamps)
+    this.#locks = new LockService({ store, world, keeper, accept: options.accept })
+    this.#collectorParts = { store, world, space, reader, keepDeletedMs }
+    this.held.set(space, async () => {
+      await Promise.allSettled([this.#locks.close(), this.#collecting])
+      await space.close()
+    })
+  }
+
+  /** Makes the file, or replaces it. Readers see the old content or the new. When a stream throws, the call rejects with that error, and nothing is changed. */
+  async write(path: string, data: FileData, options: WriteFileOptions = {}): Promise<FileInfo> {
+    return await this.#write(path, data, false, options)
+  }
+
+  /** Adds all of `data` to the end, or nothing. Appends of several programs do not mix. A missing file is made. */
+  async append(path: string, data: FileData, options: WriteFileOptions = {}): Promise<FileInfo> {
+    return await this.#write(path, data, true, options)
+  }
+
+  /** Waits to be the only writer of a file. A missing file is made, empty. Until it is closed or lost, other changes of the file fail with `conflict`. */
+  async openWriter(path: string, options: OpenWriterOptions = {}): Promise<FileWriter> {
+    const names = parseInnerPath('path', path)
+    checkOptions(options, ['ttl', 'waitTimeout'], ['parents'])
+    const { waitTimeout, parents } = options
+    const ttl = leaseTtlMs('ttl', options.ttl ?? this.#ttlMs)
+    if (waitTimeout !== undefined) durationArgument('waitTimeout', waitTimeout)
+    return await this.#change(options, async (signal) => {
+      const { blobs, prefix } = await this.#space.bucket().catch(unchanged)
+      const find = (draft: Draft) => placeOf(draft, names, parents === true ? this.#stamps : undefined).key
+      const key = await this.#committer.submit({ change: find }, signal)
+      const name = prefix + createHash('sha256').update(key, 'latin1').digest('hex').slice(0, 32)
+      const lock = await this.#locks.acquire(name, { ttl, waitTimeout, signal, note: path.slice(0, 512) })
+      const { fence, token } = lock
+      try {
+        await blobs.raiseFence?.({ name, token }, { signal })
+        await this.#committer.submit(
+          { change: (draft) => claimFile(draft, names, fence, this.#stamps) },
+          signal,
+        )
+      } catch (error) {
+        await lock.release().catch(() => {})
+        throw error
+      }
+      return new FileWriter(path, lock, (data, isAppend, ended) =>
+        this.whileOpen(ended, (either) =>
+          this.#writes.write({ path: names, isAppend, fence }, data, either, { name, token }),
+        ),
+      )
+    })
+  }
+
+  /** The file, or a range of it, of at most 1 GiB (`too-large`). `not-found`; `corrupt` when bytes are damaged or lost. */
+  async read(path: string, options: ReadFileOptions = {}): Promise<Uint8Array> {
+    return await this.#read(path, options)
+  }
+
+  /** UTF-8 or UTF-16, without a byte-order mark; from an `offset`, always UTF-8. Wrong bytes become U+FFFD. */
+  async readText(path: string, options: ReadFileOptions = {}): Promise<string> {
+    const bytes = await this.#read(path, options)
+    // Only the start of a file tells its encoding.
+    return options.offset
+      ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
+      : decodeText(bytes).text
+  }
+
+  /** For files of any size. The body throws `conflict` when the file was replaced or removed longer ago than `keepDeletedFor`. */
+  async stream(path: string, options: ReadFileOptions = {}): Promise<FileContent> {
+    return await this.#stream(path, options)
+  }
+
+  /** The file's blocks, in order, with the machines that hold them. Only a cluster names any. */
+  async locate(
+    path: string,
+    options: Pick<ReadFileOptions, 'ifMatch' | 'signal'> = {},
+  ): Promise<readonly BlobLocation[]> {
+    const names = parsePath('path', path)
+    checkOptions(options, ['ifMatch'])
+    checkConditions(options)
+    const { extents } = await this.#look(options, (draft) => fileAt(draft, names, options.ifMatch))
+    return await this.whileOpen(options.signal, async (signal) =>
+      locateExtents(this.store, await untilAborted(this.#space.bucket(), signal), extents, signal),
+    )
+  }
+
+  /** `undefined` when there is nothing of that name. */
+  async stat(path: string, options: FileCallOptions = {}): Promise<EntryInfo | undefined> {
+    const names = parsePath('path', path)
+    checkOptions(options)
+    const entry = await this.#look(options, (draft) => placeOf(draft, names).entry).catch(
+      ifNotFound(undefined),
+    )
+    return entry && infoOf(names, entry)
+  }
+
+  /** One page of a directory, as it was at one moment. */
+  async list(path: string, options: ListFilesOptions = {}): Promise<FileList> {
+    const names = parsePath('path', path)
+    checkOptions(options, ['after', 'limit'])
+    const limit = wholeNumber('limit', options.limit ?? 1_000, 1, 1_000)
+    const { after = '' } = options
+    if (typeof after !== 'string' || after.length > 255) throw invalidArgument('after', after, 'a name')
+    const { reply } = await this.whileOpen(options.signal, (signal) =>
+      this.#committer.read(
+        (draft) => directoryAt(draft, names).entry.id,
+        signal,
+        (id) => [
+          { op: 'range', key: `${fileKeys.entry(id, after)}\u0000`, end: fileKeys.entries(id).end, limit },
+        ],
+      ),
+    )
+    const { kvs, more } = pageOf(reply?.replies[0])
+    const entries = kvs.map(({ key, value }) => infoOf([...names, lastPartOf(key)], decodeEntry(value)))
+    return more ? { entries, next: entries.at(-1)?.name } : { entries }
+  }
+
+  async mkdir(path: string, options: MakeDirectoryOptions = {}): Promise<void> {
+    const names = parsePath('path', path)
+    checkOptions(options, [], ['parents'])
+    const change = (draft: Draft) => makeDirectory(draft, names, options.parents === true, this.#stamps)
+    await this.#change(options, (signal) => this.#committer.submit({ change }, signal))
+  }
+
+  /** Moves a file or a whole directory in one step. A directory that enters or leaves a quota is counted first, unless it has a quota itself. */
+  async rename(from: string, to: string, options: RenameFileOptions = {}): Promise<void> {
+    const [source, target] = [parseInnerPath('from', from), parseInnerPath('to', to)]
+    checkOptions(options, [], ['replace'])
+    if (target.length > source.length && isWithin(target, source))
+      throw invalidArgument('to', to, `a path that is not below ${from}`)
+    await this.#change(options, (signal) =>
+      this.#directories.run(
+        source,
+        (draft) => renameEntry(draft, source, target, options.replace === true),
+        signal,
+      ),
+    )
+  }
+
+  /** In one step, also with `recursive`. False when there was nothing of that name. */
+  async remove(path: string, options: RemoveFileOptions = {}): Promise<boolean> {
+    const names = parseInnerPath('path', path)
+    checkOptions(options, ['ifMatch'], ['recursive'])
+    checkConditions(options)
+    const { recursive = false, ifMatch } = options
+    const removing = this.#change(options, (signal) =>
+      this.#directories.run(
+        names,
+        (draft, look) => removeEntry(draft, names, { recursive, ifMatch, look }),
+        signal,
+      ),
+    )
+    return await (ifMatch === undefined ? removing.catch(ifNotFound(false)) : removing)
+  }
+
+  /** Replaces the directory's quota; `{}` removes it. Changes that would exceed it fail with `no-space`. It may be less than the directory holds. */
+  async setQuota(path: string, quota: Quota, options: FileCallOptions = {}): Promise<void> {
+    const names = parsePath('path', path)
+    checkOptions(options)
+    const limits = limitsIn(quota)
+    await this.#change(options, (signal) =>
+      this.#directories.run(names, (draft) => setQuota(draft, names, limits), signal),
+    )
+  }
+
+  /** Of all that is below a directory. With a quota it is one exact read; otherwise it walks the tree, which may change meanwhile. */
+  async usage(path = '/', options: FileCallOptions = {}): Promise<FileUsage> {
+    const names = parsePath('path', path)
+    checkOptions(options)
+    const { id, counter } = await this.#look(options, (draft) => {
+      const { entry } = directoryAt(draft, names)
+      return { id: entry.id, counter: counterOf(draft, entry) }
+    })
+    if (counter !== undefined && counter.pending === undefined) return counter
+    return await this.whileOpen(options.signal, (signal) => countBelow(this.store, id, { signal }))
+  }
+
+  /** Looks for files whose bytes are lost or damaged, and for quotas that count wrongly. It changes nothing. */
+  async check(path = '/', options: CheckFilesOptions = {}): Promise<FileCheck> {
+    const names = parsePath('path', path)
+    checkOptions(options, [], ['deep'])
+    const { entry } = await this.#look(options, (draft) => directoryAt(draft, names))
+    return await this.whileOpen(options.signal, (signal) =>
+      new FileChecker(this.#collectorParts, options.deep === true, signal).tree(names, entry),
+    )
+  }
+
+  /** Gives back all space that is due, now, and compares every blob with the store. It happens by itself too. */
+  async collect(options: FileCallOptions = {}): Promise<void> {
+    checkOptions(options)
+    await this.whileOpen(options.signal, (signal) => new Collector(this.#collectorParts, signal).run(true))
+  }
+
+  /** Not for programs: the S3 endpoint works on the same tree with rules of its own. */
+  [treeParts](): TreeParts {
+    return {
+      store: this.store,
+      stamps: this.#stamps,
+      committer: this.#committer,
+      reader: this.#reader,
+      writes: this.#writes,
+      directories: this.#directories,
+      changing: (signal, work) => this.#change({ signal }, work),
+    }
+  }
+
+  async #write(
+    path: string,
+    data: FileData,
+    isAppend: boolean,
+    options: WriteFileOptions,
+  ): Promise<FileInfo> {
+    const names = parseInnerPath('path', path)
+    checkData(data)
+    checkOptions(options, ['ifMatch', 'ifAbsent'], ['parents'])
+    checkConditions(options)
+    const { parents, ifMatch, ifAbsent } = options
+    const write = { path: names, isAppend, parents, ifMatch, ifAbsent }
+    return await this.#change(options, (signal) => this.#writes.write(write, data, signal))
+  }
+
+  async #stream(path: string, options: ReadFileOptions): Promise<FileContent> {
+    const names = parsePath('path', path)
+    checkOptions(options, ['offset', 'length', 'ifMatch'])
+    checkConditions(options)
+    spanOf(options)
+    const file = await this.#look(options, (draft) => fileAt(draft, names, options.ifMatch))
+    const info = infoOf(names, file)
+    const span = spanOf(options, info.size)
+    const { closing } = this
+    const reader = this.#reader
+    const body = eachWithAnySignal([options.signal, closing], async function* (signal) {
+      // The body is read after the call has ended, in part, or never.
+      const fetching = beginOperation({ name: 'althing.files.fetch', subject: path })
+      try {
+        for await (const chunk of reader.bytes(names, file, span, signal)) {
+          fetching?.add(bytesAttribute, chunk.length)
+          yield chunk
+        }
+      } catch (error) {
+        const failure = closedOr(error, closing, options.signal)
+        fetching?.end('failed', failure)
+        throw failure
+      } finally {
+        fetching?.end('succeeded')
+      }
+    })
+    return { info, body }
+  }
+
+  async #read(path: string, options: ReadFileOptions): Promise<Uint8Array> {
+    for (let attempt = 1; ; attempt++) {
+      const { info, body } = await this.#stream(path, options)
+      const { start, end } = spanOf(options, info.size)
+      if (end - start > readBytesMax)
+        throw refusal('too-large', `${end - start} bytes of ${path} are too many for one read; use stream()`)
+      const bytes = new Uint8Array(end - start)
+      let at = 0
+      try {
+        for await (const chunk of body) {
+          bytes.set(chunk, at)
+          at += chunk.length
+        }
+        return bytes
+      } catch (error) {
+        if (!isAlthingError(error, 'conflict') || attempt === readAttemptsMax) throw error
+      }
+    }
+  }
+
+  async #look<T>({ signal }: FileCallOptions, look: Change<T>): Promise<T> {
+    return (await this.whileOpen(signal, (either) => this.#committer.read(look, either))).seen
+  }
+
+  #change<T>({ signal }: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#collecting ??= detached(() => this.#keepCollecting())
+    return this.whileOpen(signal, work)
+  }
+
+  /** The lock only saves double work. The first pass comes soon, for programs that do not run long. */
+  async #keepCollecting(): Promise<void> {
+    const { world, closing: signal } = this
+    const every = { minMs: this.#collectEveryMs, maxMs: this.#collectEveryMs }
+    await pause(world, Math.min(1_000, every.minMs), signal)
+    while (!signal.aborted) {
+      try {
+        const lock = await this.#locks.tryAcquire('althing/files/collector', { ttl: this.#ttlMs, signal })
+        try {
+          if (lock !== null) await new Collector(this.#collectorParts, signal).run(false)
+        } finally {
+          await lock?.release()
+        }
+      } catch (error) {
+        if (signal.aborted || isAlthingError(error, 'closed')) return
+        world.logger.log('warn', 'space of deleted files is left for the next pass', { error: String(error) })
+      }
+      await pause(world, backoffMs(world.random, every, 0), signal)
+    }
+  }
+}
+
+/** Ids count on from a random start: drawing each anew would be a tenth of a small write's time. */
+function createStamps(world: World): Stamps {
+  const start = randomId(world)
+  let count = 0
+  return {
+    nowMs: () => Math.max(0, Math.floor(world.clock.wallMs())),
+    newId: () => start + (count++).toString(36),
+  }
+}
+
+function checkOptions(options: object, others: readonly string[] = [], flags: readonly string[] = []): void {
+  assertKnownOptions(options, [...others, ...flags, 'signal'])
+  for (const flag of flags) {
+    const value: unknown = Reflect.get(options, flag)
+    if (value !== undefined && typeof value !== 'boolean') throw invalidArgument(flag, value, 'true or false')
+  }
+}
+
+function limitsIn(quota: Quota): FileUsage['quota'] {
+  if (typeof quota !== 'object' || quota === null)
+    throw invalidArgument('quota', quota, "an object such as { bytes: '1GiB', names: 1000 }")
+  assertKnownOptions(quota, ['bytes', 'names'])
+  const { bytes, names } = quota
+  if (bytes === undefined && names === undefined) return undefined
+  return {
+    bytes: bytes === undefined || bytes === 0 ? bytes : byteCount('quota.bytes', bytes),
+    names: names === undefined ? names : wholeNumber('quota.names', names, 0, Number.MAX_SAFE_INTEGER),
+  }
+}
+
+function ifNotFound<T>(instead: T): (error: unknown) => T {
+  return (error) => {
+    if (isAlthingError(error, 'not-found')) return instead
+    throw error
+  }
+}
+
+function noBlobs(): Error {
+  const message =
+    "this store keeps no blobs, so files need a place for their bytes: open it with { blobs: 's3://BUCKET' }"
+  return refusal('missing-guarantee', message, { recipe: 'files' })
+}

@@ -1,0 +1,131 @@
+import type { BlobFence } from '../../core/contracts/blobs.ts'
+import { isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import { annotate, bytesAttribute } from '../../core/contracts/tracing.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { BlobSpace } from './blob-space.ts'
+import { ByteSource } from './byte-source.ts'
+import type { Committer } from './committer.ts'
+import type { Draft } from './draft.ts'
+import { fileKeys } from './file-keys.ts'
+import { type Path, pathText } from './file-path.ts'
+import type { FileReader } from './file-reader.ts'
+import type { FileData, FileInfo } from './file-types.ts'
+import { type FileWrite, infoOf, joinExtents, type Stamps, writeFile } from './namespace.ts'
+import { type Extent, sizeOf } from './records.ts'
+
+export interface FileWritesParts {
+  readonly world: World
+  readonly space: BlobSpace
+  readonly committer: Committer
+  readonly reader: FileReader
+  readonly stamps: Stamps
+  readonly blockBytes: number
+  /** A file of up to so many bytes goes into a pack. */
+  readonly smallBytesMax: number
+}
+
+/** A change that makes new bytes part of a file. The extent is absent when there are none. */
+type Placing<T> = (draft: Draft, extent: Extent | undefined) => T
+
+const joinedMin = 8
+
+/** Stores the bytes first, and then makes them part of the file in one transaction. */
+export class FileWrites {
+  readonly #parts: FileWritesParts
+  readonly #joining = new Set<string>()
+
+  constructor(parts: FileWritesParts) {
+    this.#parts = parts
+  }
+
+  async write(write: FileWrite, data: FileData, signal: AbortSignal, fence?: BlobFence): Promise<FileInfo> {
+    const place = (draft: Draft, extent: Extent | undefined) => ({
+      file: writeFile(draft, write, extent, this.#parts.stamps),
+      bytes: extent?.length ?? 0,
+    })
+    const { file, bytes } = await this.store(data, place, signal, fence)
+    annotate({ [bytesAttribute]: bytes })
+    if (write.isAppend) await this.#joinTail(write.path, file.extents, signal)
+    return infoOf(write.path, file)
+  }
+
+  /** `place` may run before the last byte is read, to end a write that cannot succeed. */
+  async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
+    const { committer, smallBytesMax } = this.#parts
+    const source = new ByteSource(data, signal)
+    try {
+      // A pack is shared, so it cannot carry the fence of one writer.
+      const bytes = await source.whole(fence === undefined ? smallBytesMax : 0)
+      if (bytes !== undefined) return await committer.submit({ bytes, change: place }, signal)
+      return await this.#storeBlocks(source, place, signal, fence)
+    } finally {
+      source.close()
+    }
+  }
+
+  async #storeBlocks<T>(
+    source: ByteSource,
+    place: Placing<T>,
+    signal: AbortSignal,
+    fence?: BlobFence,
+  ): Promise<T> {
+    const { space, committer, blockBytes } = this.#parts
+    const upload = await space.begin(signal).catch(unchanged)
+    const change = (draft: Draft): T => {
+      const placed = place(draft, { upload: upload.id, length: source.bytesKnown, blockBytes })
+      upload.assertLive(draft)
+      draft.put(fileKeys.upload(upload.id), new Uint8Array())
+      return placed
+    }
+    try {
+      for (let block = 0; await source.hasMore(); block++) {
+        // A write that cannot succeed ends here, and not after its last byte.
+        await committer.read(change, signal).catch(unchanged)
+        await upload.put(block, source.next(blockBytes), { signal, fence }).catch(unchanged)
+      }
+      const placed = await committer.submit({ change }, signal)
+      void upload.end(() => true)
+      return placed
+    } catch (error) {
+      if (isAlthingError(error) && error.outcome === 'unknown') upload.leaveToCollector()
+      else void upload.end(() => false)
+      throw error
+    }
+  }
+
+  /** Keeps a file of many appends in few extents. Each byte is copied a logarithmic number of times. Never rejects: the append has happened. */
+  async #joinTail(path: Path, extents: readonly Extent[], signal: AbortSignal): Promise<void> {
+    const { world, reader, blockBytes } = this.#parts
+    const parts = tailToJoin(extents, blockBytes)
+    const name = pathText(path)
+    if (parts.length < joinedMin || this.#joining.has(name)) return
+    this.#joining.add(name)
+    try {
+      const bytes = reader.extents(parts, { start: 0, end: sizeOf(parts) }, signal)
+      await this.store(bytes, (draft, joined) => joinExtents(draft, path, parts, joined as Extent), signal)
+    } catch (error) {
+      world.logger.log('debug', 'appended pieces are left for the next append to join', {
+        path: name,
+        error: String(error),
+      })
+    } finally {
+      this.#joining.delete(name)
+    }
+  }
+}
+
+/** The last extents, as far back as none is much larger than all that follow it. */
+function tailToJoin(extents: readonly Extent[], bytesMax: number): readonly Extent[] {
+  let [count, bytes] = [0, 0]
+  for (const { length } of extents.toReversed()) {
+    if (count > 0 && (length > 2 * bytes || bytes + length > bytesMax)) break
+    count++
+    bytes += length
+  }
+  return extents.slice(extents.length - count)
+}
+
+/** Whatever became of this step, the file is as it was. */
+export function unchanged(error: unknown): never {
+  throw isAlthingError(error) ? withOutcome(error, 'none') : error
+}

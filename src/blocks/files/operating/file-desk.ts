@@ -1,0 +1,55 @@
+import type { Blobs } from '../../../core/contracts/blobs.ts'
+import type { BlockAdmin } from '../../../core/contracts/block-admin.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { FileService } from '../file-service.ts'
+import type { EntryInfo, FileCallOptions } from '../file-types.ts'
+
+/** A desk whose place keeps a service for each caller. Only a service that lives on packs the writes of several calls, and gives space back. */
+export interface FileDesk extends Desk {
+  files?(): FileService
+}
+
+export async function withFiles<T>(desk: FileDesk, work: (files: FileService) => Promise<T>): Promise<T> {
+  if (desk.files !== undefined) return await work(desk.files())
+  const { store, world, openBlobs } = desk
+  const files = new FileService({ store, world, openBlobs })
+  try {
+    return await work(files)
+  } finally {
+    await files.close()
+  }
+}
+
+/** `work` gets `undefined` where the store keeps no blobs, and no other place was named. */
+export async function withBlobs<T>(
+  { store, openBlobs }: Desk,
+  work: (blobs: Blobs | undefined) => Promise<T>,
+): Promise<T> {
+  const blobs = await (openBlobs?.() ?? store.openBlobs?.())
+  try {
+    return await work(blobs)
+  } finally {
+    await blobs?.close()
+  }
+}
+
+export function withBlockAdmin<T>(desk: Desk, work: (admin: BlockAdmin) => Promise<T>): Promise<T> {
+  return withBlobs(desk, async (blobs) => {
+    if (blobs?.admin !== undefined) return await work(blobs.admin)
+    const message =
+      "only blocks on a cluster's nodes have settings and a scrubber, and these files are kept elsewhere; a deep check of files reads every byte anywhere"
+    throw refusal('missing-guarantee', message)
+  })
+}
+
+/** Rejects with `not-found`. */
+export async function existingEntry(
+  files: FileService,
+  path: string,
+  options: FileCallOptions = {},
+): Promise<EntryInfo> {
+  const entry = await files.stat(path, options)
+  if (entry === undefined) throw refusal('not-found', `there is no file or directory ${path}`, { path })
+  return entry
+}

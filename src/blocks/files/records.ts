@@ -1,0 +1,167 @@
+// The values of the keys in `file-keys.ts`. Each begins with a byte that says what it is.
+import { BinaryReader, BinaryWriter, readList, writeList } from '../../core/contracts/binary.ts'
+import type { Fence } from '../../core/block/fencing.ts'
+
+/** A stretch of a file, never empty: a slot of a pack, or a whole run of blocks. It belongs to one file only. */
+export type Extent =
+  | { readonly upload: string; readonly length: number; readonly slot: number }
+  | { readonly upload: string; readonly length: number; readonly blockBytes: number }
+
+/** What an object or a bucket was given with. A write or an append makes a new version, without them. */
+export type Attributes = Readonly<Record<string, string>>
+
+export interface FileEntry {
+  readonly kind: 'file'
+  readonly etag: string
+  readonly modifiedMs: number
+  readonly extents: readonly Extent[]
+  /** The lock of its last writer. It counts only while it is held. */
+  readonly writer?: Fence | undefined
+  readonly attributes?: Attributes | undefined
+}
+
+export interface DirectoryEntry {
+  readonly kind: 'directory'
+  readonly id: string
+  readonly createdMs: number
+  /** Changes below it must look for its counter. */
+  readonly isCounted: boolean
+  /** `implied`: it was made for the key of an object, and goes with the last one. `upload`: its files are the parts of an object. */
+  readonly role?: (typeof roles)[number]
+  readonly attributes?: Attributes | undefined
+}
+
+export const rootId = 'root'
+
+export type Entry = FileEntry | DirectoryEntry
+
+/** Files name a slot and not an offset, so a pack is rewritten without a change to any file. */
+export interface Pack {
+  readonly blob: string
+  /** In the order of their bytes in the blob. A free slot of length 0 has none there. */
+  readonly slots: readonly { readonly length: number; readonly isFree: boolean }[]
+}
+
+/** The bytes from `start` up to, but without, `end`. */
+export interface Span {
+  readonly start: number
+  readonly end: number
+}
+
+/** Nothing refers to these, and nothing ever will again. */
+export interface Garbage {
+  readonly extents: Extent[]
+  readonly directories: string[]
+  readonly blobs: string[]
+}
+
+const roles = [undefined, 'implied', 'upload'] as const
+const tags = { file: 1, directory: 2, pack: 3, garbage: 4 } as const
+
+export function sizeOf(extents: readonly Extent[]): number {
+  return extents.reduce((sum, { length }) => sum + length, 0)
+}
+
+export function isSameExtent(a: Extent, b: Extent | undefined): boolean {
+  return a.upload === b?.upload && ('slot' in a ? 'slot' in b && a.slot === b.slot : true)
+}
+
+export function encodeEntry(entry: Entry): Uint8Array {
+  const writer = new BinaryWriter(64)
+  writer.byte(tags[entry.kind])
+  if (entry.kind === 'directory') {
+    writer.text(entry.id)
+    writer.uint(entry.createdMs)
+    writer.byte(Number(entry.isCounted) + 2 * roles.indexOf(entry.role))
+  } else {
+    writer.text(entry.etag)
+    writer.uint(entry.modifiedMs)
+    writeList(writer, entry.extents, writeExtent)
+    writer.uint(entry.writer?.token ?? 0)
+    if (entry.writer !== undefined) writer.byteString(entry.writer.key)
+  }
+  for (const text of Object.entries(entry.attributes ?? {}).flat()) writer.text(text)
+  return writer.copy()
+}
+
+export function decodeEntry(value: Uint8Array): Entry {
+  return decode(value, 'the entry of a file', [tags.file, tags.directory], (reader, tag): Entry => {
+    if (tag === tags.directory) {
+      const [id, createdMs, flags] = [reader.text(), reader.uint(), reader.byte()]
+      const [isCounted, role] = [flags % 2 === 1, roles[flags >> 1]]
+      return { kind: 'directory', id, createdMs, isCounted, role, attributes: readAttributes(reader) }
+    }
+    const file = { etag: reader.text(), modifiedMs: reader.uint(), extents: readList(reader, readExtent) }
+    const token = reader.uint()
+    const writer = token === 0 ? undefined : { token, key: reader.byteString() }
+    return { kind: 'file', ...file, writer, attributes: readAttributes(reader) }
+  })
+}
+
+export function encodePack({ blob, slots }: Pack): Uint8Array {
+  const writer = new BinaryWriter()
+  writer.byte(tags.pack)
+  writer.text(blob)
+  writeList(writer, slots, (_, { length, isFree }) => writer.uint(length * 2 + Number(isFree)))
+  return writer.copy()
+}
+
+export function decodePack(value: Uint8Array): Pack {
+  return decode(value, 'the record of a pack', [tags.pack], (reader) => ({
+    blob: reader.text(),
+    slots: readList(reader, () => {
+      const both = reader.uint()
+      return { length: Math.floor(both / 2), isFree: both % 2 === 1 }
+    }),
+  }))
+}
+
+export function encodeGarbage({ extents = [], directories = [], blobs = [] }: Partial<Garbage>): Uint8Array {
+  const writer = new BinaryWriter()
+  writer.byte(tags.garbage)
+  writeList(writer, extents, writeExtent)
+  for (const names of [directories, blobs]) writeList(writer, names, (_, name) => writer.text(name))
+  return writer.copy()
+}
+
+export function decodeGarbage(value: Uint8Array): Garbage {
+  return decode(value, 'a record of deleted files', [tags.garbage], (reader) => ({
+    extents: readList(reader, readExtent),
+    directories: readList(reader, () => reader.text()),
+    blobs: readList(reader, () => reader.text()),
+  }))
+}
+
+function decode<T>(
+  value: Uint8Array,
+  what: string,
+  allowed: readonly number[],
+  read: (reader: BinaryReader, tag: number) => T,
+): T {
+  const reader = new BinaryReader(value, what)
+  const tag = reader.byte()
+  if (!allowed.includes(tag)) throw reader.corrupt(`is of the unknown kind ${tag}`)
+  const result = read(reader, tag)
+  reader.end()
+  return result
+}
+
+/** They fill the rest of the entry. */
+function readAttributes(reader: BinaryReader): Attributes | undefined {
+  if (reader.isAtEnd) return undefined
+  const pairs: [string, string][] = []
+  while (!reader.isAtEnd) pairs.push([reader.text(), reader.text()])
+  return Object.fromEntries(pairs)
+}
+
+function writeExtent(writer: BinaryWriter, extent: Extent): void {
+  writer.text(extent.upload)
+  writer.uint(extent.length)
+  writer.uint('slot' in extent ? 0 : extent.blockBytes)
+  if ('slot' in extent) writer.uint(extent.slot)
+}
+
+function readExtent(reader: BinaryReader): Extent {
+  const [upload, length, blockBytes] = [reader.text(), reader.uint(), reader.uint()]
+  return blockBytes === 0 ? { upload, length, slot: reader.uint() } : { upload, length, blockBytes }
+}

@@ -1,0 +1,51 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
+import type { Clock } from '../../../core/contracts/world.ts'
+import type { SystemStore } from '../../../cluster/node/system-store.ts'
+import { type BlockCatalog, jsonOf } from './block-catalog.ts'
+import { blobKeys, contentIdForm, type OpenRecord } from './block-record.ts'
+
+const hourMs = 3_600_000
+/** A write that has not shown life for so long is ended; it does so with each block, and every ten minutes. */
+export const abandonedAfterMs = hourMs
+const uploadAgeMsMax = 7 * 24 * hourMs
+const fenceAgeMsMax = 24 * hourMs
+
+/** What ends a write or an upload that has made no blob. */
+export function endOfWrite(content: string): Operation[] {
+  return [
+    { op: 'delete', key: blobKeys.open(content) },
+    { op: 'delete', ...prefixRange(blobKeys.parts(content)) },
+    { op: 'delete', ...prefixRange(blobKeys.block(content)) },
+  ]
+}
+
+/** For the keeper: ends the writes and backups of those that have died, and forgets old fences. It measures by its own clock how long a key has stayed the same. */
+export class AbandonedWrites {
+  readonly #clock: Clock
+  #sinceMs = new Map<string, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  async end(catalog: BlockCatalog, system: SystemStore): Promise<void> {
+    const nowMs = this.#clock.monotonicMs()
+    const before = this.#sinceMs
+    this.#sinceMs = new Map()
+    for (const kv of [blobKeys.open, blobKeys.hold, blobKeys.fence].flatMap((keyOf) =>
+      catalog.under(keyOf('')),
+    )) {
+      const { key, modRevision } = kv
+      const sinceMs = before.get(`${modRevision} ${key}`) ?? nowMs
+      this.#sinceMs.set(`${modRevision} ${key}`, sinceMs)
+      const content = key.slice(blobKeys.open('').length)
+      const isWrite = key === blobKeys.open(content) && contentIdForm.test(content)
+      if (nowMs - sinceMs < (key.startsWith(blobKeys.fence('')) ? fenceAgeMsMax : abandonedAfterMs)) continue
+      const { isUpload = false, startedMs = 0 } = (jsonOf(kv) ?? {}) as Partial<OpenRecord>
+      if (isUpload && this.#clock.wallMs() - startedMs < uploadAgeMsMax) continue
+      const unchanged = { target: 'modRevision', key, op: '=', value: modRevision } as const
+      await system.transact([unchanged], isWrite ? endOfWrite(content) : [{ op: 'delete', key }])
+    }
+  }
+}

@@ -1,0 +1,319 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { textFromByteString } from '../../../core/base/bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { TokenBucket } from '../../../core/base/token-bucket.ts'
+import type {
+  BlockNodeStatus,
+  BlockRepair,
+  BlockSettings,
+  BlocksStatus,
+} from '../../../core/contracts/block-admin.ts'
+import { bytesAttribute, traceOperation } from '../../../core/contracts/tracing.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { Jobs } from '../../../cluster/node/jobs.ts'
+import { contended } from '../../../cluster/operating/call-fields.ts'
+import type { SystemStore } from '../../../cluster/node/system-store.ts'
+import { AbandonedWrites } from './abandoned-writes.ts'
+import { type BlockCatalog, type BlockEntry, jsonOf } from './block-catalog.ts'
+import type { BlockLink } from '../adapters/cluster/block-link.ts'
+import {
+  blobKeys,
+  type BlockRecord,
+  contentOf,
+  isCoded,
+  type ObjectRecord,
+  type Piece,
+  pieceBytes,
+} from './block-record.ts'
+import { checkBlockSettings } from './block-settings.ts'
+import { type BlockMember, type HeardNode, NodeHeartbeats } from './node-heartbeats.ts'
+import { BlockPlanner, type BlockTask } from './place-blocks.ts'
+
+export interface BlockKeeperOptions {
+  readonly world: World
+  readonly catalog: BlockCatalog
+  readonly system: SystemStore
+  /** This node leads group 1. */
+  isLeading(): boolean
+  link(): BlockLink
+  members(): readonly BlockMember[]
+}
+
+interface Planned {
+  readonly entry: BlockEntry
+  readonly task: BlockTask
+  readonly bytes: number
+}
+
+export type BlockHealth = Pick<BlocksStatus, 'blocks' | 'degraded' | 'unreadable'>
+
+/** What a plan was made from. */
+interface Survey {
+  /** Counted when first asked for. */
+  health?: BlockHealth
+  readonly settings: BlockSettings
+  readonly nodes: readonly (HeardNode & BlockNodeStatus)[]
+  readonly entries: readonly BlockEntry[]
+  readonly planner: BlockPlanner
+}
+
+const planEveryMs = 3_000
+/** Planning stops the loop, so with many blocks it is done less often: for a hundredth of the time at most. */
+const planMsPerBlock = 0.5
+/** With more blocks, the status is that of the last plan: a console that polls must not keep the leader planning. */
+const freshBlocksMax = 10_000
+const tasksMax = 4
+const fetchTimeoutMs = 300_000
+/** A block whose task has failed waits so long, and others go first. */
+const restMs = 5_000
+
+/**
+ * On the leader of group 1: sees to it that every block has its copies where they belong. It keeps nothing of its own. A record is changed only if it is still the one that
+ * was planned from, so a keeper that leads no more can do no harm.
+ */
+export class BlockKeeper {
+  readonly #options: BlockKeeperOptions
+  readonly #jobs: Jobs
+  readonly #heartbeats: NodeHeartbeats
+  readonly #abandoned: AbandonedWrites
+  readonly #rate = { tokensMax: 0, tokensPerMs: 1 }
+  readonly #bucket = new TokenBucket(this.#rate)
+  readonly #running = new Map<string, Planned & { readonly startedMs: number }>()
+  readonly #failed = new Map<string, { readonly atMs: number; readonly problem: string }>()
+  #survey: Survey | undefined
+  #waiting: Planned[] = []
+  #planAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: BlockKeeperOptions) {
+    this.#options = options
+    this.#jobs = new Jobs(options.world.logger, 'the repair of blocks will be tried again')
+    this.#heartbeats = new NodeHeartbeats(options.world.clock)
+    this.#abandoned = new AbandonedWrites(options.world.clock)
+  }
+
+  tick(): void {
+    const { catalog, system, isLeading, world } = this.#options
+    if (!isLeading() || !catalog.isInUse) {
+      this.#heartbeats.forget()
+      this.#waiting = []
+      this.#survey = undefined
+      return
+    }
+    this.#jobs.run('plan', async () => {
+      await this.#askNodes()
+      if (world.clock.monotonicMs() < this.#planAtMs) return
+      const { settings, entries } = this.#plan()
+      this.#planAtMs =
+        world.clock.monotonicMs() +
+        Math.max(Math.min(planEveryMs, settings.deadAfterMs), planMsPerBlock * entries.length)
+      // With this key the nodes go on tidying when the last blob is gone.
+      if (catalog.kv(blobKeys.settings) === undefined) await this.configure({})
+      await this.#abandoned.end(catalog, system)
+    })
+    this.#work()
+  }
+
+  /** The member must not leave the cluster yet: it has pieces that it can still give, or without which a block cannot be read. */
+  needs(node: number, answering: ReadonlySet<number>): boolean {
+    const nodes = [...answering]
+      .filter((id) => id !== node)
+      .map((id) => ({ id, state: 'up', answers: true, usedBytes: 0 }) as const)
+    const planner = new BlockPlanner(nodes, this.#options.catalog.settings, 0)
+    return this.#options.catalog.all.some(
+      ({ record }) =>
+        record.pieces.some((piece) => piece.node === node && piece.isDamaged !== true) &&
+        (answering.has(node) || planner.healthOf(record).spare < 0),
+    )
+  }
+
+  async status(): Promise<BlocksStatus> {
+    await this.#askNodes()
+    const last = this.#survey
+    return this.#statusOf(last !== undefined && last.entries.length > freshBlocksMax ? last : this.#plan())
+  }
+
+  /** As of the last plan, so it waits for no node. Absent where this node does not lead, or there has been no blob. */
+  lastStatus(): BlocksStatus | undefined {
+    return this.#survey && this.#statusOf(this.#survey)
+  }
+
+  /** The same, and cheap enough for every status of the node. */
+  lastHealth(): BlockHealth | undefined {
+    const survey = this.#survey
+    if (survey !== undefined && survey.health === undefined) {
+      const { blocks, degraded, unreadable } = this.#statusOf(survey)
+      survey.health = { blocks, degraded, unreadable }
+    }
+    return survey?.health
+  }
+
+  #statusOf({ settings, nodes, entries, planner }: Survey): BlocksStatus {
+    const judged = entries.map(({ record }) => ({ record, ...planner.healthOf(record) }))
+    const unreadable = judged.filter(({ spare }) => spare < 0).map(({ record }) => record)
+    const pending = [...this.#running.values(), ...this.#waiting]
+    const repairOf = ({ entry, task, bytes, startedMs }: Planned & { startedMs: number }): BlockRepair => ({
+      block: entry.record.id,
+      reason: task.reason,
+      to: task.add.map(({ node }) => node),
+      bytes,
+      forMs: Math.round(this.#options.world.clock.monotonicMs() - startedMs),
+    })
+    const failure = [...this.#failed.values()].at(-1)
+    return {
+      settings,
+      nodes: nodes.map(statusOf),
+      blocks: entries.length,
+      coded: entries.filter(({ record }) => isCoded(record)).length,
+      degraded: judged.filter(({ spare, isComplete }) => spare >= 0 && !isComplete).length,
+      unreadable: unreadable.length,
+      unreadableKeys: this.#keysWith(unreadable),
+      bytes: entries.reduce((sum, { record }) => sum + record.size, 0),
+      storedBytes: nodes.reduce((sum, { usedBytes }) => sum + usedBytes, 0),
+      repairs: [...this.#running.values()].map(repairOf),
+      pending: pending.length,
+      pendingBytes: pending.reduce((sum, { bytes }) => sum + bytes, 0),
+      ...(failure && { repairProblem: failure.problem }),
+    }
+  }
+
+  async configure(given: unknown): Promise<BlockSettings> {
+    const { catalog, system } = this.#options
+    const changes = checkBlockSettings(given)
+    for (let attempt = 0; attempt < 8; attempt++) {
+      const before = catalog.kv(blobKeys.settings)
+      const value = { ...(before && (jsonOf(before) as object)), ...changes }
+      if (await system.change([{ key: blobKeys.settings, value, modRevision: before?.modRevision ?? 0 }]))
+        return catalog.settings
+    }
+    throw contended('settings of blocks')
+  }
+
+  /** Told by the piece's node. */
+  async markDamaged(block: string, damaged: Piece): Promise<void> {
+    const isIt = ({ node, index, generation }: Piece): boolean =>
+      node === damaged.node && index === damaged.index && generation === damaged.generation
+    for (
+      let entry = this.#options.catalog.block(block);
+      entry?.record.pieces.some((piece) => isIt(piece) && piece.isDamaged !== true) === true;
+      entry = this.#options.catalog.block(block)
+    )
+      await this.#rewrite(
+        entry,
+        entry.record.pieces.map((piece) => (isIt(piece) ? { ...piece, isDamaged: true } : piece)),
+      )
+  }
+
+  #askNodes(): Promise<void> {
+    const { members, link, catalog } = this.#options
+    return this.#heartbeats.ask(members(), link(), catalog.settings.deadAfterMs)
+  }
+
+  #plan(): Survey {
+    const { catalog, members, world } = this.#options
+    const { settings, all: entries } = catalog
+    const nodes = members().map((member) => ({
+      ...this.#heartbeats.nodeOf(member, settings.deadAfterMs),
+      pieces: 0,
+      usedBytes: 0,
+    }))
+    const byId = new Map(nodes.map((node) => [node.id, node]))
+    for (const { record } of entries)
+      for (const { node, index } of record.pieces) {
+        const holder = byId.get(node)
+        if (holder !== undefined)
+          Object.assign(holder, {
+            pieces: holder.pieces + 1,
+            usedBytes: holder.usedBytes + pieceBytes(record.size, index),
+          })
+      }
+    const planner = new BlockPlanner(
+      nodes.map((node) => ({ ...node })),
+      settings,
+      world.clock.wallMs(),
+    )
+    for (const { entry, task } of this.#running.values()) planner.expect(entry.record, task)
+    this.#waiting = entries
+      .flatMap((entry) => {
+        const task = this.#running.has(entry.record.id) ? undefined : planner.plan(entry.record)
+        const bytes = task?.add.reduce((sum, { index }) => sum + pieceBytes(entry.record.size, index), 0) ?? 0
+        return task === undefined ? [] : [{ entry, task, bytes }]
+      })
+      .sort((a, b) => a.task.urgency - b.task.urgency)
+    const nowMs = world.clock.monotonicMs()
+    for (const [id, { atMs }] of this.#failed) if (nowMs - atMs > restMs) this.#failed.delete(id)
+    Object.assign(this.#rate, {
+      tokensMax: settings.repairBytesPerSecond,
+      tokensPerMs: settings.repairBytesPerSecond / 1_000,
+    })
+    this.#survey = { settings, nodes, entries, planner }
+    return this.#survey
+  }
+
+  /** A task begins when the bytes of those before it have been paid for. */
+  #work(): void {
+    const { world, catalog, isLeading } = this.#options
+    while (
+      isLeading() &&
+      this.#running.size < tasksMax &&
+      this.#bucket.waitMs(world.clock.monotonicMs(), 0) === 0
+    ) {
+      const next = this.#waiting.findIndex(({ entry }) => !this.#failed.has(entry.record.id))
+      const [planned] = next < 0 ? [] : this.#waiting.splice(next, 1)
+      if (planned === undefined) return
+      const { record, modRevision } = planned.entry
+      if (catalog.block(record.id)?.modRevision !== modRevision) continue
+      this.#bucket.add(-planned.bytes)
+      this.#running.set(record.id, { ...planned, startedMs: world.clock.monotonicMs() })
+      const details = {
+        name: `althing.blobs.${planned.task.reason}`,
+        subject: record.id,
+        attributes: { [bytesAttribute]: planned.bytes },
+      }
+      this.#jobs.run(
+        record.id,
+        () => detached(() => traceOperation(details, () => this.#run(planned))),
+        () => this.#work(),
+      )
+    }
+  }
+
+  async #run({ entry, task }: Planned): Promise<void> {
+    const { link, world } = this.#options
+    const { record, modRevision: generation } = entry
+    const fetched = task.add.map(({ node, index }) =>
+      link().call(node, { verb: 'fetch', record, index, generation }, { timeoutMs: fetchTimeoutMs }),
+    )
+    try {
+      await Promise.allSettled(fetched)
+      await Promise.all(fetched)
+      const kept = record.pieces.filter((piece) => !task.drop.includes(piece))
+      await this.#rewrite(entry, [...kept, ...task.add.map((piece) => ({ ...piece, generation }))])
+    } catch (error) {
+      this.#failed.set(record.id, { atMs: world.clock.monotonicMs(), problem: errorText(error) })
+      throw error
+    } finally {
+      this.#running.delete(record.id)
+    }
+  }
+
+  #rewrite({ record, modRevision }: BlockEntry, pieces: readonly Piece[]): Promise<boolean> {
+    return this.#options.system.change([
+      { key: blobKeys.block(record.id), value: { ...record, pieces }, modRevision },
+    ])
+  }
+
+  #keysWith(blocks: readonly BlockRecord[]): string[] {
+    if (blocks.length === 0) return []
+    const contents = new Set(blocks.map(({ id }) => contentOf(id)))
+    return this.#options.catalog
+      .under(blobKeys.object(''))
+      .filter((kv) => contents.has((jsonOf(kv) as ObjectRecord | undefined)?.content ?? ''))
+      .slice(0, 100)
+      .map(({ key }) => textFromByteString(key.slice(blobKeys.object('').length)))
+  }
+}
+
+function statusOf(node: BlockNodeStatus & { readonly answers: boolean }): BlockNodeStatus {
+  const { answers: _, ...status } = node
+  return status
+}

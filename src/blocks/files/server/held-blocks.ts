@@ -1,0 +1,113 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { retry } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { chunkBytes, chunksIn } from '../adapters/checked-chunks.ts'
+import { readAhead } from '../adapters/read-ahead.ts'
+import { abandonedAfterMs } from './abandoned-writes.ts'
+import type { BlockCatalog } from './block-catalog.ts'
+import type { BlockLink } from '../adapters/cluster/block-link.ts'
+import { BlockReader, windowChunks } from '../adapters/cluster/block-reader.ts'
+import { type BlockRecord, whole } from './block-record.ts'
+import { itself, type OperatorCalls } from '../../../cluster/operating/operator-calls.ts'
+import { encodeBlockPart } from './backup-blocks.ts'
+
+export interface HeldBlocksOptions {
+  readonly world: World
+  readonly self: number
+  readonly catalog: BlockCatalog
+  readonly operators: OperatorCalls
+  link(): BlockLink
+  isConnected(peer: number): boolean
+}
+
+const renewEveryMs = abandonedAfterMs / 6
+const windowsAhead = 4
+/** Less than a caller waits for one read of a backup. */
+const patience = { timeoutMs: 20_000, backoff: { minMs: 100, maxMs: 1_000 } }
+
+/**
+ * The blocks of one backup, on the node that is read. While its hold stands in the store, no node deletes the file of a block. So all
+ * blocks of a state that is frozen after `hold()` can still be read, whatever is deleted or moved since.
+ */
+export class HeldBlocks {
+  readonly #options: HeldBlocksOptions
+  readonly #id: string
+  /** Absent while nothing is held. */
+  #renewedAtMs: number | undefined
+
+  constructor(options: HeldBlocksOptions) {
+    this.#options = options
+    this.#id = Buffer.from(options.world.random.bytes(12)).toString('hex')
+  }
+
+  /** Never rejects: without the hold a backup may fail, but it cannot be wrong. */
+  async hold(): Promise<void> {
+    this.#renewedAtMs = this.#options.world.clock.monotonicMs()
+    await this.#tell(true)
+  }
+
+  renew(): void {
+    const nowMs = this.#options.world.clock.monotonicMs()
+    if (nowMs - (this.#renewedAtMs ?? nowMs) >= renewEveryMs) void this.hold()
+  }
+
+  /** If the leader cannot be told, it ends the hold as it does an abandoned write. */
+  release(): void {
+    if (this.#renewedAtMs !== undefined) void this.#tell(false)
+    this.#renewedAtMs = undefined
+  }
+
+  /** `mayLack`: a part that cannot be read comes without bytes. */
+  parts(records: readonly BlockRecord[], mayLack: boolean): AsyncGenerator<Uint8Array> {
+    return readAhead(this.#steps(records, mayLack), windowsAhead)
+  }
+
+  *#steps(records: readonly BlockRecord[], mayLack: boolean): Generator<() => Promise<Uint8Array>> {
+    const { link, self, isConnected } = this.#options
+    const reader = new BlockReader(link(), self)
+    for (const record of records) {
+      const reachable = {
+        ...record,
+        pieces: record.pieces.filter(({ node }) => node === self || isConnected(node)),
+      }
+      for (let first = 0; first < chunksIn(record.size); first += windowChunks)
+        yield async () => {
+          const reading = mayLack
+            ? reader.read(reachable, whole, first, windowChunks).catch(() => [])
+            : this.#insist(reader, record, first)
+          return encodeBlockPart(record, first * chunkBytes, await reading)
+        }
+    }
+  }
+
+  /** The newest record knows of repairs. The frozen one is all that is left of a deleted blob. */
+  async #insist(reader: BlockReader, frozen: BlockRecord, first: number): Promise<Uint8Array[]> {
+    const { world, catalog } = this.#options
+    const read = () => reader.read(catalog.block(frozen.id)?.record ?? frozen, whole, first, windowChunks)
+    try {
+      return await retry(world, read, {
+        ...patience,
+        mayRepeat: (error) => isAlthingError(error, 'unavailable'),
+      })
+    } catch (error) {
+      const cause = asAlthingError(error)
+      const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
+      throw new AlthingError(cause.code, `${cause.message}. ${advice}`, { cause })
+    }
+  }
+
+  async #tell(isHeld: boolean): Promise<void> {
+    const { world, operators } = this.#options
+    const tell = () => operators.call(['blocks.hold', { id: this.#id, isHeld }], itself)
+    await retry(world, tell, {
+      ...patience,
+      timeoutMs: 5_000,
+      mayRepeat: (error) => isAlthingError(error, 'unavailable'),
+    }).catch((error: unknown) =>
+      world.logger.log('warn', "a backup's hold on the blocks could not be changed", {
+        error: errorText(error),
+      }),
+    )
+  }
+}

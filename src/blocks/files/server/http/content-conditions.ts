@@ -1,0 +1,40 @@
+// The headers by which a request asks for a version or a part of a file: RFC 9110, sections 13 and 14.
+import type { Span } from '../../records.ts'
+
+export interface ConditionHeaders {
+  readonly 'if-match'?: string
+  readonly 'if-none-match'?: string
+  readonly 'if-range'?: string
+  readonly range?: string
+}
+
+/** The first header whose condition fails. `etag` is without quotes, and absent where there is no file. */
+export function failedCondition(
+  { 'if-match': match, 'if-none-match': noneMatch }: ConditionHeaders,
+  etag: string | undefined,
+): 'If-Match' | 'If-None-Match' | undefined {
+  const names = (header: string, ...forms: readonly string[]): boolean =>
+    etag !== undefined &&
+    (header.trim() === '*' || (header.match(/(?:W\/)?"[^"]*"/g) ?? []).some((tag) => forms.includes(tag)))
+  if (match !== undefined && !names(match, `"${etag}"`)) return 'If-Match'
+  if (noneMatch !== undefined && names(noneMatch, `"${etag}"`, `W/"${etag}"`)) return 'If-None-Match'
+  return undefined
+}
+
+/** `undefined`: the whole file is sent. A server may pass over any `Range`, and this does so with one that is malformed or has several ranges. */
+export function wantedSpan(
+  { range = '', 'if-range': ifRange }: ConditionHeaders,
+  { size, etag }: { readonly size: number; readonly etag: string },
+): Span | 'unsatisfiable' | undefined {
+  if (ifRange !== undefined && ifRange.trim() !== `"${etag}"`) return undefined
+  const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/i.exec(range.trim()) ?? []
+  if (first === '') {
+    if (last === '') return undefined
+    if (Number(last) === 0) return 'unsatisfiable'
+    // No `Content-Range` can describe the end of an empty file.
+    return size === 0 ? undefined : { start: Math.max(0, size - Number(last)), end: size }
+  }
+  const [start, end] = [Number(first), last === '' ? Number.POSITIVE_INFINITY : Number(last) + 1]
+  if (last !== '' && Number(last) < start) return undefined
+  return start >= size ? 'unsatisfiable' : { start, end: Math.min(end, size) }
+}

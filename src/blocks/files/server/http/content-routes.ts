@@ -1,0 +1,202 @@
+import type { HttpBindings } from '@hono/node-server'
+import { getMimeType } from 'hono/utils/mime'
+import { z } from 'zod'
+import {
+  type AlthingError,
+  asAlthingError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../../../core/contracts/errors.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import { contended } from '../../committer.ts'
+import type { FileInfo, WriteFileOptions } from '../../file-types.ts'
+import { fileInfo } from '../../operating/file-answers.ts'
+import { currentCaller } from '../../../../server/http/access/caller-context.ts'
+import type { HttpContext } from '../../../../server/http/http-context.ts'
+import {
+  type Fields,
+  plainRoute,
+  type Route,
+  type RouteInput,
+  streamRoute,
+} from '../../../../server/http/route.ts'
+import { failedCondition, wantedSpan } from './content-conditions.ts'
+import { TransferRoom } from './transfer-room.ts'
+
+type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
+
+const mebibyte = 1_024 * 1_024
+const attemptsMax = 10
+/** A reader that takes no byte for so long is cut off. */
+const stalledMs = 120_000
+
+const params = z.object({ path: z.string().describe('without its first slash, such as reports/may.csv') })
+
+/** The bytes of files, streamed. */
+export function contentRoutes({ world }: HttpContext): readonly Route[] {
+  // A writer holds a block in memory, and a reader what it has fetched ahead.
+  const uploads = new TransferRoom('uploads', 512 * mebibyte, 64 * mebibyte)
+  const downloads = new TransferRoom('downloads', 512 * mebibyte, 4 * mebibyte)
+  return [
+    plainRoute({
+      at: 'GET /api/v1/files/content/{path}',
+      id: 'files.read',
+      tag: 'files',
+      summary: 'Read the bytes of a file',
+      description:
+        'HEAD gives the headers alone. `Range` takes one range of bytes; with several, the whole file is sent. `If-Range`, `If-Match` and `If-None-Match` take the `ETag`.',
+      params,
+      answer: {
+        media: 'application/octet-stream',
+        headers: ['ETag', 'Accept-Ranges', 'Content-Disposition'],
+      },
+      alsoAnswers: {
+        206: 'The range that `Content-Range` names',
+        304: 'The file is the one of `If-None-Match`',
+      },
+      handle: ({ params, ...asked }) => download(`/${params.path}`, asked, downloads, world),
+    }),
+    streamRoute({
+      at: 'PUT /api/v1/files/content/{path}',
+      id: 'files.write',
+      tag: 'files',
+      summary: 'Make or replace a file',
+      description:
+        'The file changes when the last byte has arrived, or not at all. `If-None-Match: *` only makes a file, and `If-Match` only replaces the one with that `ETag`; a mismatch is status 412.',
+      params,
+      query: z.object({ parents: z.boolean().default(false).describe('make missing directories above it') }),
+      answer: { json: fileInfo, headers: ['ETag'] },
+      handle: async ({ params, query, body, ...asked }) => {
+        const { context, signal } = asked
+        const path = `/${params.path}`
+        const options = { ...query, ...(await conditionsOfWrite(path, asked)), signal }
+        const leave = uploads.enter(Number(context.req.header('content-length') ?? Number.POSITIVE_INFINITY))
+        const info = await currentCaller().files().write(path, body, options).catch(asUnmet).finally(leave)
+        context.header('ETag', `"${info.etag}"`)
+        return info
+      },
+    }),
+  ]
+}
+
+/** The write checks them again when it commits. */
+async function conditionsOfWrite(path: string, { context, signal }: Asked): Promise<WriteFileOptions> {
+  const headers = context.req.header()
+  // Stored as they came, such bytes would pass for the whole file.
+  for (const name of ['content-range', 'content-encoding'])
+    if (headers[name] !== undefined)
+      throw invalidArgument(name, headers[name], 'absent: send the file as it is')
+  if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return {}
+  const entry = await currentCaller().files().stat(path, { signal })
+  const etag = entry?.kind === 'file' ? entry.etag : undefined
+  const failed = failedCondition(headers, etag)
+  if (failed !== undefined) throw unmet(path, failed)
+  return etag === undefined ? { ifAbsent: true } : { ifMatch: etag }
+}
+
+async function download(path: string, asked: Asked, room: TransferRoom, world: World): Promise<Response> {
+  const { context, signal } = asked
+  const files = currentCaller().files()
+  const isHead = context.req.method === 'HEAD'
+  const given = context.req.header()
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const { info, body } = await files.stream(path, { signal })
+    const failed = failedCondition(given, info.etag)
+    if (failed === 'If-Match') throw unmet(path, failed)
+    if (failed !== undefined) return new Response(null, { status: 304, headers: versionHeaders(info) })
+    const span = isHead ? undefined : wantedSpan(given, info)
+    if (span === 'unsatisfiable') {
+      const error = invalidArgument('Range', given['range'], `within the ${info.size} bytes of ${path}`)
+      return context.json({ error }, 416, { 'Content-Range': `bytes */${info.size}` })
+    }
+    const { start, end } = span ?? { start: 0, end: info.size }
+    const headers = { ...contentHeaders(info), 'Content-Length': String(end - start) }
+    if (isHead) return new Response(null, { headers })
+    if (span === undefined) return new Response(await sent(body, info.size, asked, room, world), { headers })
+    const part = await files.stream(path, { offset: start, length: end - start, signal })
+    // The range was worked out for the version that was seen first.
+    if (part.info.etag !== info.etag) continue
+    return new Response(await sent(part.body, end - start, asked, room, world), {
+      status: 206,
+      headers: { ...headers, 'Content-Range': `bytes ${start}-${end - 1}/${info.size}` },
+    })
+  }
+  throw contended()
+}
+
+/** Rejects where the first bytes cannot be read. A later failure cuts the connection: nothing else can tell the reader, and no other bytes may follow. */
+async function sent(
+  body: AsyncIterable<Uint8Array>,
+  length: number,
+  { context, signal }: Asked,
+  room: TransferRoom,
+  { logger, timers }: World,
+): Promise<ReadableStream<Uint8Array>> {
+  const { outgoing } = context.env as HttpBindings
+  const chunks = body[Symbol.asyncIterator]()
+  const holds = [room.enter(length), currentCaller().hold()]
+  let stall: Timer | undefined
+  const end = (): void => {
+    stall?.cancel()
+    for (const release of holds.splice(0)) release()
+    chunks.return?.().catch(() => {})
+  }
+  if (outgoing.destroyed) end()
+  else outgoing.once('close', end)
+  let first: IteratorResult<Uint8Array> | undefined = await chunks.next()
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    stall?.cancel()
+    try {
+      const { done, value } = first ?? (await chunks.next())
+      first = undefined
+      if (outgoing.destroyed) return
+      if (done === true) controller.close()
+      else controller.enqueue(value)
+      stall = timers.after(stalledMs, () => outgoing.destroy())
+    } catch (error) {
+      if (!signal.aborted)
+        logger.log('warn', 'a download was cut off', {
+          path: context.req.path,
+          error: asAlthingError(error).message,
+        })
+      outgoing.destroy()
+    }
+  }
+  return new ReadableStream({ pull }, { highWaterMark: 0 })
+}
+
+function versionHeaders({ etag }: FileInfo): Record<string, string> {
+  return { ETag: `"${etag}"`, 'Cache-Control': 'private, no-cache' }
+}
+
+/** The console has this origin too. So no file is a page, a script or a style here, and no other site may embed one. */
+function contentHeaders(info: FileInfo): Record<string, string> {
+  const type = getMimeType(info.name) ?? ''
+  const isPassive = /^(image\/(?!svg)|audio\/|video\/|text\/plain)/.test(type)
+  const name = encodeURIComponent(info.name).replace(
+    /['()*]/g,
+    (char) => `%${char.charCodeAt(0).toString(16)}`,
+  )
+  return {
+    ...versionHeaders(info),
+    'Accept-Ranges': 'bytes',
+    'Content-Type': isPassive ? type : 'application/octet-stream',
+    'Content-Disposition': `attachment; filename*=UTF-8''${name}`,
+    'Content-Security-Policy': "sandbox; default-src 'none'",
+    'Cross-Origin-Resource-Policy': 'same-origin',
+  }
+}
+
+function unmet(path: string, header: string): AlthingError {
+  return refusal('conflict', `${path} does not meet the condition of ${header}`, { httpStatus: 412, path })
+}
+
+function asUnmet(error: unknown): never {
+  if (
+    !isAlthingError(error, 'conflict') ||
+    !['exists', 'changed'].includes(String(error.details?.['reason']))
+  )
+    throw error
+  throw refusal('conflict', error.message, { ...error.details, httpStatus: 412 })
+}

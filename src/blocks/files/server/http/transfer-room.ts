@@ -1,0 +1,26 @@
+import { refusal } from '../../../../core/contracts/errors.ts'
+
+/** Bounds the memory that uploads, or downloads, hold on a node. */
+export class TransferRoom {
+  readonly #what: string
+  readonly #heldBytesMax: number
+  #leftBytes: number
+
+  /** One transfer holds at most `heldBytesMax`, however long it is. */
+  constructor(what: string, bytes: number, heldBytesMax: number) {
+    this.#what = what
+    this.#leftBytes = bytes
+    this.#heldBytesMax = heldBytesMax
+  }
+
+  /** Throws `overloaded`. Call what it returns once, when the transfer has ended. */
+  enter(length: number): () => void {
+    const held = Math.min(length, this.#heldBytesMax)
+    if (held > this.#leftBytes)
+      throw refusal('overloaded', `too many ${this.#what} are under way on this node`)
+    this.#leftBytes -= held
+    return () => {
+      this.#leftBytes += held
+    }
+  }
+}

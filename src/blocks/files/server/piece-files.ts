@@ -1,0 +1,150 @@
+import { asAlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { DiskFile, World } from '../../../core/contracts/world.ts'
+import { checkedChunks, framedBytes, framedChunkBytes } from '../adapters/checked-chunks.ts'
+
+/** A piece that nobody has written to for so long is given up. */
+const idleMsMax = 120_000
+const incomingMax = 1_024
+
+interface Incoming {
+  readonly path: string
+  readonly file: Promise<DiskFile>
+  /** With their sums. */
+  bytes: number
+  writtenAtMs: number
+}
+
+/** The pieces on one node's disk: a file each, which gets its name only when it is whole and durable. A failed write fails that piece, and not the node. */
+export class PieceFiles {
+  /** Since the node started. */
+  readonly traffic = { writtenBytes: 0, readBytes: 0 }
+  readonly #world: World
+  readonly #parent: string
+  readonly #directory: string
+  readonly #incoming = new Map<string, Incoming>()
+  #ready: Promise<void> | undefined
+  #isClosed = false
+
+  /** `directory`: the node's. */
+  constructor(world: World, directory: string) {
+    this.#world = world
+    this.#parent = directory
+    this.#directory = `${directory}/blocks`
+  }
+
+  async names(): Promise<string[]> {
+    await this.#prepare()
+    return await this.#world.disk.list(this.#directory)
+  }
+
+  /** Writes checked chunks from number `first` on, in any order. */
+  async write(name: string, first: number, framed: Uint8Array): Promise<void> {
+    const incoming = this.#incoming.get(name) ?? this.#begin(name)
+    incoming.writtenAtMs = this.#world.clock.monotonicMs()
+    try {
+      await (await incoming.file).write(first * framedChunkBytes, [framed])
+      incoming.bytes += framed.byteLength
+    } catch (error) {
+      await this.giveUp(name, incoming)
+      throw writeFailure(error)
+    }
+  }
+
+  /** Durable when resolved. Rejects unless all `bytes` have been written since this node started. */
+  async seal(name: string, bytes: number): Promise<void> {
+    const { disk } = this.#world
+    const incoming = this.#incoming.get(name)
+    try {
+      if (incoming?.bytes !== framedBytes(bytes))
+        throw refusal('unavailable', `a part of ${name} has not arrived`)
+      const file = await incoming.file
+      await file.sync()
+      await disk.rename(incoming.path, `${this.#directory}/${name}`)
+      await disk.syncDirectory(this.#directory)
+      this.traffic.writtenBytes += bytes
+    } catch (error) {
+      throw writeFailure(error)
+    } finally {
+      await this.giveUp(name, incoming)
+    }
+  }
+
+  /** So many bytes from chunk `first` on, with their sums, which have been checked. Rejects with `not-found`, `corrupt` or `disk-failed`. */
+  async read(name: string, checkedAs: string, first: number, bytes: number): Promise<Uint8Array> {
+    const file = await this.#world.disk.open(`${this.#directory}/${name}`)
+    try {
+      const framed = await file.read(first * framedChunkBytes, framedBytes(bytes))
+      checkedChunks(checkedAs, first, framed, bytes)
+      this.traffic.readBytes += bytes
+      return framed
+    } finally {
+      await file.close()
+    }
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#world.disk.remove(`${this.#directory}/${name}`)
+  }
+
+  isIncoming(name: string): boolean {
+    return this.#incoming.has(name)
+  }
+
+  /** Removes what is left of a piece that was being written. Never rejects. */
+  async giveUp(name: string, incoming = this.#incoming.get(name)): Promise<void> {
+    if (incoming === undefined) return
+    if (this.#incoming.get(name) === incoming) this.#incoming.delete(name)
+    await incoming.file.then((file) => file.close()).catch(() => {})
+    await this.#world.disk.remove(incoming.path).catch(() => {})
+  }
+
+  giveUpIdle(): void {
+    const nowMs = this.#world.clock.monotonicMs()
+    for (const [name, { writtenAtMs }] of this.#incoming)
+      if (nowMs - writtenAtMs > idleMsMax) void this.giveUp(name)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.all([...this.#incoming.keys()].map((name) => this.giveUp(name)))
+  }
+
+  #begin(name: string): Incoming {
+    if (this.#isClosed) throw refusal('unavailable', 'the node is closing')
+    if (this.#incoming.size >= incomingMax)
+      throw refusal('overloaded', `${incomingMax} blocks are being written to this node`)
+    const { disk, random } = this.#world
+    const path = `${this.#directory}/${Buffer.from(random.bytes(8)).toString('hex')}.tmp`
+    const incoming = {
+      path,
+      file: this.#prepare().then(() => disk.open(path, { create: true })),
+      bytes: 0,
+      writtenAtMs: 0,
+    }
+    this.#incoming.set(name, incoming)
+    return incoming
+  }
+
+  #prepare(): Promise<void> {
+    const { disk } = this.#world
+    const prepare = async (): Promise<void> => {
+      await disk.makeDirectory(this.#directory)
+      await disk.syncDirectory(this.#parent)
+      for (const name of await disk.list(this.#directory)) if (name.endsWith('.tmp')) await this.remove(name)
+    }
+    this.#ready ??= prepare().catch((error: unknown) => {
+      this.#ready = undefined
+      throw error
+    })
+    return this.#ready
+  }
+}
+
+function writeFailure(error: unknown): unknown {
+  if (isAlthingError(error, 'unavailable')) return error
+  const { message, cause } = asAlthingError(error)
+  const isFull = ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(
+    String((cause as { code?: unknown } | undefined)?.code),
+  )
+  return refusal(isFull ? 'no-space' : 'unavailable', `a block could not be written: ${message}`)
+}

@@ -1,0 +1,160 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import type { ScrubReport } from '../../../core/contracts/block-admin.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { chunkBytes } from '../adapters/checked-chunks.ts'
+import type { BlockCatalog } from './block-catalog.ts'
+import { windowChunks } from '../adapters/cluster/block-reader.ts'
+import {
+  blobKeys,
+  type BlockRecord,
+  contentOf,
+  fileName,
+  parseFileName,
+  type Piece,
+  pieceBytes,
+  pieceName,
+} from './block-record.ts'
+import { Jobs } from '../../../cluster/node/jobs.ts'
+import type { PieceFiles } from './piece-files.ts'
+
+export interface PieceUpkeepOptions {
+  readonly world: World
+  readonly self: number
+  readonly catalog: BlockCatalog
+  readonly files: PieceFiles
+  /** Tells the keeper. */
+  reportDamaged(block: string, piece: Piece): Promise<unknown>
+}
+
+interface Held {
+  readonly record: BlockRecord
+  readonly piece: Piece
+}
+
+type Checked = NonNullable<ScrubReport['checked']>
+
+/** What each node does for its own pieces: it finds those that are damaged or missing, and deletes files that are of no use. */
+export class PieceUpkeep {
+  readonly #options: PieceUpkeepOptions
+  readonly #jobs: Jobs
+  readonly #closed = new AbortController()
+  #tidiedAtMs = Number.NEGATIVE_INFINITY
+  #scrubbedAtMs = Number.NEGATIVE_INFINITY
+  /** Files that were of no use at the last look: readers that had begun have had their time. */
+  #useless = new Set<string>()
+
+  constructor(options: PieceUpkeepOptions) {
+    this.#options = options
+    this.#jobs = new Jobs(options.world.logger, 'the upkeep of blocks will be tried again')
+  }
+
+  tick(): void {
+    const { catalog, files, world } = this.#options
+    files.giveUpIdle()
+    if (!catalog.isInUse) return
+    const { tidyEveryMs, scrubEveryMs } = catalog.settings
+    const nowMs = world.clock.monotonicMs()
+    if (nowMs - this.#tidiedAtMs >= tidyEveryMs && this.#jobs.run('tidy', () => this.#tidy()))
+      this.#tidiedAtMs = nowMs
+    if (nowMs - this.#scrubbedAtMs >= scrubEveryMs && this.#jobs.run('scrub', () => this.#scrub(true)))
+      this.#scrubbedAtMs = nowMs
+  }
+
+  scrubNow(): Promise<Checked> {
+    return this.#options.catalog.catchUp().then(() => this.#scrub(false))
+  }
+
+  /** A read of the piece has failed. */
+  suspect(record: BlockRecord, { index, generation }: Pick<Piece, 'index' | 'generation'>): void {
+    const piece = this.#heldOf(record).find(
+      (held) => held.piece.index === index && held.piece.generation === generation,
+    )
+    if (piece !== undefined) this.#jobs.run(fileName(record.id, piece.piece), () => this.#check(piece, false))
+  }
+
+  close(): void {
+    this.#closed.abort()
+  }
+
+  #held(): Held[] {
+    return this.#options.catalog.all.flatMap(({ record }) => this.#heldOf(record))
+  }
+
+  #heldOf(record: BlockRecord): Held[] {
+    const own = record.pieces.filter(
+      ({ node, isDamaged }) => node === this.#options.self && isDamaged !== true,
+    )
+    return own.map((piece) => ({ record, piece }))
+  }
+
+  /** A piece is written before its record lists it. So the records from before the listing tell what is missing, and those from after it what is of no use. */
+  async #tidy(): Promise<void> {
+    const { catalog, files, reportDamaged } = this.#options
+    const expected = this.#held()
+    const names = new Set(await files.names())
+    await catalog.catchUp()
+    const before = this.#useless
+    const isHeld = catalog.under(blobKeys.hold('')).length > 0
+    this.#useless = isHeld ? new Set() : new Set([...names].filter((name) => this.#isUseless(name)))
+    for (const name of this.#useless)
+      if (before.has(name) && !this.#closed.signal.aborted) await files.remove(name)
+    for (const { record, piece } of expected)
+      if (!names.has(fileName(record.id, piece))) await reportDamaged(record.id, piece)
+  }
+
+  /** Once true it stays true, so nothing can come to need a file while it is being deleted. */
+  #isUseless(name: string): boolean {
+    const { catalog, self } = this.#options
+    const file = parseFileName(name)
+    if (file === undefined) return false
+    const entry = catalog.block(file.block)
+    if (entry === undefined)
+      return [blobKeys.block(file.block), blobKeys.open(contentOf(file.block))].every(
+        (key) => catalog.kv(key) === undefined,
+      )
+    const isListed = entry.record.pieces.some(
+      (piece) => piece.node === self && fileName(file.block, piece) === name,
+    )
+    return !isListed && entry.modRevision > file.generation
+  }
+
+  /** It begins anywhere, so a node that is often restarted still checks all in the end. */
+  async #scrub(isPaced: boolean): Promise<Checked> {
+    const held = this.#held()
+    const start = this.#options.world.random.integer(0, held.length)
+    const checked = { pieces: 0, bytes: 0, damaged: 0 }
+    for (const each of [...held.slice(start), ...held.slice(0, start)]) {
+      if (this.#closed.signal.aborted) break
+      if (!(await this.#check(each, isPaced))) checked.damaged++
+      checked.pieces++
+      checked.bytes += pieceBytes(each.record.size, each.piece.index)
+    }
+    return checked
+  }
+
+  /** Whether it is intact, or needed no more. */
+  async #check({ record, piece }: Held, isPaced: boolean): Promise<boolean> {
+    const { files, catalog, world, reportDamaged } = this.#options
+    const { signal } = this.#closed
+    const name = fileName(record.id, piece)
+    const size = pieceBytes(record.size, piece.index)
+    try {
+      for (let first = 0; first * chunkBytes < size && !signal.aborted; first += windowChunks) {
+        const bytes = Math.min(windowChunks * chunkBytes, size - first * chunkBytes)
+        await files.read(name, pieceName(record.id, piece.index), first, bytes)
+        if (isPaced) await pause(world, (1_000 * bytes) / catalog.settings.scrubBytesPerSecond, signal)
+      }
+      return true
+    } catch (error) {
+      if (signal.aborted || (isAlthingError(error, 'not-found') && this.#isUseless(name))) return true
+      world.logger.log('warn', 'a block is damaged, and will be replaced', {
+        file: name,
+        reason: errorText(error),
+      })
+      await reportDamaged(record.id, piece).catch(() => (this.#scrubbedAtMs = Number.NEGATIVE_INFINITY))
+      return false
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import type { BTree } from '../../../core/base/btree.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import { blobsPrefix } from '../../../core/contracts/file-marks.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { StoreState } from '../../../core/model/snapshot.ts'
+import type { NodeId } from '../../../protocols/raft/types.ts'
+import { chunkBytes, ChunkFramer } from '../adapters/checked-chunks.ts'
+import { jsonOf, settingsFrom } from './block-catalog.ts'
+import { blobKeys, type BlockRecord, fileName, pieceName, whole } from './block-record.ts'
+import type { PieceFiles } from './piece-files.ts'
+import { blocksIn, decodeBlockPart } from './backup-blocks.ts'
+import type { BackupPart } from '../../../cluster/backup/backup-reader.ts'
+import { withoutPrefix } from '../../../cluster/backup/backup-state.ts'
+import { replaceJson } from '../../../cluster/backup/restored-state.ts'
+
+export interface RestoredBlocks {
+  /** Of the cluster's own group. */
+  readonly state: StoreState
+  /** The members that get a copy, by the id of each block that the backup holds whole. */
+  readonly holders: ReadonlyMap<string, readonly NodeId[]>
+}
+
+const copy = { index: whole, generation: 0 }
+
+/**
+ * Deals whole copies out to the members, the same way on every machine. The new cluster then spreads them by zone, and codes the cold
+ * ones. `saved` is absent for a backup without blocks: the new cluster then lists no blobs.
+ */
+export function placeBlocks(
+  state: StoreState,
+  saved: ReadonlyMap<string, number> | undefined,
+  members: readonly NodeId[],
+): RestoredBlocks {
+  const holders = new Map<string, readonly NodeId[]>()
+  const current = withoutPrefix(state.keys.current, saved === undefined ? blobsPrefix : blobKeys.hold(''))
+  const settings = state.keys.current.get(blobKeys.settings)
+  if (settings !== undefined) current.set(settings.key, settings)
+  const count = Math.min(settingsFrom(settings && jsonOf(settings)).replicas, members.length)
+  for (const [turn, { id }] of (saved === undefined ? [] : blocksIn(state)).entries()) {
+    const nodes = Array.from({ length: count }, (_, i) => members[(turn + i) % members.length] as NodeId)
+    // The nodes find a lacking block missing, and the cluster's status names its blob.
+    if (saved?.has(id) === true) holders.set(id, nodes)
+    listCopies(current, id, nodes)
+  }
+  return { state: { ...state, keys: { ...state.keys, current } }, holders }
+}
+
+function listCopies(tree: BTree<string, KeyValue>, id: string, nodes: readonly NodeId[]): void {
+  const pieces = nodes.map((node) => ({ node, ...copy }))
+  replaceJson(tree, blobKeys.block(id), (record: BlockRecord) => ({ ...record, pieces }))
+}
+
+/** Writes the copies of member `node`, one part at a time: durable when resolved. */
+export async function restoreBlocks(
+  files: PieceFiles,
+  node: NodeId,
+  holders: RestoredBlocks['holders'],
+  readAgain: () => AsyncIterable<BackupPart>,
+): Promise<void> {
+  const left = new Set([...holders].flatMap(([id, nodes]) => (nodes.includes(node) ? [id] : [])))
+  let isWithin = false
+  for await (const part of left.size === 0 ? [] : readAgain()) {
+    if (part.type !== 'data') isWithin = part.type === 'blocks'
+    else if (isWithin) {
+      const { id, size, offset, bytes } = decodeBlockPart(part.data)
+      if (!left.has(id)) continue
+      const framer = new ChunkFramer(pieceName(id, whole), offset / chunkBytes, bytes.length)
+      framer.add(bytes)
+      await files.write(fileName(id, copy), offset / chunkBytes, framer.finish())
+      if (offset + bytes.length < size) continue
+      await files.seal(fileName(id, copy), size)
+      left.delete(id)
+    }
+  }
+  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost blocks since it was checked')
+}

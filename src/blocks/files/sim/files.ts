@@ -1,0 +1,287 @@
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { FileService } from '../file-service.ts'
+import type { FileData } from '../file-types.ts'
+import { contentOf, FileHistory } from './file-rules.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, repeatedly, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const blockSize = 512
+const quota = { bytes: 1_500, names: 4 }
+const wholeFiles = ['/top/one', '/top/二', '/top/quota/three', '/top/quota/four']
+const [journal, sharedLog] = ['/top/journal', '/top/log']
+/** Directories that users move into each other, and in and out of the quota. */
+const movers = ['a', 'b', 'c']
+const homes = ['/top/free', '/top/quota']
+/** Besides those of every recipe. */
+const mayFail = ['conflict', 'not-found', 'lost', 'stale-token', 'lease-not-found', 'disk-failed']
+
+function serviceOf(user: User): FileService {
+  const { store, world, keeper, configuration } = user
+  // With no time of grace, readers meet the collector.
+  return new FileService({
+    store,
+    world,
+    keeper,
+    blockSize,
+    ttl: configuration.ttlMs,
+    keepDeletedFor: 0,
+    collectEvery: '3s',
+  })
+}
+
+/**
+ * Users replace files, append with and without a writer's lock, move directories into each other, and remove most of many small files, while
+ * collectors run. In the end all is read and then removed: no key and no blob may be left.
+ */
+class FileWorkload extends Workload {
+  readonly leavesNothingUnder = ['n', 'b', 'g', 'q', 't'].map((kind) => `/althing/files/${kind}/`)
+  readonly counts = {
+    writes: 0,
+    unknownWrites: 0,
+    fencedWrites: 0,
+    overQuota: 0,
+    reads: 0,
+    moves: 0,
+    kept: 0,
+  }
+  readonly #history = new FileHistory()
+  /** Small files that were moved out of their directory before it was removed: by their path, the path they were written to. */
+  readonly #kept = new Map<string, string>()
+  #isSetUp = false
+  #bursts = 0
+
+  override get takeOverMs(): number {
+    return 60_000
+  }
+
+  async use(user: User): Promise<void> {
+    const actions = [this.#replace, this.#read, this.#append, this.#writeAlone, this.#move, this.#burst]
+    await repeatedly(user, serviceOf(user), async (files) => {
+      if (!this.#isSetUp) return await tried(user, () => this.#setUp(files), mayFail)
+      const action = user.random.pick(actions)
+      if (await succeeded(user, () => action.call(this, user, files), mayFail)) this.rounds++
+      if (user.random.chance(0.1)) await tried(user, () => files.collect(), mayFail)
+      return await pause(user.world, 300)
+    })
+  }
+
+  async take(user: User): Promise<void> {
+    const files = serviceOf(user)
+    await insisted(user, () => files.openWriter(journal))
+    // An upload that its death cuts off.
+    async function* endless(): AsyncGenerator<Uint8Array> {
+      yield new Uint8Array(2 * blockSize)
+      await new Promise(() => {})
+    }
+    files.write('/top/cut', endless()).catch(() => {})
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const files = serviceOf(user)
+    // The first must hold the file by now, so this waits for its death.
+    const writer = await insisted(user, () => files.openWriter(journal))
+    await insisted(user, () => writer.close())
+    await insisted(user, () => files.collect())
+    await insisted(user, () => this.#readAll(user, files))
+    await insisted(user, () => files.remove('/top', { recursive: true }))
+    const blobs = await insisted(user, async () => await user.store.openBlobs?.())
+    for (let tries = 0; ; tries++) {
+      await insisted(user, () => files.collect())
+      const [left] = (await insisted(user, async () => await blobs?.list()))?.blobs ?? []
+      const isEmpty = this.leavesNothingUnder.every(
+        (key) => this.stage.log.model.range({ key, end: `${key}\u00ff` }).count === 0,
+      )
+      if (left === undefined && isEmpty) break
+      if (tries === 20)
+        return user.observations.violated('nothing-left-behind', `${left?.key ?? 'a key'} is left`)
+      await pause(user.world, 1_000)
+    }
+    await blobs?.close()
+    await files.close()
+  }
+
+  /** In one rename, so that a slow user cannot make a moved directory again. */
+  async #setUp(files: FileService): Promise<void> {
+    const own = `/new-${this.#bursts++}`
+    if ((await files.stat('/top')) === undefined) {
+      const inside = [...movers.map((name) => `free/${name}`), 'quota', 'bursts', 'kept']
+      await Promise.all(inside.map((path) => files.mkdir(`${own}/${path}`, { parents: true })))
+      await files.setQuota(`${own}/quota`, quota)
+      await files.rename(own, '/top')
+    }
+    this.#isSetUp = true
+  }
+
+  async #replace(user: User, files: FileService): Promise<void> {
+    const path = user.random.pick(wholeFiles)
+    await this.#written(user, files, path, (data) => files.write(path, data))
+  }
+
+  async #append(user: User, files: FileService): Promise<void> {
+    const append = () =>
+      this.#written(user, files, sharedLog, (data) => files.append(sharedLog, data), [9, 20, 40])
+    await allOf([append(), append(), append()])
+  }
+
+  /** It never looks at `lost`. */
+  async #writeAlone(user: User, files: FileService): Promise<void> {
+    const { ttlMs } = user.configuration
+    const writer = await files.openWriter(journal, { waitTimeout: 2 * ttlMs })
+    try {
+      for (let left = user.random.integer(1, 3); left > 0; left--) {
+        const appending = this.#written(
+          user,
+          files,
+          journal,
+          (data) => writer.append(data),
+          [9, 40, 600],
+          writer.token,
+        )
+        if (user.random.chance(0.05)) this.stage.strike(user, 2 * ttlMs)
+        await appending
+      }
+    } finally {
+      await writer.close()
+    }
+  }
+
+  async #read(
+    user: User,
+    files: FileService,
+    path = user.random.pick([...wholeFiles, journal, sharedLog]),
+  ): Promise<void> {
+    const startMs = user.nowMs()
+    const bytes = await bytesOf(files, path)
+    this.counts.reads++
+    report(
+      user,
+      wholeFiles.includes(path)
+        ? this.#history.checkWhole(path, bytes, startMs)
+        : this.#history.checkAppended(path, bytes ?? new Uint8Array(), startMs),
+    )
+  }
+
+  async #move(user: User, files: FileService): Promise<void> {
+    const paths = await moverPaths(files)
+    const move = async (from: string): Promise<void> => {
+      const into = user.random.pick([...homes, ...paths.filter((path) => !`${path}/`.startsWith(`${from}/`))])
+      await files.rename(from, into + from.slice(from.lastIndexOf('/')))
+      this.counts.moves++
+    }
+    await allOf(paths.map(move))
+  }
+
+  async #burst(user: User, files: FileService): Promise<void> {
+    const number = this.#bursts++
+    const directory = `/top/bursts/${number}`
+    const paths = Array.from({ length: 6 }, (_, i) => `${directory}/${i}`)
+    const write = (path: string) =>
+      this.#written(user, files, path, (data) => files.write(path, data, { parents: true }), [9, 60])
+    await allOf(paths.map(write))
+    const kept = user.random.pick(paths)
+    await files.rename(kept, `/top/kept/${number}`)
+    this.#kept.set(`/top/kept/${number}`, kept)
+    this.counts.kept++
+    await files.remove(directory, { recursive: true })
+  }
+
+  async #written(
+    user: User,
+    files: FileService,
+    path: string,
+    write: (data: FileData) => Promise<unknown>,
+    lengths: readonly number[] = [9, 100, blockSize, 1_400],
+    token?: number,
+  ): Promise<void> {
+    const record = this.#history.begin({
+      path,
+      length: user.random.pick(lengths),
+      startMs: user.nowMs(),
+      token,
+    })
+    const bytes = contentOf(record)
+    const { stage } = this
+    async function* slowly(): AsyncGenerator<Uint8Array> {
+      for (let at = 0; at < bytes.length; at += 300) {
+        yield bytes.subarray(at, at + 300)
+        await pause(user.world, user.random.exponential(30))
+      }
+      // Its first blocks are stored by now, and no file refers to them.
+      if (bytes.length <= blockSize) return
+      if (user.random.chance(0.5)) await tried(user, () => files.collect(), mayFail)
+      if (user.random.chance(0.15))
+        stage.strike(user, user.random.pick([undefined, 2 * user.configuration.ttlMs]))
+    }
+    try {
+      await write(user.random.chance(0.5) ? bytes : slowly())
+      record.acknowledgedMs = user.nowMs()
+      this.counts.writes++
+    } catch (error) {
+      if (!isAlthingError(error)) throw error
+      record.isRefused = error.outcome === 'none'
+      if (!record.isRefused) this.counts.unknownWrites++
+      if (token !== undefined && (error.code === 'lost' || error.code === 'stale-token'))
+        this.counts.fencedWrites++
+      if (error.details?.['reason'] === 'quota') this.counts.overQuota++
+      throw error
+    }
+  }
+
+  async #readAll(user: User, files: FileService): Promise<void> {
+    const violated = (invariant: string, what: string) => user.observations.violated(invariant, what)
+    const [problem] = (await files.check('/', { deep: true })).problems
+    if (problem !== undefined) return violated('files-keep-writes', `${problem.path}: ${problem.problem}`)
+    for (const path of [...wholeFiles, journal, sharedLog]) await this.#read(user, files, path)
+    for (const [path, written] of this.#kept)
+      report(user, this.#history.checkWhole(written, await bytesOf(files, path), user.nowMs()))
+    const paths = await moverPaths(files)
+    const found = paths.map((path) => path.slice(-1)).sort()
+    if (found.join() !== movers.join())
+      violated(
+        'files-rename-atomic',
+        `of the directories ${movers.join(', ')} there are: ${paths.join(', ')}`,
+      )
+    const { bytes, names } = await files.usage('/top/quota')
+    if (bytes > quota.bytes || names > quota.names)
+      violated('files-within-quota', `the directory holds ${bytes} bytes and ${names} names`)
+    for (const { path } of (await files.list('/')).entries)
+      if (path !== '/top') await files.remove(path, { recursive: true })
+  }
+}
+
+/** Unlike `Promise.all`, it leaves nothing running, and hides no failure that nothing explains. */
+async function allOf(calls: readonly Promise<unknown>[]): Promise<void> {
+  const failures = (await Promise.allSettled(calls)).flatMap((each): unknown[] =>
+    each.status === 'rejected' ? [each.reason] : [],
+  )
+  if (failures.length > 0)
+    throw failures.find((each) => !isAlthingError(each) || each.code === 'internal') ?? failures[0]
+}
+
+async function bytesOf(files: FileService, path: string): Promise<Uint8Array | undefined> {
+  try {
+    return await files.read(path)
+  } catch (error) {
+    if (isAlthingError(error, 'not-found')) return undefined
+    throw error
+  }
+}
+
+async function moverPaths(files: FileService, above: readonly string[] = homes): Promise<string[]> {
+  const paths: string[] = []
+  for (const directory of above) {
+    const inside = (await files.list(directory)).entries.flatMap(({ kind, path }) =>
+      kind === 'directory' ? [path] : [],
+    )
+    paths.push(...inside, ...(await moverPaths(files, inside)))
+  }
+  return paths
+}
+
+function report(user: User, violation: InvariantViolation | undefined): void {
+  if (violation !== undefined) user.observations.report(violation)
+}
+
+export const createWorkload: CreateWorkload = (stage) => new FileWorkload(stage)

@@ -1,0 +1,98 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import { type KeyValue, limitsOf, type OperationReply, type Store } from '../../core/contracts/store.ts'
+import type { Known } from './draft.ts'
+
+/** Directories that earlier calls went through, so that a path costs one round trip whatever its depth. */
+export type PathCache = Map<ByteString, KeyValue | undefined>
+
+const cachedMax = 10_000
+
+/** Ends a change that asks for a key which has not been fetched. One object, as it is thrown for nearly every change. */
+export const notFetched = new Error('a key has to be fetched first')
+
+/** The keys that one call, or one batch of changes, has read. */
+export class StoreView implements Known {
+  readonly #store: Store
+  readonly #cache: PathCache
+  readonly #signal: AbortSignal
+  readonly #used = new Set<ByteString>()
+  #fetched = new Map<ByteString, KeyValue | undefined>()
+  #isOfOneMoment = false
+  #hasMissed = false
+
+  constructor(store: Store, cache: PathCache, signal: AbortSignal) {
+    this.#store = store
+    this.#cache = cache
+    this.#signal = signal
+  }
+
+  get(key: ByteString): KeyValue | undefined {
+    this.#used.add(key)
+    if (this.#fetched.has(key)) return this.#fetched.get(key)
+    this.#isOfOneMoment = false
+    if (this.#cache.has(key)) return this.#cache.get(key)
+    this.#hasMissed = true
+    throw notFetched
+  }
+
+  keep(key: ByteString): void {
+    if (this.#cache.has(key) || !this.#fetched.has(key)) return
+    if (this.#cache.size >= cachedMax) this.#cache.clear()
+    this.#cache.set(key, this.#fetched.get(key))
+  }
+
+  /** All that was used is what the store held at one moment of this call. Then a read needs no comparison. */
+  get isOfOneMoment(): boolean {
+    return this.#isOfOneMoment
+  }
+
+  /** Runs `plan` until it has all the keys that it asks for. It must catch {@link notFetched}. */
+  async settle<T>(plan: () => T): Promise<T> {
+    for (;;) {
+      this.#used.clear()
+      this.#hasMissed = false
+      const planned = plan()
+      if (!this.#hasMissed) return planned
+      await this.refresh()
+    }
+  }
+
+  /** Fetches all that the last plan asked for. */
+  async refresh(): Promise<void> {
+    const keys = [...this.#used]
+    const kvs = await readKeys(this.#store, keys, this.#signal)
+    this.#isOfOneMoment = keys.length <= limitsOf(this.#store.capabilities).txnOperationsMax
+    if (this.#isOfOneMoment) this.#fetched = new Map()
+    for (const [i, key] of keys.entries()) {
+      this.#fetched.set(key, kvs[i])
+      if (this.#cache.get(key)?.modRevision !== kvs[i]?.modRevision) this.#cache.delete(key)
+    }
+  }
+}
+
+/** In as few transactions as the store allows, one after the other. */
+export async function readKeys(
+  store: Store,
+  keys: readonly ByteString[],
+  signal: AbortSignal,
+): Promise<(KeyValue | undefined)[]> {
+  const { txnOperationsMax } = limitsOf(store.capabilities)
+  const kvs: (KeyValue | undefined)[] = []
+  for (let at = 0; at < keys.length; at += txnOperationsMax) {
+    const then = keys.slice(at, at + txnOperationsMax).map((key) => ({ op: 'range', key }) as const)
+    const { replies } = await store.txn({ then }, { signal })
+    for (const [i, { key }] of then.entries()) {
+      const { kvs: found, more } = pageOf(replies[i])
+      // A reply that is cut at its bound must not pass for a key that is absent.
+      kvs.push(found[0] ?? (more ? (await store.range({ key }, { signal })).kvs[0] : undefined))
+    }
+  }
+  return kvs
+}
+
+export function pageOf(reply: OperationReply | undefined): {
+  readonly kvs: readonly KeyValue[]
+  readonly more: boolean
+} {
+  return reply?.op === 'range' ? reply : { kvs: [], more: false }
+}

@@ -1,0 +1,63 @@
+import type { KeySpan } from '../../core/base/bytes.ts'
+import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import { fileKeys } from './file-keys.ts'
+import type { Totals } from './quotas.ts'
+import { decodeEntry, sizeOf } from './records.ts'
+
+interface WalkOptions {
+  readonly signal: AbortSignal
+  /** Default: each page at its own moment. */
+  readonly revision?: number
+  readonly limit?: number
+}
+
+/** A walk waits for the store, not for the processor. */
+export const directoriesAtOnce = 32
+
+/** A range of any size, a page at a time. No page is empty. */
+export async function* pagesOf(
+  store: Store,
+  { key, end }: KeySpan,
+  { signal, revision, limit = 1_000 }: WalkOptions,
+): AsyncGenerator<readonly KeyValue[]> {
+  for (let from = key; ; ) {
+    const { kvs, more } = await store.range({ key: from, end, limit, revision }, { signal })
+    const last = kvs.at(-1)
+    if (last === undefined) return
+    yield kvs
+    if (!more) return
+    from = `${last.key}\u0000`
+  }
+}
+
+/** Of all that is below a directory. */
+export async function countBelow(store: Store, directory: string, options: WalkOptions): Promise<Totals> {
+  let [bytes, names] = [0, 0]
+  for (const left = [directory]; left.length > 0; ) {
+    const count = async (id: string): Promise<void> => {
+      for await (const kvs of pagesOf(store, fileKeys.entries(id), options)) {
+        names += kvs.length
+        for (const entry of kvs.map(({ value }) => decodeEntry(value))) {
+          if (entry.kind === 'file') bytes += sizeOf(entry.extents)
+          else left.push(entry.id)
+        }
+      }
+    }
+    await Promise.all(left.splice(-directoriesAtOnce).map(count))
+  }
+  return { bytes, names }
+}
+
+/** Works on so many items at a time. Waits for all that were begun, and rejects with the first failure. */
+export async function eachAtOnce<T>(
+  items: Iterable<T>,
+  work: (item: T) => Promise<unknown>,
+  atOnce = 8,
+): Promise<void> {
+  const left = [...items].reverse()
+  const worker = async (): Promise<void> => {
+    while (left.length > 0) await work(left.pop() as T)
+  }
+  const results = await Promise.allSettled(Array.from({ length: Math.min(atOnce, left.length) }, worker))
+  for (const result of results) if (result.status === 'rejected') throw result.reason
+}

@@ -1,0 +1,83 @@
+import { SlotTable } from '../../../core/base/slot-table.ts'
+import type { ProxyExchange, ProxyHandler } from '../../../core/contracts/http.ts'
+import { Arrivals } from './arrivals.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { PlainRequest, type ProxyContext } from './request.ts'
+import type { TunnelClient } from './tunnel-client.ts'
+import { Tunnel } from './tunnel.ts'
+
+/** The connection that a request came by. */
+export interface Origin {
+  readonly remoteAddress: string
+  readonly isSecure: boolean
+}
+
+/** What is under way and can be cut. */
+interface Abortable {
+  abort(): void
+}
+
+/** All requests and tunnels under way, whichever version of HTTP they came by. */
+export class Exchanges {
+  readonly context: ProxyContext
+  readonly arrivals = new Arrivals()
+  readonly #handler: ProxyHandler
+  readonly #open = new SlotTable<Abortable>()
+  readonly #waiting: (() => void)[] = []
+  /** Counts those that have begun. */
+  begun = 0
+
+  constructor(context: ProxyContext, handler: ProxyHandler) {
+    this.context = context
+    this.#handler = handler
+  }
+
+  get isIdle(): boolean {
+    return this.#open.size === 0
+  }
+
+  serve(
+    request: IncomingRequest,
+    reply: OutgoingReply,
+    awaitsContinue: boolean,
+    origin: Origin,
+  ): PlainRequest {
+    const exchange = this.#begin(request, origin, false)
+    const plain = new PlainRequest(this.context, request, reply, awaitsContinue, exchange, () =>
+      this.#ended(number),
+    )
+    const number = this.#open.add(plain)
+    this.arrivals.afterwards(() => plain.run())
+    return plain
+  }
+
+  tunnel(request: IncomingRequest, client: TunnelClient, early: Buffer, origin: Origin): void {
+    const exchange = this.#begin(request, origin, true)
+    const tunnel = new Tunnel(this.context, request, client, early, exchange, () => this.#ended(number))
+    const number = this.#open.add(tunnel)
+    this.arrivals.afterwards(() => tunnel.start())
+  }
+
+  /** Resolves once nothing is under way. */
+  idle(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.isIdle) resolve()
+      else this.#waiting.push(resolve)
+    })
+  }
+
+  cut(): void {
+    for (const exchange of this.#open.values()) exchange.abort()
+  }
+
+  #begin(request: IncomingRequest, origin: Origin, isUpgrade: boolean): ProxyExchange {
+    this.begun += 1
+    const { method = 'GET', url = '/', headers, httpVersion } = request
+    return this.#handler.begin({ method, target: url, headers, httpVersion, isUpgrade, ...origin })
+  }
+
+  #ended(number: number): void {
+    this.#open.take(number)
+    if (this.isIdle) for (const resolve of this.#waiting.splice(0)) resolve()
+  }
+}

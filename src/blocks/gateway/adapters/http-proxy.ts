@@ -1,0 +1,192 @@
+import type { AddressInfo } from 'node:net'
+import { Server as NetServer } from 'node:net'
+import { withDefaults } from '../../../core/base/with-defaults.ts'
+import { formatAddress, parseAddress } from '../../../core/contracts/address.ts'
+import type {
+  HttpProxyHost,
+  HttpProxyOptions,
+  HttpProxyServer,
+  ProxyHandler,
+} from '../../../core/contracts/http.ts'
+import type { Logger, Timers } from '../../../core/contracts/world.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import { NodeClock } from '../../../world/clock.ts'
+import { Exchanges } from './exchanges.ts'
+import { Http1Clients } from './http1.ts'
+import { Http2Clients } from './http2.ts'
+import { InstanceConnections } from './instances.ts'
+import { NodeLogger } from '../../../world/logger.ts'
+import { ServerCertificates } from './server-certificates.ts'
+import { listenFailure } from '../../../world/system-errors.ts'
+import { NodeTimers } from '../../../world/timers.ts'
+
+export const httpProxyDefaults = {
+  requestBodyBytesMax: 16 * 1024 * 1024,
+  replayBytesMax: 64 * 1024,
+  clientConnectionsMax: 65_536,
+  // Each event stream and long poll holds one, so this is above the gateway's bound on requests to an instance.
+  instanceConnectionsMax: 4_096,
+  connectTimeoutMs: 2_000,
+  replyTimeoutMs: 30_000,
+  bodyTimeoutMs: 300_000,
+  requestTimeoutMs: 60_000,
+} as const
+
+type Bounds = Required<Omit<HttpProxyOptions, 'address' | 'tls'>>
+
+const replyHeadBytesMax = 256 * 1024
+/** For a request that is on its way on a kept connection while the server drains. */
+const momentMs = 1_000
+
+/** The data path between Node's own HTTP servers and a client of its own; a WebSocket's bytes over bare sockets. */
+export class NodeHttpProxyHost implements HttpProxyHost {
+  readonly #timers: Timers
+  readonly #logger: Logger
+
+  constructor(timers: Timers = new NodeTimers(new NodeClock()), logger: Logger = new NodeLogger()) {
+    this.#timers = timers
+    this.#logger = logger
+  }
+
+  async listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer> {
+    const { address, tls, ...given } = options
+    const { host, port } = parseAddress(address, 'listen')
+    const bounds: Bounds = withDefaults(httpProxyDefaults, given)
+    const names = Object.keys(httpProxyDefaults) as (keyof Bounds)[]
+    warnOfUnknownOptions(given, names)
+    for (const name of names)
+      if (!(bounds[name] >= 0)) throw invalidArgument(`limits.${name}`, bounds[name], 'a number, 0 or more')
+    const certificates = tls === undefined ? undefined : new ServerCertificates(tls, this.#logger)
+    const server = new NodeHttpProxyServer(bounds, handler, this.#timers, certificates)
+    await server.listen(host, port)
+    return server
+  }
+}
+
+class NodeHttpProxyServer implements HttpProxyServer {
+  readonly #exchanges: Exchanges
+  readonly #http1: Http1Clients
+  readonly #http2: Http2Clients
+  #address = ''
+  #isDraining = false
+  #drained: Promise<void> | undefined
+
+  constructor(
+    bounds: Bounds,
+    handler: ProxyHandler,
+    timers: Timers,
+    certificates: ServerCertificates | undefined,
+  ) {
+    const context = {
+      bounds: { ...bounds, replyHeadBytesMax },
+      timers,
+      instances: new InstanceConnections(bounds.instanceConnectionsMax, replyHeadBytesMax),
+      isDraining: () => this.#isDraining,
+    }
+    this.#exchanges = new Exchanges(context, handler)
+    this.#http2 = new Http2Clients(this.#exchanges)
+    this.#http1 = new Http1Clients(bounds, this.#exchanges, certificates, (socket) =>
+      this.#http2.accept(socket),
+    )
+  }
+
+  get address(): string {
+    return this.#address
+  }
+
+  listen(host: string, port: number): Promise<void> {
+    const { server } = this.#http1
+    return new Promise((resolve, reject) => {
+      const onError = (cause: Error): void => reject(listenFailure(formatAddress(host, port), cause))
+      server.once('error', onError)
+      server.listen({ host, port, backlog: 4_096 }, () => {
+        server.off('error', onError)
+        const bound = server.address() as AddressInfo
+        const boundHost = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
+        this.#address = `${boundHost}:${bound.port}`
+        // Such as a lack of file descriptors at one accept: the connections there are go on.
+        server.on('error', () => {})
+        resolve()
+      })
+    })
+  }
+
+  retain(addresses: ReadonlySet<string>): void {
+    this.#exchanges.context.instances.retain(addresses)
+  }
+
+  drain(withinMs: number): Promise<void> {
+    this.#drained ??= this.#drain(withinMs)
+    return this.#drained
+  }
+
+  async close(): Promise<void> {
+    const drained = this.drain(0)
+    this.#cut()
+    await drained
+  }
+
+  async #drain(withinMs: number): Promise<void> {
+    this.#isDraining = true
+    const { server } = this.#http1
+    if (withinMs > 0) await acceptWaiting(server)
+    // HTTP's own `close` would cut idle connections at once.
+    const closed = new Promise<void>((resolve) => NetServer.prototype.close.call(server, () => resolve()))
+    this.#http2.goAway()
+    let timer: NodeJS.Timeout | undefined
+    const late = new Promise<void>((resolve) => {
+      timer = setTimeout(resolve, withinMs)
+    })
+    await Promise.race([closed, late, this.#quiet()])
+    this.#http1.closeIdle()
+    this.#http2.closeIdle()
+    await Promise.race([closed, late])
+    clearTimeout(timer)
+    this.#cut()
+    await Promise.all([closed, this.#exchanges.idle()])
+    server.close()
+    this.#exchanges.context.instances.close()
+  }
+
+  /** Resolves once no request has come for a moment, and none is under way. */
+  async #quiet(): Promise<void> {
+    let begun: number
+    do {
+      begun = this.#exchanges.begun
+      await this.#exchanges.idle()
+      await new Promise((resolve) => setTimeout(resolve, momentMs).unref())
+    } while (begun !== this.#exchanges.begun || !this.#exchanges.isIdle)
+  }
+
+  #cut(): void {
+    const cut = (): void => {
+      this.#http1.cut()
+      this.#http2.cut()
+    }
+    // A reply that has been handed to the system in full is still sent: only what cannot end by itself is cut.
+    if (this.#exchanges.isIdle) setImmediate(cut)
+    else {
+      this.#exchanges.cut()
+      cut()
+    }
+  }
+}
+
+/**
+ * Resolves once no connection waits to be accepted: the system resets those that do when the server closes. Node.js accepts one in each turn of its loop, so a turn
+ * without any shows it; the first may have begun already.
+ */
+async function acceptWaiting(server: NetServer): Promise<void> {
+  const endMs = performance.now() + momentMs
+  let quietTurns = 0
+  const accepted = (): void => {
+    quietTurns = 0
+  }
+  server.on('connection', accepted)
+  while (quietTurns < 2 && performance.now() < endMs) {
+    quietTurns += 1
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  server.off('connection', accepted)
+}

@@ -1,0 +1,237 @@
+import { createServer, type IncomingMessage, type Server, type ServerOptions } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { TLSSocket } from 'node:tls'
+import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { admit, ClientRequestMessage, type Verdict } from './admission.ts'
+import { PlainReply } from './client.ts'
+import type { Exchanges, Origin } from './exchanges.ts'
+import { refuseConnection, refuseRequest } from './refusal.ts'
+import type { PlainRequest } from './request.ts'
+import { SimpleClient, type SimpleClientOwner } from './simple-client.ts'
+import { ConnectionClient } from './tunnel-client.ts'
+import { secureVersions, type ServerCertificates } from './server-certificates.ts'
+
+export const requestHeadBytesMax = 16 * 1024
+const keepAliveMs = 60_000
+
+export interface ClientBounds {
+  readonly clientConnectionsMax: number
+  readonly requestTimeoutMs: number
+}
+
+type Http1Server = Server<typeof ClientRequestMessage, typeof PlainReply>
+type ServeConnection = (this: unknown, socket: Socket) => void
+type Http1Options = ServerOptions<typeof ClientRequestMessage, typeof PlainReply>
+
+/**
+ * Clients that speak HTTP/1.1, on the server that takes all connections. Simple requests are read here, which costs a fraction of what the server of Node.js takes for
+ * them; all others are left to it.
+ */
+export class Http1Clients implements SimpleClientOwner {
+  readonly server: Http1Server
+  readonly exchanges: Exchanges
+  readonly keepAliveSeconds = keepAliveMs / 1_000
+  readonly #simple = new Set<SimpleClient>()
+  readonly #serveByNode: ServeConnection
+  readonly #everySecond: NodeJS.Timeout
+  readonly #connections = new Set<Duplex>()
+  /** The newest request of each connection, until its reply is out: what else comes there must not be answered in its middle. */
+  readonly #replying = new WeakMap<Duplex, PlainRequest>()
+  /** Connections that end with a refusal. What follows there is not looked at. */
+  readonly #refused = new WeakSet<Duplex>()
+  #isClosing = false
+
+  /** `serveHttp2` takes the connections of clients that have chosen it. */
+  constructor(
+    bounds: ClientBounds,
+    exchanges: Exchanges,
+    certificates: ServerCertificates | undefined,
+    serveHttp2: (socket: TLSSocket) => void,
+  ) {
+    this.exchanges = exchanges
+    const options: Http1Options = {
+      maxHeaderSize: requestHeadBytesMax,
+      IncomingMessage: ClientRequestMessage,
+      ServerResponse: PlainReply,
+      // A body may take its time, but not fall silent: see RequestBody.
+      requestTimeout: 0,
+      headersTimeout: Math.min(20_000, bounds.requestTimeoutMs),
+      // Looked at below, with a reason for the client.
+      requireHostHeader: false,
+      connectionsCheckingInterval: 1_000,
+      keepAliveTimeout: keepAliveMs,
+      noDelay: true,
+      // Whatever the process was started with: a lenient parser lets requests be smuggled past this one.
+      insecureHTTPParser: false,
+    }
+    this.server = certificates === undefined ? createServer(options) : secureServer(options, certificates)
+    this.server.maxConnections = bounds.clientConnectionsMax
+    // The head is bounded by its bytes. Past this number Node.js would drop fields without a word.
+    this.server.maxHeadersCount = 0
+    const isSecure = certificates !== undefined
+    const opened = isSecure ? 'secureConnection' : 'connection'
+    const [serveByNode] = this.server.listeners(opened) as [ServeConnection]
+    this.#serveByNode = serveByNode
+    this.#everySecond = setInterval(() => {
+      for (const client of this.#simple) client.passSecond()
+    }, 1_000).unref()
+    this.server
+      .off(opened, serveByNode)
+      .prependListener('connection', () => exchanges.arrivals.came())
+      .on(opened, (socket: Socket | TLSSocket) => {
+        this.#opened(socket)
+        if ('alpnProtocol' in socket && socket.alpnProtocol === 'h2') serveHttp2(socket)
+        else this.#simple.add(new SimpleClient(socket, isSecure, this))
+      })
+      .on('close', () => clearInterval(this.#everySecond))
+      .on('request', (request, response) => this.#onRequest(request, response, false))
+      .on('checkContinue', (request, response) => this.#onRequest(request, response, true))
+      .on('checkExpectation', (request, response) => {
+        const error = invalidArgument('expect', request.headers.expect, '100-continue')
+        this.#answer(request, response, { status: 417, error })
+      })
+      .on('upgrade', (request, socket, head) => this.#onUpgrade(request, socket, head))
+      .on('connect', (_request, socket) => {
+        socket.on('error', () => socket.destroy())
+        refuseConnection(socket, 405, noForwardProxy())
+      })
+      .on('clientError', (error: NodeJS.ErrnoException, socket) => this.#onClientError(error, socket))
+  }
+
+  /** Closes connections without a request now, the others after their reply. */
+  closeIdle(): void {
+    this.#isClosing = true
+    const busy = new Set<Duplex>([...this.#simple].map(({ socket }) => socket))
+    for (const client of this.#simple) client.leave()
+    for (const socket of this.#connections)
+      if (!busy.has(socket) && !this.#replying.has(socket)) socket.destroy()
+  }
+
+  passOn(client: SimpleClient, bytes: Buffer | undefined): void {
+    const { socket } = client
+    this.#simple.delete(client)
+    socket.pause()
+    if (bytes !== undefined) socket.unshift(bytes)
+    this.#serveByNode.call(this.server, socket)
+    socket.resume()
+  }
+
+  closed(client: SimpleClient): void {
+    this.#simple.delete(client)
+  }
+
+  cut(): void {
+    for (const socket of this.#connections) socket.destroy()
+  }
+
+  #opened(socket: Duplex): void {
+    this.#connections.add(socket)
+    socket.once('close', () => this.#connections.delete(socket))
+  }
+
+  #onRequest(request: IncomingMessage, response: PlainReply, awaitsContinue: boolean): void {
+    const { socket } = request
+    if (this.#refused.has(socket)) return
+    const origin = originOf(request)
+    const verdict = admit(request, origin.isSecure)
+    if (verdict !== undefined) {
+      this.#answer(request, response, verdict)
+      return
+    }
+    const plain = this.exchanges.serve(request, response, awaitsContinue, origin)
+    this.#replying.set(socket, plain)
+    response.once('close', () => {
+      if (this.#replying.get(socket) !== plain) return
+      this.#replying.delete(socket)
+      if (this.#isClosing) socket.destroy()
+    })
+  }
+
+  #answer(request: IncomingMessage, response: PlainReply, verdict: Verdict): void {
+    const { status, error, headers = {} } = verdict
+    if (error === undefined) response.writeHead(status, { ...headers, 'content-length': 0 })
+    else {
+      this.#refused.add(request.socket)
+      refuseRequest(response, status, error, headers, false)
+    }
+    response.end()
+  }
+
+  #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    socket.on('error', () => socket.destroy())
+    if (this.#refused.has(socket)) return
+    const earlier = this.#replying.get(socket)
+    if (earlier !== undefined) {
+      earlier.abort()
+      return
+    }
+    const origin = originOf(request)
+    const refusal = admit(request, origin.isSecure)?.error
+    if (refusal === undefined) this.exchanges.tunnel(request, new ConnectionClient(socket), head, origin)
+    else refuseConnection(socket, 400, refusal)
+  }
+
+  #onClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
+    // Without a handshake there is nobody to answer.
+    if (error.code === 'ECONNRESET' || !this.#connections.has(socket)) {
+      socket.destroy()
+      return
+    }
+    if (this.#refused.has(socket)) return
+    const refusal = this.#refusalOf(error)
+    const plain = this.#replying.get(socket)
+    if (plain === undefined) refuseConnection(socket, refusal.status, refusal.error)
+    else plain.inputBroke(refusal.status, refusal.error)
+  }
+
+  #refusalOf(error: NodeJS.ErrnoException): { readonly status: number; readonly error: AlthingError } {
+    const { code, message } = error
+    const refuse = (status: number, name: ErrorCode, text: string) => ({
+      status,
+      error: refusal(name, text),
+    })
+    if (code === 'HPE_HEADER_OVERFLOW') return { status: 431, error: headTooLarge() }
+    if (code === 'HPE_CHUNK_EXTENSIONS_OVERFLOW')
+      return refuse(413, 'too-large', `the request's chunk extensions are over ${requestHeadBytesMax} bytes`)
+    if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
+      return refuse(408, 'timeout', `the request's head did not come within ${this.server.headersTimeout} ms`)
+    const reason = 'reason' in error && typeof error.reason === 'string' ? error.reason : message
+    return refuse(400, 'invalid-argument', `the request is not valid HTTP/1.1: ${reason}`)
+  }
+}
+
+export function headTooLarge(): AlthingError {
+  return refusal('too-large', `the request's head is over ${requestHeadBytesMax} bytes`)
+}
+
+export function noForwardProxy(): AlthingError {
+  return invalidArgument('method', 'CONNECT', 'another: this is no forward proxy')
+}
+
+function originOf({ socket }: IncomingMessage): Origin {
+  return { remoteAddress: socket.remoteAddress ?? '', isSecure: 'encrypted' in socket }
+}
+
+function secureServer(options: Http1Options, certificates: ServerCertificates): Http1Server {
+  let served = certificates.first
+  const server = createSecureServer({
+    ...options,
+    ...secureVersions,
+    cert: served.cert,
+    key: served.key,
+    ALPNProtocols: ['h2', 'http/1.1'],
+    handshakeTimeout: handshakeMsMax,
+    SNICallback: (host, done) => done(null, certificates.for(host).context),
+  })
+  // Before the handshake begins.
+  server.prependListener('connection', () => {
+    if (served === certificates.first) return
+    served = certificates.first
+    server.setSecureContext({ ...secureVersions, cert: served.cert, key: served.key })
+  })
+  return server as unknown as Http1Server
+}
+
+const handshakeMsMax = 10_000

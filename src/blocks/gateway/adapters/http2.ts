@@ -1,0 +1,145 @@
+import type { IncomingHttpHeaders } from 'node:http'
+import {
+  constants,
+  createServer,
+  type Http2Server,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2'
+import type { TLSSocket } from 'node:tls'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { admit, type Verdict } from './admission.ts'
+import type { Exchanges, Origin } from './exchanges.ts'
+import { headTooLarge, noForwardProxy, requestHeadBytesMax } from './http1.ts'
+import { Http2Reply, Http2Request } from './http2-messages.ts'
+import { Patience } from './patience.ts'
+import { refuseRequest } from './refusal.ts'
+import { StreamClient } from './tunnel-client.ts'
+
+/** Requests at once on one connection; more are refused, and the client knows that it may send them again. */
+const streamsMax = 128
+/** Of one request's body, held while the instance is slow. */
+const windowBytes = 256 * 1024
+/** What Node.js takes in. What is over our own bound gets an answer, up to here. */
+const headBytesMax = 4 * requestHeadBytesMax
+/** Each field counts 32 bytes more (RFC 9113, 10.5.1). */
+const fieldsMax = headBytesMax / 32
+const idleMs = 60_000
+
+/** Clients that speak HTTP/2, on the connections that it is handed. */
+export class Http2Clients {
+  readonly #server: Http2Server
+  readonly #exchanges: Exchanges
+  readonly #sessions = new Set<ServerHttp2Session>()
+
+  constructor(exchanges: Exchanges) {
+    this.#exchanges = exchanges
+    const { replyHeadBytesMax } = exchanges.context.bounds
+    this.#server = createServer({
+      settings: {
+        maxConcurrentStreams: streamsMax,
+        initialWindowSize: windowBytes,
+        maxHeaderListSize: headBytesMax,
+        enableConnectProtocol: true,
+        enablePush: false,
+      },
+      maxHeaderListPairs: fieldsMax,
+      maxSendHeaderBlockLength: 2 * replyHeadBytesMax,
+    })
+    this.#server.on('session', (session) => this.#opened(session))
+    this.#server.on('sessionError', () => {})
+  }
+
+  accept(socket: TLSSocket): void {
+    socket.on('error', () => socket.destroy())
+    this.#server.emit('connection', socket)
+  }
+
+  /** Tells clients to send new requests elsewhere. What they have sent is answered. */
+  goAway(): void {
+    for (const session of this.#sessions) if (!session.destroyed) session.goaway()
+  }
+
+  /** Closes connections without a request now, the others after their replies. */
+  closeIdle(): void {
+    for (const session of this.#sessions) session.close()
+  }
+
+  cut(): void {
+    for (const session of this.#sessions) session.destroy()
+  }
+
+  #opened(session: ServerHttp2Session): void {
+    this.#sessions.add(session)
+    const { remoteAddress = '' } = session.socket
+    const origin = { remoteAddress, isSecure: true }
+    const idle = new Patience(this.#exchanges.context.timers)
+    const awaitRequest = (): void => idle.start(idleMs, () => session.close())
+    let streams = 0
+    session.setLocalWindowSize(4 * windowBytes)
+    const onStream = (
+      stream: ServerHttp2Stream,
+      headers: IncomingHttpHeaders,
+      _flags: number,
+      rawHeaders: string[],
+    ): void => {
+      streams += 1
+      idle.stop()
+      stream.on('error', () => {})
+      stream.once('close', () => {
+        streams -= 1
+        if (streams === 0 && !session.closed) awaitRequest()
+      })
+      this.#onStream(stream, headers, rawHeaders, origin)
+    }
+    session.on('stream', onStream)
+    session.once('close', () => {
+      idle.stop()
+      this.#sessions.delete(session)
+    })
+    awaitRequest()
+  }
+
+  #onStream(
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    rawHeaders: readonly string[],
+    origin: Origin,
+  ): void {
+    const request = new Http2Request(stream, headers, rawHeaders)
+    const verdict = refused(request, rawHeaders) ?? admit(request, true)
+    if (verdict !== undefined) {
+      answer(stream, verdict)
+      return
+    }
+    if (request.protocol === undefined) {
+      request.announceBody()
+      this.#exchanges.serve(request, new Http2Reply(stream), headers.expect !== undefined, origin)
+    } else this.#exchanges.tunnel(request, new StreamClient(stream, request), nothing, origin)
+  }
+}
+
+function refused(request: Http2Request, rawHeaders: readonly string[]): Verdict | undefined {
+  const { method, protocol, headers } = request
+  // As HTTP/1.1 would write it.
+  const headBytes = rawHeaders.reduce((sum, text) => sum + text.length + 2, 0)
+  if (headBytes > requestHeadBytesMax) return { status: 431, error: headTooLarge() }
+  if (method === 'CONNECT' && protocol === undefined) return { status: 405, error: noForwardProxy() }
+  if (protocol !== undefined && protocol !== 'websocket')
+    return { status: 501, error: invalidArgument(':protocol', protocol, 'websocket') }
+  const { expect } = headers
+  if (expect !== undefined && expect.toLowerCase() !== '100-continue')
+    return { status: 417, error: invalidArgument('expect', expect, '100-continue') }
+  return undefined
+}
+
+function answer(stream: ServerHttp2Stream, { status, error, headers = {} }: Verdict): void {
+  const reply = new Http2Reply(stream)
+  if (error === undefined) reply.writeHead(status, '', ['content-length', '0'])
+  else refuseRequest(reply, status, error, headers, true)
+  reply.end()
+  // The rest of the body is not waited for.
+  if (!stream.endAfterHeaders) stream.close(constants.NGHTTP2_NO_ERROR)
+}
+
+const nothing = Buffer.alloc(0)

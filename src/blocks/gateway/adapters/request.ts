@@ -1,0 +1,366 @@
+import type { Socket } from 'node:net'
+import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type {
+  AttemptFailure,
+  ExchangeEnd,
+  ForwardStep,
+  ProxyExchange,
+  ProxyStep,
+} from '../../../core/contracts/http.ts'
+import type { Timers } from '../../../core/contracts/world.ts'
+import { Attempt, type AttemptBounds, AttemptError, type AttemptEvents, boundsFor } from './attempt.ts'
+import { UnfitHeadError } from './http-message-head.ts'
+import { BodyTooLargeError, ClientSilentError, RequestBody, type RequestBodyBounds } from './body.ts'
+import type { IncomingRequest, OutgoingReply } from './client.ts'
+import { attemptFailure } from './failure.ts'
+import { Hedge, type HedgeOwner } from './hedge.ts'
+import { fieldOf, instanceHeaders, passOnHeaders, trailersOf } from './headers.ts'
+import type { InstanceConnections } from './instances.ts'
+import { endReply } from './linger.ts'
+import { Patience } from './patience.ts'
+import { refuseRequest } from './refusal.ts'
+import type { ReplyHead } from './http-reply-parser.ts'
+
+export interface RequestBounds extends RequestBodyBounds, AttemptBounds {
+  readonly bodyTimeoutMs: number
+  readonly replyHeadBytesMax: number
+}
+
+export interface ProxyContext {
+  readonly bounds: RequestBounds
+  readonly timers: Timers
+  readonly instances: InstanceConnections
+  readonly isDraining: () => boolean
+}
+
+/** One plain request: its attempts, one after the other, and the passing on of one reply. */
+export class PlainRequest implements HedgeOwner {
+  readonly #context: ProxyContext
+  readonly #request: IncomingRequest
+  readonly #response: OutgoingReply
+  readonly #exchange: ProxyExchange
+  readonly #done: () => void
+  readonly #silence: Patience
+  readonly #awaitsContinue: boolean
+  /** Bytes of a body are under way from the client: it may not listen before it has sent them. */
+  #isBodyComing: boolean
+  #body: RequestBody | undefined
+  #step: ForwardStep | undefined
+  #attempt: Attempt | undefined
+  /** Beside `#attempt`, while neither has a reply. */
+  #hedge: Hedge | undefined
+  readonly #untilHedge: Patience
+  /** The last part of the reply's body, which goes out with its end. */
+  #rest: Buffer | undefined
+  #hasBodyBegun = false
+  #isEnded = false
+
+  constructor(
+    context: ProxyContext,
+    request: IncomingRequest,
+    response: OutgoingReply,
+    awaitsContinue: boolean,
+    exchange: ProxyExchange,
+    done: () => void,
+  ) {
+    this.#context = context
+    this.#request = request
+    this.#response = response
+    this.#awaitsContinue = awaitsContinue
+    this.#isBodyComing = RequestBody.isAnnounced(request) && !awaitsContinue
+    this.#exchange = exchange
+    this.#done = done
+    this.#silence = new Patience(context.timers)
+    this.#untilHedge = new Patience(context.timers)
+    request.on('error', () => {})
+    response.on('error', () => {})
+    response.once('close', () => this.#clientLeft())
+  }
+
+  run(): void {
+    if (this.#isEnded) return
+    const { ready } = this.#exchange
+    // Most requests wait for nothing.
+    if (ready === undefined && !RequestBody.isAnnounced(this.#request)) this.#next()
+    else void this.#prepare()
+  }
+
+  async #prepare(): Promise<void> {
+    const { bounds, timers } = this.#context
+    if (RequestBody.isAnnounced(this.#request)) {
+      if (RequestBody.announcedBytes(this.#request) > bounds.requestBodyBytesMax) {
+        this.#refuseTooLarge()
+        return
+      }
+      if (this.#awaitsContinue) this.#response.writeContinue()
+      this.#isBodyComing = true
+      this.#body = new RequestBody(this.#request, bounds, timers)
+      try {
+        if (!this.#body.isWhole) await this.#body.gather()
+      } catch (error) {
+        if (error instanceof ClientSilentError) this.#refuseSilent(error)
+        else this.#clientLeft()
+        return
+      }
+    }
+    if (this.#exchange.ready !== undefined) await this.#exchange.ready
+    this.#next()
+  }
+
+  /** Cuts it. */
+  abort(): void {
+    this.#response.destroy()
+  }
+
+  /** The rest of the connection's input is no HTTP. */
+  inputBroke(status: number, error: AlthingError): void {
+    // What is wrong may come after this request: its reply must not be taken for the answer to that.
+    if (this.#isEnded || this.#request.complete || this.#response.headersSent) this.abort()
+    else {
+      this.#isBodyComing = false
+      this.#refuse(status, error, {})
+    }
+  }
+
+  informed({ statusCode, statusMessage, rawHeaders }: ReplyHead): void {
+    // Whether the body is sent was settled with the client.
+    if (statusCode === 100 || this.#response.headersSent) return
+    const fields = passOnHeaders(rawHeaders, { 'content-length': undefined })
+    this.#response.passInformation(statusCode, statusMessage, fields)
+  }
+
+  replied({ statusCode: status, statusMessage, rawHeaders, isChunked }: ReplyHead): void {
+    if (this.#isEnded) return
+    this.#untilHedge.stop()
+    this.#dropHedge(undefined)
+    const { replyHeaders } = this.#step as ForwardStep
+    const hasNoBody = status === 204 || status === 304 || this.#request.method === 'HEAD'
+    try {
+      const headers = passOnHeaders(
+        rawHeaders,
+        status === 204 ? { ...replyHeaders, 'content-length': undefined } : replyHeaders,
+        isChunked && !hasNoBody && this.#request.httpVersion !== '1.0',
+      )
+      if (this.#context.isDraining()) headers.push('connection', 'close')
+      // Throws when the head is not fit for HTTP: then nothing has been passed on, and the attempt has failed.
+      this.#response.writeHead(status, statusMessage, headers)
+    } catch (error) {
+      this.#attempt?.abort()
+      this.failed(error as Error)
+      return
+    }
+    this.#exchange.answered(status)
+  }
+
+  body(chunk: Buffer, isLast: boolean): void {
+    this.#hasBodyBegun = true
+    if (isLast) this.#rest = chunk
+    else this.#response.write(chunk)
+  }
+
+  awaiting(): void {
+    // A stream may be silent after its head, which Node.js would hold back until the first byte of the body.
+    if (!this.#hasBodyBegun) this.#response.write(nothing)
+    this.#hasBodyBegun = true
+    if (!this.#response.writableNeedDrain) {
+      this.#awaitMore()
+      return
+    }
+    this.#attempt?.pause()
+    this.#silence.stop()
+    this.#response.once('drain', () => {
+      this.#awaitMore()
+      this.#attempt?.resume()
+    })
+  }
+
+  completed(trailers: readonly string[]): void {
+    if (this.#isEnded) return
+    const { replyHeaders } = this.#step as ForwardStep
+    if (this.#response.chunkedEncoding && trailers.length > 0)
+      this.#response.addTrailers(trailersOf(trailers, replyHeaders))
+    this.#end('replied')
+    endReply(this.#request, this.#response, this.#context.timers, this.#rest)
+  }
+
+  switched(_reply: ReplyHead, socket: Socket): void {
+    socket.destroy()
+    this.failed(new AttemptError('HPE_UPGRADE', 'the reply switches to another protocol, unasked'))
+  }
+
+  failed(error: Error): void {
+    const attempt = this.#attempt as Attempt
+    if (this.#isEnded) return
+    if (error instanceof BodyTooLargeError || error instanceof ClientSilentError) {
+      attempt.abort()
+      if (error instanceof ClientSilentError) this.#refuseSilent(error)
+      else this.#refuseTooLarge()
+      return
+    }
+    if (this.#response.headersSent) {
+      this.#end('broken')
+      this.#response.destroy()
+      return
+    }
+    const failure = attemptFailure(error, attempt, this.#body?.canReplay ?? true)
+    if (failure.wasIdle) this.#context.instances.closeIdle((this.#step as ForwardStep).address)
+    this.#untilHedge.stop()
+    if (this.#hedge !== undefined) {
+      this.#followHedge(failure)
+      return
+    }
+    this.#exchange.failed(failure)
+    this.#next()
+  }
+
+  hedgeReplied(): void {
+    this.#attempt?.abort()
+    this.#followHedge(undefined)
+  }
+
+  hedgeFailed(error: Error): void {
+    this.#dropHedge(attemptFailure(error, this.#hedge?.attempt, true))
+  }
+
+  #askSecond(): void {
+    const step = this.#exchange.hedge?.()
+    if (step === undefined) return
+    const hedge = new Hedge(step, this)
+    this.#hedge = hedge
+    try {
+      hedge.attempt = this.#attemptAt(step, hedge)
+      hedge.attempt.end()
+    } catch (error) {
+      this.hedgeFailed(error as Error)
+    }
+  }
+
+  #dropHedge(failure: AttemptFailure | undefined): void {
+    const hedge = this.#hedge
+    if (hedge === undefined) return
+    this.#hedge = undefined
+    hedge.attempt?.abort()
+    this.#exchange.dropped?.('hedge', failure)
+  }
+
+  /** The first attempt is over. */
+  #followHedge(failure: AttemptFailure | undefined): void {
+    const hedge = this.#hedge as Hedge
+    this.#hedge = undefined
+    hedge.isAlone = true
+    this.#attempt = hedge.attempt
+    this.#step = hedge.step
+    this.#exchange.dropped?.('first', failure)
+  }
+
+  #next(): void {
+    if (this.#isEnded) return
+    const step = this.#exchange.next()
+    if (step instanceof Promise) void step.then((known) => this.#take(known))
+    else this.#take(step)
+  }
+
+  #take(step: ProxyStep): void {
+    if (this.#isEnded) return
+    if (step.kind === 'refuse') this.#refuse(step.status, step.error, step.replyHeaders)
+    else this.#forward(step)
+  }
+
+  #forward(step: ForwardStep): void {
+    this.#step = step
+    try {
+      this.#attempt = this.#attemptAt(step, this)
+    } catch (error) {
+      if (error instanceof UnfitHeadError) {
+        this.#refuse(400, invalidArgument('request', error.message, 'one that can be passed on'), {})
+        return
+      }
+      this.#exchange.failed(attemptFailure(error as Error, undefined, true))
+      this.#next()
+      return
+    }
+    this.#attempt.callOffAt(step.signal)
+    if (this.#body === undefined) this.#attempt.end()
+    else this.#body.sendTo(this.#attempt, step.requestHeaders, (error) => this.failed(error))
+    if (step.hedgeAfterMs !== undefined && this.#body === undefined)
+      this.#untilHedge.start(step.hedgeAfterMs, () => this.#askSecond())
+  }
+
+  /** Throws when the address cannot be one, or the head cannot be sent. */
+  #attemptAt(step: ForwardStep, events: AttemptEvents): Attempt {
+    const { instances, bounds, timers } = this.#context
+    const head = {
+      method: this.#request.method as string,
+      path: step.target ?? (this.#request.url as string),
+      headers: this.#requestHeaders(step),
+      isChunked: this.#body?.isChunked ?? false,
+    }
+    return new Attempt(instances.to(step.address), head, boundsFor(step, bounds), timers, events)
+  }
+
+  #requestHeaders(step: ForwardStep): string[] {
+    const { rawHeaders, method } = this.#request
+    const headers = instanceHeaders(this.#request, step, this.#body?.isChunked)
+    if (this.#body !== undefined) headers.push(...this.#body.framing)
+    else if (fieldOf(rawHeaders, 'content-length') === undefined && !bodiless.has(method as string))
+      headers.push('Content-Length', '0')
+    return headers
+  }
+
+  #awaitMore(): void {
+    if (this.#isEnded) return
+    const { bodyTimeoutMs } = this.#context.bounds
+    this.#silence.start(bodyTimeoutMs, () => {
+      this.#attempt?.abort()
+      this.failed(new AttemptError('ETIMEDOUT', `the reply fell silent for ${bodyTimeoutMs} ms`))
+    })
+  }
+
+  #refuseTooLarge(): void {
+    const max = this.#context.bounds.requestBodyBytesMax
+    const error = refusal('too-large', `the request's body is over ${max} bytes`, {
+      requestBodyBytesMax: max,
+    })
+    this.#refuse(413, error, {})
+  }
+
+  #refuseSilent({ message }: ClientSilentError): void {
+    this.#refuse(408, refusal('timeout', message), {})
+  }
+
+  #refuse(status: number, error: AlthingError, headers: Readonly<Record<string, string>>): void {
+    if (this.#isEnded) return
+    this.#dropHedge(undefined)
+    this.#attempt?.abort()
+    this.#end('refused')
+    if (this.#response.headersSent) {
+      this.#response.destroy()
+      return
+    }
+    const isRead = this.#request.complete || !RequestBody.isAnnounced(this.#request)
+    const keepsConnection = isRead && status !== 413 && !this.#context.isDraining()
+    refuseRequest(this.#response, status, error, headers, keepsConnection)
+    if (this.#isBodyComing) endReply(this.#request, this.#response, this.#context.timers)
+    else this.#response.end()
+  }
+
+  #clientLeft(): void {
+    if (this.#isEnded) return
+    this.#dropHedge(undefined)
+    this.#end('abandoned')
+    this.#attempt?.abort()
+  }
+
+  #end(end: ExchangeEnd): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#silence.stop()
+    this.#untilHedge.stop()
+    this.#exchange.ended(end)
+    this.#done()
+  }
+}
+
+const nothing = Buffer.alloc(0)
+/** Methods whose requests do without `Content-Length: 0`. */
+const bodiless: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])

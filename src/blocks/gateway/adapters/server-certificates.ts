@@ -1,0 +1,72 @@
+import { X509Certificate } from 'node:crypto'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import type { ServerCertificate, ServerTls } from '../../../core/contracts/http.ts'
+import type { Logger } from '../../../core/contracts/world.ts'
+import { FreshFiles } from '../../../world/fresh-files.ts'
+
+/** What one certificate has become. `cert` and `key` are for the server's own context, which can be made of nothing else. */
+export interface ServedCertificate {
+  readonly cert: string
+  readonly key: string
+  readonly context: SecureContext
+  readonly names: X509Certificate
+}
+
+/** The certificates of a server for many hosts, as their files are now. */
+export class ServerCertificates {
+  readonly #certificates: readonly FreshFiles<ServedCertificate>[]
+
+  /** Throws `invalid-argument`. */
+  constructor({ certificates }: ServerTls, logger: Logger) {
+    if (!Array.isArray(certificates) || certificates.length === 0)
+      throw invalidArgument('tls.certificates', certificates, 'a list of one certificate or more')
+    this.#certificates = certificates.map((given, i) => freshOf(given, `tls.certificates[${i}]`, logger))
+  }
+
+  /** For clients that name no host. The same object until its files change. */
+  get first(): ServedCertificate {
+    return (this.#certificates[0] as FreshFiles<ServedCertificate>).value
+  }
+
+  for(host: string): ServedCertificate {
+    const fitting = this.#certificates.find(({ value }) => value.names.checkHost(host) !== undefined)
+    return fitting?.value ?? this.first
+  }
+}
+
+function freshOf(given: ServerCertificate, field: string, logger: Logger): FreshFiles<ServedCertificate> {
+  const { certFile, keyFile, cert, key } = (given ?? {}) as Partial<Record<string, unknown>>
+  if (isText(cert) && isText(key) && certFile === undefined && keyFile === undefined)
+    return new FreshFiles([], () => servedOf(cert, key, field), logger)
+  if (isText(certFile) && isText(keyFile) && cert === undefined && key === undefined)
+    return new FreshFiles(
+      [certFile, keyFile],
+      ([text = '', secret = '']) => servedOf(text, secret, certFile),
+      logger,
+    )
+  const fields = Object.keys(given ?? {}).join(', ')
+  throw invalidArgument(field, fields, 'the paths certFile and keyFile, or the texts cert and key')
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && value !== ''
+}
+
+/** Refuses a key that does not belong to the certificate, and PEM that is half written. */
+function servedOf(cert: string, key: string, from: string): ServedCertificate {
+  try {
+    return {
+      cert,
+      key,
+      context: createSecureContext({ cert, key, ...secureVersions }),
+      names: new X509Certificate(cert),
+    }
+  } catch (cause) {
+    const message = `the certificate of ${from} and its key cannot be used: ${errorText(cause)}`
+    throw new AlthingError('invalid-argument', message, { cause, outcome: 'none' })
+  }
+}
+
+export const secureVersions = { minVersion: 'TLSv1.2' } as const

@@ -1,0 +1,198 @@
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { ExchangeEnd, ForwardStep, ProxyExchange, ProxyStep } from '../../../core/contracts/http.ts'
+import { Attempt, AttemptError, type AttemptEvents, boundsFor } from './attempt.ts'
+import type { IncomingRequest } from './client.ts'
+import { attemptFailure } from './failure.ts'
+import { instanceHeaders, passOnHeaders } from './headers.ts'
+import type { ProxyContext } from './request.ts'
+import type { TunnelClient } from './tunnel-client.ts'
+import type { ReplyHead } from './http-reply-parser.ts'
+
+/** After one side has ended, the other has so long to follow. */
+const lingerMs = 10_000
+const keepAliveMs = 30_000
+
+/**
+ * One WebSocket handshake and what follows it. The handshake is passed on with the client's own key, so both ends see each other's; after status 101
+ * bytes are carried both ways and never looked at.
+ */
+export class Tunnel implements AttemptEvents {
+  readonly #context: ProxyContext
+  readonly #request: IncomingRequest
+  readonly #client: TunnelClient
+  readonly #stream: Duplex
+  /** Bytes that the client sent after its handshake without waiting. */
+  readonly #early: Buffer
+  readonly #exchange: ProxyExchange
+  readonly #done: () => void
+  #step: ForwardStep | undefined
+  #attempt: Attempt | undefined
+  #instance: Duplex | undefined
+  #isAnswered = false
+  #isEnded = false
+
+  constructor(
+    context: ProxyContext,
+    request: IncomingRequest,
+    client: TunnelClient,
+    early: Buffer,
+    exchange: ProxyExchange,
+    done: () => void,
+  ) {
+    this.#context = context
+    this.#request = request
+    this.#client = client
+    this.#stream = client.stream
+    this.#early = early
+    this.#exchange = exchange
+    this.#done = done
+    this.#stream.on('error', () => this.#stream.destroy())
+    this.#stream.once('close', () => this.#clientClosed())
+    this.#stream.once('end', () => {
+      // Without a tunnel, nothing passes the client's end on to the instance.
+      if (this.#instance === undefined) this.#stream.destroy()
+    })
+  }
+
+  start(): void {
+    const { ready } = this.#exchange
+    if (ready === undefined) this.#next()
+    else void ready.then(() => this.#next())
+  }
+
+  #next(): void {
+    if (this.#isEnded) return
+    const step = this.#exchange.next()
+    if (step instanceof Promise) void step.then((known) => this.#take(known))
+    else this.#take(step)
+  }
+
+  #take(step: ProxyStep): void {
+    if (this.#isEnded) return
+    if (step.kind === 'forward') {
+      this.#forward(step)
+      return
+    }
+    this.#end('refused')
+    this.#client.refuse(step.status, step.error, step.replyHeaders)
+  }
+
+  /** Cuts it. */
+  abort(): void {
+    this.#stream.destroy()
+    this.#attempt?.abort()
+    this.#instance?.destroy()
+  }
+
+  /** Nothing is passed on before the answer: a WebSocket has no use for hints. */
+  informed(): void {}
+
+  switched(reply: ReplyHead, socket: Socket, early: Buffer): void {
+    if (!this.#client.accepts(reply)) {
+      socket.destroy()
+      this.failed(new AttemptError('HPE_UPGRADE', 'the reply has the wrong Sec-WebSocket-Accept'))
+      return
+    }
+    socket.setKeepAlive(true, keepAliveMs)
+    this.#answer(reply, true)
+    if (early.length > 0) this.#stream.write(early)
+    if (this.#early.length > 0) socket.write(this.#early)
+    this.#stream.pipe(socket)
+    this.#carry(socket)
+  }
+
+  /** The instance does not open a WebSocket: its reply ends with the connection. */
+  replied(reply: ReplyHead): void {
+    this.#answer(reply, false)
+  }
+
+  body(chunk: Buffer): void {
+    this.#stream.write(chunk)
+  }
+
+  awaiting(): void {
+    if (!this.#stream.writableNeedDrain) return
+    this.#attempt?.pause()
+    this.#stream.once('drain', () => this.#attempt?.resume())
+  }
+
+  completed(): void {
+    this.#stream.end(() => this.#stream.destroy())
+  }
+
+  failed(error: Error): void {
+    if (this.#isEnded) return
+    if (this.#isAnswered) {
+      this.abort()
+      return
+    }
+    this.#exchange.failed(attemptFailure(error, this.#attempt, true))
+    this.#next()
+  }
+
+  #forward(step: ForwardStep): void {
+    this.#step = step
+    const { url } = this.#request
+    const headers = instanceHeaders(this.#request, step)
+    headers.push('Connection', 'Upgrade', 'Upgrade', 'websocket')
+    try {
+      const { instances, bounds, timers } = this.#context
+      const head = { method: 'GET', path: step.target ?? (url as string), headers, isChunked: false }
+      this.#attempt = new Attempt(
+        instances.to(step.address),
+        head,
+        boundsFor(step, bounds),
+        timers,
+        this,
+        true,
+      )
+      this.#attempt.end()
+      this.#attempt.callOffAt(step.signal)
+    } catch (error) {
+      this.#attempt = undefined
+      this.failed(error as Error)
+    }
+  }
+
+  #answer(reply: ReplyHead, isOpen: boolean): void {
+    this.#isAnswered = true
+    const { statusCode, statusMessage, rawHeaders } = reply
+    const fields = passOnHeaders(rawHeaders, (this.#step as ForwardStep).replyHeaders)
+    this.#exchange.answered(statusCode)
+    this.#client.answer(statusCode, statusMessage, fields, isOpen)
+  }
+
+  #carry(instance: Duplex): void {
+    this.#instance = instance
+    instance.on('error', () => instance.destroy())
+    instance.pipe(this.#stream)
+    this.#lingerAfter(instance, this.#stream)
+    this.#lingerAfter(this.#stream, instance)
+    instance.once('close', () => this.#end('replied'))
+  }
+
+  #lingerAfter(one: Duplex, other: Duplex): void {
+    one.once('end', () => {
+      const timer = setTimeout(() => other.destroy(), lingerMs)
+      timer.unref()
+      other.once('close', () => clearTimeout(timer))
+    })
+    one.once('close', () => {
+      // What was received before is still written; after an error there is nothing more to come.
+      if (!one.readableEnded) other.destroy()
+    })
+  }
+
+  #clientClosed(): void {
+    this.#end(this.#isAnswered ? 'replied' : 'abandoned')
+    this.#attempt?.abort()
+  }
+
+  #end(end: ExchangeEnd): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#exchange.ended(end)
+    this.#done()
+  }
+}

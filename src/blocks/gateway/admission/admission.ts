@@ -1,0 +1,131 @@
+import type { ProxyRequest } from '../../../core/contracts/http.ts'
+import type { KeyHash } from '../../../protocols/ring/key-hash.ts'
+import type { ClientIdentity } from '../clients/client-identity.ts'
+import { type ClientLimitOptions, ClientLimits, type ClientRefusal, type ClientUse } from './client-limits.ts'
+import type { IpNetworks } from '../clients/ip-address.ts'
+import { LoadShedding, type Priority, priorities, roomOf } from './load-shedding.ts'
+
+export interface AdmissionOptions {
+  readonly priority: Priority
+  readonly priorityHeader: string | undefined
+  readonly priorityOf: ((request: ProxyRequest) => Priority | undefined) | undefined
+  /** Peers whose `priorityHeader` is believed. */
+  readonly trustedProxies: IpNetworks
+  readonly latencyTargetMs: number | undefined
+  readonly requestsMax: number
+  readonly tunnelsMax: number
+  readonly clients: ClientLimitOptions
+}
+
+/**
+ * Why the gateway refuses a request before it asks where to send it. `client-…`: a limit of this client. `requests`, `tunnels`: the gateway is at its bound. `latency`: replies are slower than
+ * the target, and others have priority.
+ */
+export type RefusalCause = ClientRefusal['cause'] | 'requests' | 'tunnels' | 'latency'
+
+export type Admission =
+  | { readonly kind: 'admitted'; readonly priority: Priority; readonly use: ClientUse | undefined }
+  | {
+      readonly kind: 'refused'
+      readonly status: 429 | 503
+      readonly cause: RefusalCause
+      readonly message: string
+      readonly max: number
+      readonly retryAfterMs: number
+    }
+
+const clientBounds: Readonly<Record<ClientRefusal['cause'], string>> = {
+  'client-requests': 'requests under way',
+  'client-rate': 'requests per second',
+  'client-tunnels': 'open WebSocket connections',
+}
+
+/** Decides whether a request is served at all. Pure: time is given. */
+export class AdmissionControl {
+  readonly latency: LoadShedding
+  #options: AdmissionOptions
+  readonly #clients: ClientLimits
+
+  constructor(options: AdmissionOptions, hash: KeyHash) {
+    this.#options = options
+    this.#clients = new ClientLimits(options.clients)
+    this.latency = new LoadShedding(hash)
+  }
+
+  reconfigure(options: AdmissionOptions): void {
+    this.#options = options
+    this.#clients.reconfigure(options.clients)
+  }
+
+  /** `open`: what the gateway has under way, without this request. `rulePriority`: of the rule that fits it. */
+  admit(
+    request: ProxyRequest,
+    identity: ClientIdentity,
+    open: { readonly requests: number; readonly tunnels: number },
+    nowMs: number,
+    rulePriority?: Priority,
+  ): Admission {
+    const use = this.#clients.begin(limitKey(identity), request.isUpgrade, nowMs)
+    if (use !== undefined && 'cause' in use) return refusedForClient(use)
+    const priority = this.#priorityOf(request) ?? rulePriority ?? this.#options.priority
+    const refusal = this.#refusalByLoad(priority, request.isUpgrade, identity.key, open, nowMs)
+    if (refusal === undefined) return { kind: 'admitted', priority, use }
+    if (use !== undefined) this.#clients.end(use)
+    return refusal
+  }
+
+  /** The request, or its tunnel, is over. */
+  ended(admission: Admission): void {
+    if (admission.kind === 'admitted' && admission.use !== undefined) this.#clients.end(admission.use)
+  }
+
+  #priorityOf(request: ProxyRequest): Priority | undefined {
+    const { priorityOf, priorityHeader, trustedProxies } = this.#options
+    const own = priorityOf?.(request)
+    if (own !== undefined) return own
+    const said = priorityHeader === undefined ? undefined : request.headers[priorityHeader]
+    const known = priorities.find((each) => each === said)
+    return known !== undefined && trustedProxies.hasText(request.remoteAddress) ? known : undefined
+  }
+
+  #refusalByLoad(
+    priority: Priority,
+    isTunnel: boolean,
+    clientKey: string,
+    open: { readonly requests: number; readonly tunnels: number },
+    nowMs: number,
+  ): Admission | undefined {
+    const { requestsMax, tunnelsMax, latencyTargetMs } = this.#options
+    const room = roomOf[priority]
+    if (open.requests >= Math.max(1, Math.round(requestsMax * room)))
+      return overloaded('requests', `at its bound of ${requestsMax} requests under way`, requestsMax)
+    if (isTunnel && open.tunnels >= Math.round(tunnelsMax * room))
+      return overloaded('tunnels', `at its bound of ${tunnelsMax} open WebSocket connections`, tunnelsMax)
+    if (latencyTargetMs === undefined || !this.latency.refuses(priority, clientKey, latencyTargetMs, nowMs))
+      return undefined
+    const delayMs = Math.round(this.latency.delayMs(nowMs))
+    const text = `busy: replies take ${delayMs} ms, over the target of ${latencyTargetMs} ms, and this request has ${priority} priority`
+    return overloaded('latency', text, latencyTargetMs)
+  }
+}
+
+/** A client can invent ids and drop cookies, but not its address. */
+function limitKey({ isVerified, key, address }: ClientIdentity): string {
+  return isVerified === true ? key : `address:${address}`
+}
+
+function overloaded(cause: RefusalCause, state: string, max: number): Admission {
+  return {
+    kind: 'refused',
+    status: 503,
+    cause,
+    message: `the gateway is ${state}`,
+    max,
+    retryAfterMs: 1_000,
+  }
+}
+
+function refusedForClient({ cause, max, retryAfterMs }: ClientRefusal): Admission {
+  const message = `this client is at its limit of ${max} ${clientBounds[cause]}`
+  return { kind: 'refused', status: 429, cause, message, max, retryAfterMs }
+}

@@ -1,0 +1,108 @@
+import { type TokenBounds, TokenBucket } from '../../../core/base/token-bucket.ts'
+
+export interface ClientLimitOptions {
+  /** Requests under way. */
+  readonly requestsMax: number | undefined
+  readonly requestsPerSecond: number | undefined
+  /** Requests that may come at once after a pause. */
+  readonly burst: number
+  /** Open WebSocket connections. */
+  readonly tunnelsMax: number | undefined
+}
+
+export interface ClientRefusal {
+  readonly cause: 'client-requests' | 'client-tunnels' | 'client-rate'
+  readonly max: number
+  readonly retryAfterMs: number
+}
+
+/** What one client has under way. Given back to {@link ClientLimits.end}. */
+export interface ClientUse {
+  readonly key: string
+  readonly isTunnel: boolean
+}
+
+interface Client {
+  requests: number
+  tunnels: number
+  /** Requests that may come now. */
+  readonly rate: TokenBucket
+  atMs: number
+}
+
+/** Clients with nothing under way beyond this number are forgotten, the oldest first. */
+const clientsMax = 100_000
+/** How many of the oldest are looked at when a client comes: so the table shrinks faster than it grows. */
+const looks = 4
+
+/** Bounds what a single client takes of the gateway. Pure: time is given. */
+export class ClientLimits {
+  #options: ClientLimitOptions
+  readonly #rate: TokenBounds
+  /** In order of their last request. */
+  readonly #clients = new Map<string, Client>()
+
+  constructor(options: ClientLimitOptions) {
+    this.#options = options
+    this.#rate = rateOf(options)
+  }
+
+  get size(): number {
+    return this.#clients.size
+  }
+
+  reconfigure(options: ClientLimitOptions): void {
+    this.#options = options
+    Object.assign(this.#rate, rateOf(options))
+  }
+
+  /** Counts the request from now on, unless it is refused. `undefined`: clients have no limits. */
+  begin(key: string, isTunnel: boolean, nowMs: number): ClientUse | ClientRefusal | undefined {
+    const { requestsMax, requestsPerSecond, tunnelsMax } = this.#options
+    if (requestsMax === undefined && requestsPerSecond === undefined && tunnelsMax === undefined)
+      return undefined
+    const client = this.#clientAt(key, nowMs)
+    if (isTunnel && client.tunnels >= (tunnelsMax ?? Number.POSITIVE_INFINITY))
+      return { cause: 'client-tunnels', max: tunnelsMax as number, retryAfterMs: 1_000 }
+    if (!isTunnel && client.requests >= (requestsMax ?? Number.POSITIVE_INFINITY))
+      return { cause: 'client-requests', max: requestsMax as number, retryAfterMs: 1_000 }
+    if (requestsPerSecond !== undefined) {
+      const retryAfterMs = client.rate.take(nowMs)
+      if (retryAfterMs > 0) return { cause: 'client-rate', max: requestsPerSecond, retryAfterMs }
+    }
+    client[isTunnel ? 'tunnels' : 'requests'] += 1
+    return { key, isTunnel }
+  }
+
+  end({ key, isTunnel }: ClientUse): void {
+    const client = this.#clients.get(key)
+    if (client !== undefined) client[isTunnel ? 'tunnels' : 'requests'] -= 1
+  }
+
+  /** The client, as the last of the table. */
+  #clientAt(key: string, nowMs: number): Client {
+    const known = this.#clients.get(key)
+    if (known === undefined) this.#forgetIdle(nowMs)
+    else this.#clients.delete(key)
+    const client = known ?? { requests: 0, tunnels: 0, rate: new TokenBucket(this.#rate), atMs: nowMs }
+    client.atMs = nowMs
+    this.#clients.set(key, client)
+    return client
+  }
+
+  #forgetIdle(nowMs: number): void {
+    const { requestsPerSecond, burst } = this.#options
+    const fullAfterMs = requestsPerSecond === undefined ? 0 : (burst / requestsPerSecond) * 1_000
+    let left = looks
+    for (const [key, { requests, tunnels, atMs }] of this.#clients) {
+      if (left-- === 0) return
+      const isIdle = requests + tunnels === 0
+      if (isIdle && (nowMs - atMs >= fullAfterMs || this.#clients.size >= clientsMax))
+        this.#clients.delete(key)
+    }
+  }
+}
+
+function rateOf({ burst, requestsPerSecond = 0 }: ClientLimitOptions): TokenBounds {
+  return { tokensMax: burst, tokensPerMs: requestsPerSecond / 1_000 }
+}

@@ -1,0 +1,146 @@
+import type { Command } from 'commander'
+import { jsonMistake } from '../../../core/base/json-mistake.ts'
+import { isLoopback } from '../../../core/contracts/address.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { ServerCertificate } from '../../../core/contracts/http.ts'
+import { type BalancerName, balancerNames } from '../../discovery/balancing-policies.ts'
+import { operations } from '../server/gateway-operations.ts'
+import { type GatewayServerOptions, startGatewayServer } from '../server/gateway-server.ts'
+import type { GatewayRule } from '../rules/gateway-rule.ts'
+import { readPlainFile } from '../../../world/input-file.ts'
+import { namingOptions } from '../../../cli/address-options.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { registerOperation } from '../../../cli/operation-commands.ts'
+import { readTextFile } from '../../../cli/read-input.ts'
+import { commandWorld, targetUrl } from '../../../cli/target.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
+
+const takes = {
+  '--url <url>':
+    'URL of the store that has the discovery (or $ALTHING_URL; default: the store that runs in this project)',
+  '--service <name>': 'the service, by its name in discovery',
+  '--routes <file>': 'in place of --service: JSON with rules for several services',
+  '--config <name>': 'in place of --service: the configuration that has the rules, followed as it changes',
+  '--listen <address>': ['address for clients', '127.0.0.1:7480'],
+  '--cert <files...>': 'certificates for HTTPS and HTTP/2 (PEM), read again when they change',
+  '--key <files...>': 'their keys, in the same order',
+  '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
+  '--admin <address>': ['address on this machine for /metrics', '127.0.0.1:0'],
+  '--data <folder>': 'keep the last rules and instances there, to start while the store (althing://) is away',
+  '--traces': 'trace requests, for the console',
+  '--trusted-proxies <networks...>':
+    'proxies before the gateway whose X-Forwarded-For and X-Request-Id count',
+  '--balancer <name>': [`how to choose an instance: ${balancerNames.join(', ')}`, 'consistent-hash'],
+  '--cookie-secrets <file>':
+    'keep clients on their instance by a signed cookie: a secret in each line, the first signs',
+  '--token-keys <file>': 'tell users apart by their token (JWT): its public keys, a JWK set or PEM',
+} as const
+
+const more = `
+Examples:
+  $ althing gateway --service shop
+  $ althing gateway --routes rules.json --listen 0.0.0.0:443 --cert cert.pem --key key.pem
+  $ althing gateway why 5f2a9c01be77-1x
+`
+
+/** `althing gateway`: a reverse proxy before services in discovery, until SIGTERM or SIGINT; and questions to those that run. */
+export function registerGatewayCommand(program: Command): void {
+  const about = 'run an HTTP and WebSocket gateway for services in discovery, or ask one where requests go'
+  const command = addCommand(program, 'gateway', { about, isLocal: true, takes, more, run: runGateway })
+  for (const [name, operation] of Object.entries(operations)) registerOperation(command, name, operation)
+  // Both have it, and commander gives it to the first.
+  command.hook('preAction', (gateway, called) => {
+    if (called !== gateway) called.setOptionValue('url', gateway.getOptionValue('url'))
+  })
+}
+
+type Options = Typed<typeof takes>
+
+async function runGateway(options: Options): Promise<void> {
+  const { listen, service, config, admin } = options
+  const server = await serverOptions(options)
+  const {
+    gateway,
+    admin: adminAddress,
+    close,
+  } = await namingOptions({ '--listen': listen, '--admin': admin }, async () =>
+    startGatewayServer({ ...server, url: await targetUrl(commandWorld(), options) }),
+  )
+  leaveRoomForBuffers()
+  const started = { event: 'listening', address: gateway.address, service, config, admin: adminAddress }
+  process.stdout.write(`${JSON.stringify(started)}\n`)
+  await untilStopped()
+  await close()
+}
+
+async function serverOptions(options: Options): Promise<Omit<GatewayServerOptions, 'url'>> {
+  const { listen, service, routes, config, admin, data, trustedProxies, cookieSecrets, tokenKeys } = options
+  const sources = [service, routes, config].filter((each) => each !== undefined)
+  if (sources.length !== 1)
+    throw refusal(
+      'invalid-argument',
+      'what is behind the gateway? Give one of --service, --routes and --config',
+    )
+  const certificates = certificatesOf(options)
+  if (!isLoopback(listen) && certificates === undefined && options.insecure !== true)
+    throw invalidArgument(
+      '--listen',
+      listen,
+      'an address of this machine (127.0.0.1, localhost or [::1]) without --cert and --key; ' +
+        'behind a proxy that adds TLS, or in a trusted network, use --insecure',
+    )
+  if (!isLoopback(admin))
+    throw invalidArgument(
+      '--admin',
+      admin,
+      'an address of this machine: whoever reaches it sees all requests',
+    )
+  const balancer = balancerNames.find((name) => name === options.balancer)
+  if (balancer === undefined)
+    throw invalidArgument('--balancer', options.balancer, `one of ${balancerNames.join(', ')}`)
+  return {
+    listen,
+    admin,
+    service,
+    config,
+    data,
+    balancer: balancer satisfies BalancerName,
+    trustedProxies,
+    traces: options.traces === true,
+    ...(routes === undefined ? {} : { routes: await rulesIn(routes) }),
+    ...(certificates === undefined ? {} : { tls: { certificates } }),
+    ...(cookieSecrets === undefined ? {} : { cookie: { secrets: linesOf(cookieSecrets) } }),
+    ...(tokenKeys === undefined ? {} : { token: { keys: readPlainFile(tokenKeys) } }),
+  }
+}
+
+function certificatesOf({ cert = [], key = [] }: Options): readonly ServerCertificate[] | undefined {
+  if (cert.length !== key.length)
+    throw invalidArgument('--key', key, `one file for each of --cert, of which there are ${cert.length}`)
+  return cert.length === 0 ? undefined : cert.map((certFile, i) => ({ certFile, keyFile: key[i] as string }))
+}
+
+const rulesBytesMax = 4 * 1024 * 1024
+
+/** A list of rules, or an object that has it under `routes`, as a configuration does. */
+async function rulesIn(file: string): Promise<readonly GatewayRule[]> {
+  const text = await readTextFile(file, rulesBytesMax)
+  let given: unknown
+  try {
+    given = JSON.parse(text)
+  } catch {
+    throw invalidArgument('--routes', file, `a file with JSON: ${jsonMistake(text)}`)
+  }
+  const rules = Array.isArray(given) ? given : (given as { readonly routes?: unknown } | null)?.routes
+  if (!Array.isArray(rules))
+    throw invalidArgument('--routes', file, 'a file with a list of rules, or {"routes": [...]}')
+  return rules as readonly GatewayRule[]
+}
+
+function linesOf(file: string): readonly string[] {
+  return readPlainFile(file)
+    .split(/\r?\n/)
+    .map((line) => line.trim())
+    .filter((line) => line !== '')
+}

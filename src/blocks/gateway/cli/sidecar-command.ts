@@ -1,0 +1,43 @@
+import type { Command } from 'commander'
+import { isLoopback } from '../../../core/contracts/address.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { Sidecar } from '../server/sidecar.ts'
+import { namingOptions } from '../../../cli/address-options.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { commandWorld, targetUrl } from '../../../cli/target.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+
+const takes = {
+  '--url <url>':
+    'URL of the store that has the discovery (or $ALTHING_URL; default: the store that runs in this project)',
+  '--listen <address>': ['address for the programs that call', '127.0.0.1:7481'],
+  '--insecure': 'accept other machines: whoever reaches the address can call every service',
+} as const
+
+const more = `
+Example:
+  $ althing sidecar
+  $ curl http://127.0.0.1:7481/orders/42
+`
+
+/** `althing sidecar`: calls services for programs of any language, until SIGTERM or SIGINT. */
+export function registerSidecarCommand(program: Command): void {
+  const about = 'call services by their names from any language, through a proxy on this machine'
+  addCommand(program, 'sidecar', { about, isLocal: true, takes, more, run: runSidecar })
+}
+
+async function runSidecar(options: Typed<typeof takes>): Promise<void> {
+  const { listen } = options
+  if (!isLoopback(listen) && options.insecure !== true)
+    throw invalidArgument(
+      '--listen',
+      listen,
+      'an address of this machine (127.0.0.1, localhost or [::1]), because whoever reaches it can call every service; in a network that may, use --insecure',
+    )
+  const sidecar = await namingOptions({ '--listen': listen }, async () =>
+    Sidecar.start({ url: await targetUrl(commandWorld(), options), listen }),
+  )
+  process.stdout.write(`${JSON.stringify({ event: 'listening', address: sidecar.address })}\n`)
+  await untilStopped()
+  await sidecar.close()
+}

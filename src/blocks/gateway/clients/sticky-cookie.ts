@@ -1,0 +1,142 @@
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
+import { cookieNamed } from '../header-fields.ts'
+
+export interface StickyCookieOptions {
+  /** 1 to 4 secrets of at least 16 bytes, the same in all gateways. The first signs; cookies signed with any are accepted, so put a new one first and remove the old one a `sessionIdle` later. */
+  readonly secrets: readonly string[]
+  /** Default `althing-route`. With several services, each has its own cookie: `NAME.SERVICE`. */
+  readonly name?: string
+  /** Default `lax`. `none` is always `Secure`. */
+  readonly sameSite?: 'lax' | 'strict' | 'none'
+}
+
+export interface StickyCookieConfig extends Required<StickyCookieOptions> {
+  readonly idleMs: number
+  /** Read when the cookie of `name` leads to no instance. */
+  readonly formerName?: string
+}
+
+/** What a genuine cookie says. */
+export interface StickyClaim {
+  /** Drawn at random for this client. */
+  readonly clientId: string
+  /** Where the client was last sent; `undefined` when that instance is gone. */
+  readonly instanceId: string | undefined
+  /** Wall time, milliseconds. */
+  readonly issuedMs: number
+}
+
+const sameSites = { lax: 'Lax', strict: 'Strict', none: 'None' } as const
+const secretsMax = 4
+/** A cookie of a clock that is ahead by more is not believed. */
+const aheadMsMax = 60_000
+
+/** Throws `invalid-argument`, which never shows a secret. */
+export function parseCookieOptions(options: StickyCookieOptions, idleMs: number): StickyCookieConfig {
+  if (typeof options !== 'object') throw invalidArgument('cookie', typeof options, 'an object')
+  assertKnownOptions(options, ['secrets', 'name', 'sameSite'])
+  const { secrets, name = 'althing-route', sameSite = 'lax' } = options
+  const allowed = `1 to ${secretsMax} texts of at least ${secretBytesMin} bytes`
+  if (!Array.isArray(secrets) || secrets.length === 0 || secrets.length > secretsMax)
+    throw invalidArgument('cookie.secrets', 'another list', allowed)
+  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
+    throw invalidArgument('cookie.secrets', 'a list with a secret that is too short', allowed)
+  if (typeof name !== 'string' || !/^[A-Za-z0-9_-]{1,64}$/.test(name))
+    throw invalidArgument('cookie.name', name, '1 to 64 letters, digits, - and _')
+  if (!Object.hasOwn(sameSites, sameSite))
+    throw invalidArgument('cookie.sameSite', sameSite, `one of ${Object.keys(sameSites).join(', ')}`)
+  return { secrets, name, sameSite, idleMs }
+}
+
+/** Several services would overwrite one cookie. Both names are read, because rules may add and remove services. */
+export function cookieOfService(
+  config: StickyCookieConfig,
+  service: string,
+  isAlone: boolean,
+): StickyCookieConfig {
+  const own = `${config.name}.${service}`
+  return isAlone ? { ...config, formerName: own } : { ...config, name: own, formerName: config.name }
+}
+
+/**
+ * Names a client, and its instance in a form that only gateways with the secret can read: `CLIENT.INSTANCE.TIME.SIGNATURE`. So every gateway knows where the client was last sent, without
+ * asking anybody. Pure: time and randomness are given.
+ */
+export class StickyCookie {
+  readonly #config: StickyCookieConfig
+  /** By the instance's form in cookies, under each secret. */
+  readonly #instances = new Map<string, string>()
+  /** Under the first secret. */
+  readonly #codes = new Map<string, string>()
+
+  constructor(config: StickyCookieConfig) {
+    this.#config = config
+  }
+
+  setInstances(instanceIds: ReadonlySet<string>): void {
+    const known = new Set(this.#instances.values())
+    for (const [code, id] of this.#instances) if (!instanceIds.has(id)) this.#instances.delete(code)
+    for (const id of this.#codes.keys()) if (!instanceIds.has(id)) this.#codes.delete(id)
+    for (const id of instanceIds) {
+      if (known.has(id)) continue
+      const codes = this.#config.secrets.map((secret) => instanceCode(secret, id))
+      for (const code of codes) this.#instances.set(code, id)
+      this.#codes.set(id, codes[0] as string)
+    }
+  }
+
+  /** `undefined` unless there is a cookie that is genuine and was issued within the idle time. */
+  read(headers: HttpHeaders, wallMs: number): StickyClaim | undefined {
+    const { name, formerName } = this.#config
+    const claim = this.#claimIn(cookieNamed(headers, name), wallMs)
+    if (claim?.instanceId !== undefined || formerName === undefined) return claim
+    return this.#claimIn(cookieNamed(headers, formerName), wallMs) ?? claim
+  }
+
+  #claimIn(value: string | undefined, wallMs: number): StickyClaim | undefined {
+    const parts = value?.split('.') ?? []
+    const [clientId, code, time, given] = parts
+    if (parts.length !== 4 || !clientId || !code || !time || !given) return undefined
+    if (!this.#config.secrets.some((secret) => isSame(given, sign(secret, `${clientId}.${code}.${time}`))))
+      return undefined
+    const issuedMs = Number.parseInt(time, 36) * 1_000
+    if (wallMs - issuedMs > this.#config.idleMs || issuedMs - wallMs > aheadMsMax) return undefined
+    return { clientId, instanceId: this.#instances.get(code), issuedMs }
+  }
+
+  /** The `Set-Cookie` for a client that is sent to this instance; `undefined` while the cookie that it has will do. */
+  renewed(
+    clientId: string,
+    claim: StickyClaim | undefined,
+    instanceId: string,
+    isSecure: boolean,
+    wallMs: number,
+  ): string | undefined {
+    const { secrets, name, sameSite, idleMs } = this.#config
+    if (claim?.instanceId === instanceId && wallMs - claim.issuedMs < idleMs / 4) return undefined
+    const code = this.#codes.get(instanceId)
+    if (code === undefined) return undefined
+    const secret = secrets[0] as string
+    const value = `${clientId}.${code}.${Math.floor(wallMs / 1_000).toString(36)}`
+    const secure = isSecure || sameSite === 'none' ? '; Secure' : ''
+    const lifetime = Math.ceil(idleMs / 1_000)
+    return `${name}=${value}.${sign(secret, value)}; Path=/; Max-Age=${lifetime}; HttpOnly; SameSite=${sameSites[sameSite]}${secure}`
+  }
+}
+
+function sign(secret: string, value: string): string {
+  return createHmac('sha256', secret).update(`cookie ${value}`).digest('base64url')
+}
+
+function instanceCode(secret: string, instanceId: string): string {
+  return createHmac('sha256', secret).update(`instance ${instanceId}`).digest('base64url').slice(0, 16)
+}
+
+function isSame(given: string, right: string): boolean {
+  const [a, b] = [Buffer.from(given), Buffer.from(right)]
+  return a.length === b.length && timingSafeEqual(a, b)
+}

@@ -1,0 +1,152 @@
+import { createHash } from 'node:crypto'
+import type { JSONWebKeySet, JWTHeaderParameters, JWTPayload } from 'jose'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { lateModule } from '../../../core/base/late-module.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { secretBytesMin } from '../../../core/contracts/secret-text.ts'
+import { identityLengthMax } from './client-identity.ts'
+import { cookieNamed } from '../header-fields.ts'
+
+export interface TokenOptions {
+  /** The content of a key file: a JWK set (JSON), or one public key (PEM). For tokens signed with RS256 or ES256. */
+  readonly keys?: string
+  /** For tokens signed with HS256, at least 16 bytes each. */
+  readonly secrets?: readonly string[]
+  /** The claim that names the user. Default `sub`. */
+  readonly claim?: string
+  /** The cookie that has the token where `Authorization` has none. Default: only `Authorization: Bearer` is looked at. */
+  readonly cookie?: string
+  /** Only tokens with this `iss`. Default: any. */
+  readonly issuer?: string
+  /** Only tokens with this `aud`. Default: any. */
+  readonly audience?: string
+}
+
+export interface TokenConfig {
+  readonly keySet: { readonly keys: readonly object[] } | undefined
+  readonly publicKey: string | undefined
+  readonly secrets: readonly string[]
+  readonly claim: string
+  readonly cookie: string | undefined
+  readonly issuer: string | undefined
+  readonly audience: string | undefined
+}
+
+/** Longer tokens count as none. */
+const tokenLengthMax = 8 * 1024
+/** Genuine tokens that are remembered, so that each is verified once. */
+const tokensMax = 10_000
+
+/** Throws `invalid-argument`, which never shows a key. */
+export function parseTokenOptions(options: TokenOptions): TokenConfig {
+  if (typeof options !== 'object') throw invalidArgument('token', typeof options, 'an object')
+  assertKnownOptions(options, ['keys', 'secrets', 'claim', 'cookie', 'issuer', 'audience'])
+  const { keys, secrets = [], claim = 'sub', cookie, issuer, audience } = options
+  const allowed = `texts of at least ${secretBytesMin} bytes`
+  if (!Array.isArray(secrets)) throw invalidArgument('token.secrets', 'no list', allowed)
+  if (!secrets.every((secret) => typeof secret === 'string' && Buffer.byteLength(secret) >= secretBytesMin))
+    throw invalidArgument('token.secrets', 'a list with a secret that is too short', allowed)
+  if (keys === undefined && secrets.length === 0)
+    throw invalidArgument('token', 'without keys and secrets', 'given one of them')
+  for (const [field, value] of Object.entries({ claim, cookie, issuer, audience }))
+    if (value !== undefined && (typeof value !== 'string' || value === ''))
+      throw invalidArgument(`token.${field}`, value, 'a text that is not empty')
+  return { ...keysIn(keys), secrets, claim, cookie, issuer, audience }
+}
+
+function keysIn(text: string | undefined): Pick<TokenConfig, 'keySet' | 'publicKey'> {
+  if (text === undefined) return { keySet: undefined, publicKey: undefined }
+  if (typeof text === 'string' && text.includes('-----BEGIN PUBLIC KEY-----'))
+    return { keySet: undefined, publicKey: text.trim() }
+  try {
+    const keySet = JSON.parse(text) as JSONWebKeySet
+    if (Array.isArray(keySet.keys) && keySet.keys.length > 0 && keySet.keys.every(isPublicKey))
+      return { keySet, publicKey: undefined }
+  } catch {
+    // Told below.
+  }
+  const allowed = 'a JWK set with public RSA or EC keys, or a public key in PEM (BEGIN PUBLIC KEY)'
+  throw invalidArgument('token.keys', 'another text', allowed)
+}
+
+function isPublicKey(key: unknown): boolean {
+  if (typeof key !== 'object' || key === null) return false
+  return 'kty' in key && (key.kty === 'RSA' || key.kty === 'EC') && !('d' in key)
+}
+
+interface Verified {
+  readonly user: string
+  readonly untilWallMs: number
+}
+
+/** Finds the user in a signed token (JWT). One that is not genuine, or not valid now, counts as none. */
+export class TokenIdentity {
+  readonly #config: TokenConfig
+  /** By the token's hash, in the order in which they were verified. */
+  readonly #verified = new Map<string, Verified>()
+
+  constructor(config: TokenConfig) {
+    this.#config = config
+  }
+
+  /** The user, if the token has been verified before. */
+  userOf(headers: HttpHeaders, wallMs: number): string | undefined {
+    const token = this.#tokenIn(headers)
+    const verified = token === undefined ? undefined : this.#verified.get(hashOf(token))
+    return verified !== undefined && wallMs < verified.untilWallMs ? verified.user : undefined
+  }
+
+  /** Verifies the token, unless there is none or it is known already. Never rejects; afterwards {@link userOf} tells. */
+  check(headers: HttpHeaders, wallMs: number): Promise<void> | undefined {
+    const token = this.#tokenIn(headers)
+    if (token === undefined || this.userOf(headers, wallMs) !== undefined) return undefined
+    return this.#verify(token, wallMs).then(
+      (payload) => this.#remember(token, payload),
+      () => {},
+    )
+  }
+
+  #tokenIn(headers: HttpHeaders): string | undefined {
+    const { authorization } = headers
+    const bearer = typeof authorization === 'string' ? /^bearer +(\S+)$/i.exec(authorization)?.[1] : undefined
+    const { cookie } = this.#config
+    const token = bearer ?? (cookie === undefined ? undefined : cookieNamed(headers, cookie))
+    return token !== undefined && token.length <= tokenLengthMax ? token : undefined
+  }
+
+  async #verify(token: string, wallMs: number): Promise<JWTPayload> {
+    const jose = await lateModule(() => import('jose'))
+    const { keySet, publicKey, secrets, issuer, audience } = this.#config
+    // Of a date jose asks no more than this.
+    const currentDate = { getTime: () => wallMs } as Date
+    const options = { issuer, audience, currentDate }
+    const { alg } = jose.decodeProtectedHeader(token)
+    if (alg === 'HS256') {
+      const keys = secrets.map((secret) => new TextEncoder().encode(secret))
+      const tried = keys.map((key) => jose.jwtVerify(token, key, { ...options, algorithms: ['HS256'] }))
+      return (await Promise.any(tried)).payload
+    }
+    const algorithms = ['RS256', 'ES256']
+    const keyOf =
+      keySet === undefined
+        ? (header: JWTHeaderParameters) => jose.importSPKI(publicKey ?? '', header.alg)
+        : jose.createLocalJWKSet(keySet as JSONWebKeySet)
+    return (await jose.jwtVerify(token, keyOf, { ...options, algorithms })).payload
+  }
+
+  #remember(token: string, payload: JWTPayload): void {
+    const claim = payload[this.#config.claim]
+    const user = typeof claim === 'number' ? String(claim) : claim
+    if (typeof user !== 'string' || user === '' || user.length > identityLengthMax) return
+    const [oldest] = this.#verified.keys()
+    if (oldest !== undefined && this.#verified.size >= tokensMax) this.#verified.delete(oldest)
+    const untilWallMs = payload.exp === undefined ? Number.POSITIVE_INFINITY : payload.exp * 1_000
+    this.#verified.set(hashOf(token), { user, untilWallMs })
+  }
+}
+
+/** Credentials are not kept. */
+function hashOf(token: string): string {
+  return createHash('sha256').update(token).digest('base64url')
+}

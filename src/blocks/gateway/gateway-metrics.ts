@@ -1,0 +1,106 @@
+import type { ErrorCode } from '../../core/contracts/errors.ts'
+import type { AttemptFailure } from '../../core/contracts/http.ts'
+import type { MoveCause } from './balancing/gateway-policy.ts'
+import { ReplyTimeCounts, type ReplyTimes } from './reply-times.ts'
+
+/** What a gateway has done since it started, and has open now. Plain JSON. */
+export interface GatewayMetrics {
+  readonly requests: number
+  /** Those of them that fit no rule. */
+  readonly unrouted: number
+  /** Replies passed on, by class of status; `1xx` are tunnels. */
+  readonly replies: Readonly<Record<'1xx' | '2xx' | '3xx' | '4xx' | '5xx', number>>
+  /** Refused by the gateway, by code. */
+  readonly refusals: Readonly<Partial<Record<ErrorCode, number>>>
+  /** Failed attempts, by kind. */
+  readonly failures: Readonly<Record<AttemptFailure['kind'], number>>
+  readonly retries: number
+  /** Retries and hedges that would have been safe and that the budget did not allow. */
+  readonly retriesDenied: number
+  /** Requests sent to a second instance because the first took long. */
+  readonly hedges: number
+  /** Those that the second instance answered first, or alone. */
+  readonly hedgesWon: number
+  /** Instances broke off inside a reply. */
+  readonly broken: number
+  /** Clients went away before their reply was whole. */
+  readonly abandoned: number
+  readonly ejections: number
+  /** Sessions that were moved to another instance, by cause. */
+  readonly moves: Readonly<Record<MoveCause, number>>
+  readonly tunnelsOpened: number
+  readonly requestsOpen: number
+  readonly tunnelsOpen: number
+  readonly sessions: number
+  readonly replyTimes: ReplyTimes
+}
+
+type Plain = {
+  [Name in keyof GatewayCounters]: GatewayCounters[Name] extends number ? Name : never
+}[keyof GatewayCounters]
+
+/** Of one service; what is counted there counts for the whole gateway too. */
+export class GatewayCounters {
+  requests = 0
+  unrouted = 0
+  replies = { '1xx': 0, '2xx': 0, '3xx': 0, '4xx': 0, '5xx': 0 }
+  refusals: Partial<Record<ErrorCode, number>> = {}
+  failures: Record<AttemptFailure['kind'], number> = {
+    refused: 0,
+    timeout: 0,
+    reset: 0,
+    malformed: 0,
+    'too-large': 0,
+  }
+  retries = 0
+  retriesDenied = 0
+  hedges = 0
+  hedgesWon = 0
+  broken = 0
+  abandoned = 0
+  ejections = 0
+  moves: Record<MoveCause, number> = { gone: 0, ejected: 0, draining: 0, unhealthy: 0, full: 0, failed: 0 }
+  tunnelsOpened = 0
+  requestsOpen = 0
+  tunnelsOpen = 0
+  readonly #replyTimes = new ReplyTimeCounts()
+  readonly #whole: GatewayCounters | undefined
+
+  constructor(whole?: GatewayCounters) {
+    this.#whole = whole
+  }
+
+  count(name: Plain, change: 1 | -1 = 1): void {
+    this[name] += change
+    this.#whole?.count(name, change)
+  }
+
+  countFailure(kind: AttemptFailure['kind']): void {
+    this.failures[kind] += 1
+    this.#whole?.countFailure(kind)
+  }
+
+  countMove(cause: MoveCause): void {
+    this.moves[cause] += 1
+    this.#whole?.countMove(cause)
+  }
+
+  /** `tookMs`: until its head. */
+  countReply(status: number, tookMs: number): void {
+    if (status !== 101) this.#replyTimes.add(tookMs)
+    const kind = `${Math.floor(status / 100)}xx`
+    if (kind in this.replies) this.replies[kind as keyof typeof this.replies] += 1
+    this.#whole?.countReply(status, tookMs)
+  }
+
+  countRefusal(code: ErrorCode): void {
+    this.refusals[code] = (this.refusals[code] ?? 0) + 1
+    this.#whole?.countRefusal(code)
+  }
+
+  snapshot(sessions: number): GatewayMetrics {
+    // The clone has the public fields only.
+    const counts: Omit<GatewayMetrics, 'sessions' | 'replyTimes'> = structuredClone(this)
+    return { ...counts, sessions, replyTimes: this.#replyTimes.snapshot() }
+  }
+}

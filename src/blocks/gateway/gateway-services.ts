@@ -1,0 +1,165 @@
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { ProxyExchange, ProxyHandler, ProxyRequest } from '../../core/contracts/http.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { Clock, Logger, Random, Timers } from '../../core/contracts/world.ts'
+import type { LiveSet, ServiceDirectory } from '../discovery/discovery-types.ts'
+import type { KeyHash } from '../../protocols/ring/key-hash.ts'
+import { type ExchangeContext, GatewayExchange } from './requests/gateway-exchange.ts'
+import { GatewayCounters } from './gateway-metrics.ts'
+import type { RoutingConfig } from './gateway-options.ts'
+import type { GatewayPlan } from './rules/gateway-plan.ts'
+import { GatewayPolicy } from './balancing/gateway-policy.ts'
+import { fieldText } from './header-fields.ts'
+import { recordedPath, type RecentRoutes } from './requests/recent-routes.ts'
+import type { RequestIds } from './clients/request-ids.ts'
+import type { RuleMatch } from './rules/rule-table.ts'
+import { SessionSharing, type SessionSharingOptions } from './balancing/session-sharing.ts'
+import { type Refusal, unroutedExchange } from './requests/unrouted-exchange.ts'
+
+export interface GatewayParts {
+  readonly clock: Clock
+  readonly random: Random
+  readonly timers: Timers | undefined
+  readonly logger: Logger
+  readonly hash: KeyHash
+  readonly directory: Pick<ServiceDirectory, 'watch'>
+  readonly recent: RecentRoutes
+  readonly ids: RequestIds
+  /** Where the gateways tell each other of sessions. */
+  readonly sharing: Pick<SessionSharingOptions, 'store' | 'world'> | undefined
+}
+
+interface RunningService {
+  /** Replaced when the service is routed in another way; requests under way keep theirs. */
+  context: ExchangeContext
+  readonly liveSet: LiveSet
+  readonly sharing: SessionSharing | undefined
+  addresses: readonly string[]
+  unsubscribe: () => void
+}
+
+const holdMsMax = 2_000
+
+/** The services behind a gateway, and which of them each request goes to. */
+export class GatewayServices implements ProxyHandler {
+  readonly counters = new GatewayCounters()
+  readonly #parts: GatewayParts
+  readonly #running = new Map<string, RunningService>()
+  readonly #onAddresses: (addresses: ReadonlySet<string>) => void
+  #plan: GatewayPlan | undefined
+
+  /** `onAddresses` is told the addresses of all instances whenever they may have changed. */
+  constructor(parts: GatewayParts, onAddresses: (addresses: ReadonlySet<string>) => void) {
+    this.#parts = parts
+    this.#onAddresses = onAddresses
+  }
+
+  begin(request: ProxyRequest): ProxyExchange {
+    const { ids, recent, clock } = this.#parts
+    const requestId = ids.of(request)
+    const match = this.match(request)
+    if (match.kind === 'rule')
+      return new GatewayExchange(this.contextOf(match.rule.service), request, requestId, match)
+    const context = { counters: this.counters, recent, clock }
+    return unroutedExchange(context, request, requestId, this.#refusal(match.kind, request))
+  }
+
+  match(request: Pick<ProxyRequest, 'method' | 'target' | 'headers'>): RuleMatch {
+    return this.#plan?.table.match(request) ?? { kind: 'none' }
+  }
+
+  /** Of a service that the rules name. */
+  contextOf(service: string): ExchangeContext {
+    return (this.#running.get(service) as RunningService).context
+  }
+
+  /** Ordered by name. */
+  get contexts(): readonly ExchangeContext[] {
+    const contexts = [...this.#running.values()].map(({ context }) => context)
+    return contexts.toSorted((a, b) => (a.service < b.service ? -1 : 1))
+  }
+
+  /** From now on requests go by this plan. Services that stay keep their sessions, loads and health. */
+  apply(plan: GatewayPlan): void {
+    const fresh = [...plan.services.keys()].filter((service) => !this.#running.has(service))
+    // May throw: then nothing has changed.
+    const liveSets = fresh.map((service) => [service, this.#parts.directory.watch(service)] as const)
+    const gone = [...this.#running].filter(([service]) => !plan.services.has(service))
+    for (const [service, config] of plan.services) {
+      const running = this.#running.get(service)
+      if (running === undefined) continue
+      running.context.policy.reconfigure(config)
+      running.context = { ...running.context, config }
+    }
+    for (const [service, liveSet] of liveSets) {
+      this.#start(service, liveSet, plan.services.get(service) as RoutingConfig)
+    }
+    this.#plan = plan
+    for (const [service, running] of gone) {
+      this.#running.delete(service)
+      stop(running)
+    }
+    this.#tellAddresses()
+  }
+
+  close(): void {
+    for (const running of this.#running.values()) stop(running)
+  }
+
+  #start(service: string, liveSet: LiveSet, config: RoutingConfig): void {
+    const { clock, random, logger, hash, recent } = this.#parts
+    const { sharing: through } = this.#parts
+    const sharing = through && new SessionSharing({ ...through, service, idleMs: config.sessions.idleMs })
+    const places = sharing?.places
+    const policy = new GatewayPolicy(config, { hash, random, nowMs: clock.monotonicMs(), places })
+    const counters = new GatewayCounters(this.counters)
+    const context = { policy, config, counters, recent, clock, logger, service }
+    const running: RunningService = { context, liveSet, sharing, addresses: [], unsubscribe: () => {} }
+    this.#running.set(service, running)
+    const followed = sharing?.start(policy).then((isOpen) => {
+      if (isOpen) this.#follow(running)
+    })
+    if (followed === undefined) this.#follow(running)
+    this.#holdRequests(running, Promise.all([followed, liveSet.ready]))
+  }
+
+  /** Until the instances are known: a gateway that has just started would refuse what it can serve a moment later. */
+  #holdRequests(running: RunningService, instancesKnown: Promise<unknown>): void {
+    const { timers } = this.#parts
+    if (timers === undefined) return
+    const known = settledWithin({ timers }, instancesKnown, holdMsMax).then(() => {
+      running.context = { ...running.context, known: undefined }
+    })
+    running.context = { ...running.context, known }
+  }
+
+  #follow(running: RunningService): void {
+    const { policy } = running.context
+    running.unsubscribe = running.liveSet.subscribe(({ instances }) => {
+      policy.setInstances(instances, this.#parts.clock.monotonicMs())
+      running.addresses = instances.map(({ address }) => address)
+      this.#tellAddresses()
+    })
+  }
+
+  #tellAddresses(): void {
+    this.#onAddresses(new Set([...this.#running.values()].flatMap(({ addresses }) => addresses)))
+  }
+
+  #refusal(kind: 'none' | 'ambiguous', { target, headers }: ProxyRequest): Refusal {
+    if (kind === 'ambiguous') {
+      const allowed = 'a path, and a host, that can be read in one way only'
+      return { status: 400, error: invalidArgument('request target', recordedPath(target), allowed) }
+    }
+    if (this.#plan === undefined)
+      return { status: 503, error: refusal('unavailable', 'the gateway has not been given any rules yet') }
+    const place = `${fieldText(headers, 'host') ?? ''}${recordedPath(target)}`
+    return { status: 404, error: refusal('not-found', `no rule of the gateway fits ${place}`) }
+  }
+}
+
+function stop({ liveSet, sharing, unsubscribe }: RunningService): void {
+  unsubscribe()
+  sharing?.close()
+  liveSet.close()
+}

@@ -1,0 +1,358 @@
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type {
+  AttemptFailure,
+  ExchangeEnd,
+  ForwardStep,
+  ProxyExchange,
+  ProxyRequest,
+  ProxyStep,
+} from '../../../core/contracts/http.ts'
+import { beginSent, beginServed, endHttp } from '../../../core/contracts/http-tracing.ts'
+import { traceHeaders } from '../../../core/contracts/trace-context.ts'
+import type { Operation } from '../../../core/contracts/tracing.ts'
+import type { ServiceInstance } from '../../discovery/discovery-types.ts'
+import type { Admission } from '../admission/admission.ts'
+import type { ClientIdentity } from '../clients/client-identity.ts'
+import { forwardedHeaders } from '../clients/forwarded-headers.ts'
+import type { RoutingConfig } from '../gateway-options.ts'
+import type { Route, RouteQuestion } from '../balancing/gateway-policy.ts'
+import { fieldText } from '../header-fields.ts'
+import { type AttemptContext, InstanceAttempt, reportEjection } from './instance-attempt.ts'
+import {
+  recordedPath,
+  type RecentRoutes,
+  type RequestExplanation,
+  type RouteAttempt,
+} from './recent-routes.ts'
+import type { RuleMatch } from '../rules/rule-table.ts'
+import type { Session } from '../balancing/session-table.ts'
+import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
+
+/** What the requests to one service have in common. */
+export interface ExchangeContext extends AttemptContext {
+  readonly config: RoutingConfig
+  readonly recent: RecentRoutes
+  /** Set until the instances of the service are known, or discovery has been silent for too long. Never rejects. */
+  readonly known?: Promise<void> | undefined
+}
+
+interface Failed {
+  readonly failure: AttemptFailure
+  readonly instanceId: string
+}
+
+const handshakeMsMax = 5_000
+
+/** One request on its way through the gateway: decides whether it is served, where each attempt goes, and when to give up. */
+export class GatewayExchange implements ProxyExchange {
+  readonly #context: ExchangeContext
+  readonly #request: ProxyRequest
+  readonly #requestId: string
+  readonly #match: Extract<RuleMatch, { kind: 'rule' }>
+  readonly ready: Promise<void> | undefined
+  #identity: ClientIdentity
+  #admission: Admission | undefined
+  readonly #begunMs: number
+  readonly #recentNumber: number
+  readonly #failedIds = new Set<string>()
+  readonly #attempts: RouteAttempt[] = []
+  /** Set while somebody traces. */
+  readonly #served: Operation | undefined
+  #last: Failed | undefined
+  #attempt: InstanceAttempt | undefined
+  /** Beside `#attempt`, until one of the two is dropped. */
+  #hedge: InstanceAttempt | undefined
+  /** The session as it was when the tunnel opened. */
+  #tunnelSession: Session | undefined
+  #status = 0
+  #refusal: string | undefined
+
+  constructor(
+    context: ExchangeContext,
+    request: ProxyRequest,
+    requestId: string,
+    match: Extract<RuleMatch, { kind: 'rule' }>,
+  ) {
+    this.#context = context
+    this.#request = request
+    this.#requestId = requestId
+    this.#match = match
+    this.#served = beginServed(request, `${request.method} ${context.service}`)
+    this.#served?.set({ 'althing.request.id': requestId })
+    this.#identity = context.policy.identify(request, context.clock.wallMs())
+    this.ready = this.#whenReady()
+    this.#begunMs = context.clock.monotonicMs()
+    context.counters.count('requests')
+    context.counters.count('requestsOpen')
+    context.policy.retries.deposit()
+    this.#recentNumber = context.recent.begin(this)
+  }
+
+  #whenReady(): Promise<void> | undefined {
+    const { policy, clock, known } = this.#context
+    const checking = policy.checkToken(this.#request, clock.wallMs())
+    if (checking === undefined) return known
+    return Promise.all([known, checking]).then(() => {
+      this.#identity = policy.identify(this.#request, clock.wallMs())
+    })
+  }
+
+  next(): ProxyStep {
+    const refusal =
+      this.#last === undefined ? this.#refusalUnlessAdmitted() : this.#refusalUnlessRetry(this.#last)
+    if (refusal !== undefined) return refusal
+    const nowMs = this.#context.clock.monotonicMs()
+    for (const { instance, cause } of this.#context.policy.ejectSilent(nowMs))
+      reportEjection(this.#context, instance, cause)
+    const question = this.#question()
+    const route = this.#context.policy.route(question, nowMs)
+    if (route.kind === 'none') return this.#refuseUnrouted(route)
+    if (this.#last !== undefined) this.#context.counters.count('retries')
+    if (route.movedFrom !== undefined) this.#context.counters.countMove(route.movedFrom.cause)
+    this.#context.policy.commit(question, route, nowMs)
+    return this.#forward(route)
+  }
+
+  failed(failure: AttemptFailure, attempt = this.#attempt as InstanceAttempt): void {
+    attempt.failed(failure)
+    if (!failure.wasIdle) this.#failedIds.add(attempt.instance.id)
+    this.#last = { failure, instanceId: attempt.instance.id }
+  }
+
+  hedge(): ForwardStep | undefined {
+    const { policy, counters, config, clock } = this.#context
+    if (this.#attempts.length >= config.attemptsMax) return undefined
+    const nowMs = clock.monotonicMs()
+    const failedIds = new Set(this.#failedIds).add((this.#attempt as InstanceAttempt).instance.id)
+    const route = policy.route({ ...this.#question(), failedIds, keepSession: true }, nowMs)
+    if (route.kind === 'none') return undefined
+    if (!policy.retries.tryWithdraw(nowMs)) {
+      counters.count('retriesDenied')
+      return undefined
+    }
+    counters.count('hedges')
+    return this.#forward(route, 'hedge')
+  }
+
+  dropped(which: 'first' | 'hedge', failure: AttemptFailure | undefined): void {
+    const loser = which === 'first' ? this.#attempt : this.#hedge
+    if (failure === undefined) loser?.giveUp(which === 'first' ? 'overtaken' : 'abandoned', 'not waited for')
+    else this.failed(failure, loser)
+    if (which === 'first') {
+      this.#attempt = this.#hedge
+      this.#context.counters.count('hedgesWon')
+    }
+    this.#hedge = undefined
+  }
+
+  answered(status: number): void {
+    const nowMs = this.#context.clock.monotonicMs()
+    this.#status = status
+    this.#attempt?.answered(status, nowMs)
+    this.#context.counters.countReply(status, nowMs - this.#begunMs)
+    if (status === 101) this.#openTunnel()
+  }
+
+  ended(end: ExchangeEnd): void {
+    const { policy, counters, recent } = this.#context
+    if (end === 'broken' || end === 'abandoned') counters.count(end)
+    if (end === 'broken') this.#attempt?.judge('failure', 'broke off inside a reply')
+    this.#attempt?.end()
+    if (this.#admission !== undefined) policy.admission.ended(this.#admission)
+    if (this.#status === 101) this.#closeTunnel()
+    else counters.count('requestsOpen', -1)
+    if (end === 'broken') this.#served?.end('failed', 'the instance broke off inside its reply')
+    if (end === 'abandoned') this.#served?.end('succeeded')
+    endHttp(this.#served, this.#status, { problem: this.#refusal })
+    recent.end(this.#recentNumber, end)
+  }
+
+  explain(): RequestExplanation {
+    const { service, clock } = this.#context
+    const durationMs = clock.monotonicMs() - this.#begunMs
+    return {
+      requestId: this.#requestId,
+      atMs: Math.round(clock.wallMs() - durationMs),
+      method: this.#request.method,
+      host: fieldText(this.#request.headers, 'host') ?? '',
+      path: recordedPath(this.#request.target),
+      client: this.#identity.key,
+      rule: this.#match.rule.name,
+      service,
+      attempts: [...this.#attempts],
+      ...(this.#refusal === undefined ? {} : { refusal: this.#refusal }),
+      status: this.#status,
+      durationMs,
+    }
+  }
+
+  #question(): RouteQuestion {
+    return {
+      identity: this.#identity,
+      isUpgrade: this.#request.isUpgrade,
+      failedIds: this.#failedIds,
+      keepSession:
+        this.#last !== undefined &&
+        this.#last.failure.kind !== 'refused' &&
+        !this.#isHungHandshake(this.#last),
+      priority: this.#admission?.kind === 'admitted' ? this.#admission.priority : undefined,
+    }
+  }
+
+  #refusalUnlessAdmitted(): ProxyStep | undefined {
+    const { policy, counters, clock } = this.#context
+    const open = { requests: counters.requestsOpen - 1, tunnels: counters.tunnelsOpen }
+    const { priority } = this.#match.rule
+    const admission = policy.admission.admit(
+      this.#request,
+      this.#identity,
+      open,
+      clock.monotonicMs(),
+      priority,
+    )
+    this.#admission = admission
+    if (admission.kind === 'admitted') return undefined
+    const { status, message, max, cause, retryAfterMs } = admission
+    return this.#refuse(status, refusal('overloaded', message, { max, cause }), retryAfterMs)
+  }
+
+  #refusalUnlessRetry({ failure, instanceId }: Failed): ProxyStep | undefined {
+    const { policy, counters, config, clock } = this.#context
+    const { status, error } = refusalAfter(this.#request.method, failure, instanceId)
+    const isLast = this.#attempts.length >= config.attemptsMax
+    const isSafe =
+      isRetrySafe(this.#request.method, failure) || this.#isHungHandshake({ failure, instanceId })
+    if (isLast || !isSafe) return this.#refuse(status, error)
+    if (policy.retries.tryWithdraw(clock.monotonicMs())) return undefined
+    counters.count('retriesDenied')
+    return this.#refuse(status, error)
+  }
+
+  /** A WebSocket that did not open is tried elsewhere, and its session goes with it: nothing has been said yet. */
+  #isHungHandshake({ failure }: Failed): boolean {
+    return this.#request.isUpgrade && failure.phase === 'reply' && failure.kind === 'timeout'
+  }
+
+  #refuseUnrouted(route: Extract<Route, { kind: 'none' }>): ProxyStep {
+    if (this.#last !== undefined) {
+      const { status, error } = refusalAfter(this.#request.method, this.#last.failure, this.#last.instanceId)
+      return this.#refuse(status, error)
+    }
+    const { service, config } = this.#context
+    if (route.cause === 'all-full') {
+      const max = config.requestsPerInstanceMax
+      const full = `the gateway is at its bound of ${max} requests under way to each instance`
+      return this.#refuse(503, refusal('overloaded', full, { max }))
+    }
+    const known = this.#context.policy.size
+    const message =
+      route.cause === 'no-instances'
+        ? `no instance of ${service} is registered`
+        : `none of the ${known} instances of ${service} takes new work: all are draining, unhealthy or of weight 0`
+    return this.#refuse(503, refusal('unavailable', message))
+  }
+
+  #refuse(status: number, error: AlthingError, retryAfterMs = 1_000): ProxyStep {
+    this.#status = status
+    this.#refusal = error.message
+    this.#context.counters.countRefusal(error.code)
+    return refuseStep(status, error, this.#requestId, retryAfterMs)
+  }
+
+  #forward(
+    route: Extract<Route, { kind: 'to' }>,
+    reason: RouteAttempt['reason'] = this.#last === undefined ? route.reason : 'retry',
+  ): ForwardStep {
+    const { instance, movedFrom } = route
+    const { rule, target } = this.#match
+    const { policy, clock } = this.#context
+    const sentMs = clock.monotonicMs()
+    const record = { instanceId: instance.id, reason, movedFrom, startedMs: sentMs - this.#begunMs }
+    const attempt = new InstanceAttempt(this.#context, this.#request, instance, record, sentMs)
+    attempt.span = this.#beginSent(instance, reason)
+    this.#attempts.push(record)
+    if (reason === 'hedge') this.#hedge = attempt
+    else this.#attempt = attempt
+    const cookie = policy.cookieFor(this.#request, this.#identity, instance.id, clock.wallMs())
+    return {
+      kind: 'forward',
+      address: instance.address,
+      target,
+      replyTimeoutMs: this.#replyTimeoutMs(),
+      hedgeAfterMs: reason === 'hedge' ? undefined : policy.hedging.afterMs(this.#request),
+      // On Node.js 20, a literal that begins with a spread and then grows costs ten times as much.
+      requestHeaders: Object.assign(
+        {},
+        forwardedHeaders(this.#request, this.#context.config.identity.trustedProxies),
+        { 'x-request-id': this.#requestId },
+        // The state belongs to the place that it came with.
+        attempt.span && { tracestate: undefined, ...traceHeaders(attempt.span.context) },
+        rule.requestHeaders,
+      ),
+      replyHeaders: Object.assign(
+        {},
+        this.#routeHeaders(instance, reason, route.movedFrom),
+        { 'x-request-id': this.#requestId },
+        rule.replyHeaders,
+        cookie === undefined ? undefined : { 'set-cookie': cookie },
+      ),
+    }
+  }
+
+  #beginSent(instance: ServiceInstance, reason: RouteAttempt['reason']): Operation | undefined {
+    if (this.#served === undefined) return undefined
+    const attributes = { 'althing.instance': instance.id, 'althing.route.reason': reason }
+    return beginSent(this.#request, instance.address, { cause: this.#served, attributes })
+  }
+
+  /** Undefined: the gateway's own bound. A WebSocket that could open elsewhere waits less for its instance, which may hang. */
+  #replyTimeoutMs(): number | undefined {
+    const { config, policy } = this.#context
+    const { replyTimeoutMs } = this.#match.rule
+    if (!this.#request.isUpgrade) return replyTimeoutMs
+    const canMove = this.#attempts.length < config.attemptsMax && policy.size > 1
+    return config.hangAfterMs ?? replyTimeoutMs ?? (canMove ? handshakeMsMax : undefined)
+  }
+
+  #routeHeaders(
+    instance: ServiceInstance,
+    reason: RouteAttempt['reason'],
+    movedFrom: RouteAttempt['movedFrom'],
+  ): Record<string, string> {
+    const { routeHeaders, balancer } = this.#context.config
+    if (routeHeaders === 'none') return {}
+    if (routeHeaders === 'node') return { 'x-althing-node': instance.id }
+    const moved = movedFrom === undefined ? '' : `; from=${movedFrom.instanceId}; cause=${movedFrom.cause}`
+    const why = `identity=${this.#identity.kind}; balancer=${balancer}; reason=${reason}; attempt=${this.#attempts.length}`
+    return { 'x-althing-node': instance.id, 'x-althing-route': why + moved }
+  }
+
+  #openTunnel(): void {
+    const { counters, policy } = this.#context
+    counters.count('requestsOpen', -1)
+    counters.count('tunnelsOpen')
+    counters.count('tunnelsOpened')
+    // A tunnel may stay open for days.
+    endHttp(this.#served, 101)
+    const { instance } = this.#attempt as InstanceAttempt
+    this.#tunnelSession = policy.sessions.tunnelOpened(this.#identity.key, instance.id)
+  }
+
+  #closeTunnel(): void {
+    const { counters, policy, clock } = this.#context
+    counters.count('tunnelsOpen', -1)
+    policy.sessions.tunnelClosed(this.#tunnelSession, clock.monotonicMs())
+  }
+}
+
+/** A refusal by the gateway itself. */
+export function refuseStep(
+  status: number,
+  error: AlthingError,
+  requestId: string,
+  retryAfterMs = 1_000,
+): ProxyStep {
+  const seconds = String(Math.ceil(retryAfterMs / 1_000))
+  const replyHeaders = { 'x-request-id': requestId, ...(error.retryable ? { 'retry-after': seconds } : {}) }
+  return { kind: 'refuse', status, error, replyHeaders }
+}

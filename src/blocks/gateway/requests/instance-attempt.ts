@@ -1,0 +1,122 @@
+import type { AttemptFailure, ProxyRequest } from '../../../core/contracts/http.ts'
+import { endHttp } from '../../../core/contracts/http-tracing.ts'
+import type { Operation } from '../../../core/contracts/tracing.ts'
+import type { Clock, Logger } from '../../../core/contracts/world.ts'
+import type { ServiceInstance } from '../../discovery/discovery-types.ts'
+import type { OutcomeOfAttempt } from '../../discovery/outlier-ejection.ts'
+import { isTimeUp, limitsInHeaders } from '../../resilience/scope-headers.ts'
+import type { GatewayCounters } from '../gateway-metrics.ts'
+import type { GatewayPolicy, SettledAttempt } from '../balancing/gateway-policy.ts'
+import type { RouteAttempt } from './recent-routes.ts'
+import { isBlameless } from './retry-verdict.ts'
+
+export interface AttemptContext {
+  readonly policy: GatewayPolicy
+  readonly counters: GatewayCounters
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly service: string
+}
+
+/** One attempt at one instance. It keeps the books of that instance: load, latency and failures. */
+export class InstanceAttempt {
+  readonly instance: ServiceInstance
+  /** For `why`. */
+  readonly record: { -readonly [Field in keyof RouteAttempt]: RouteAttempt[Field] }
+  /** Set while somebody traces. */
+  span: Operation | undefined
+  readonly #context: AttemptContext
+  readonly #request: ProxyRequest
+  readonly #sentMs: number
+  #load: 'requests' | 'tunnels' | undefined
+
+  constructor(
+    context: AttemptContext,
+    request: ProxyRequest,
+    instance: ServiceInstance,
+    record: RouteAttempt,
+    sentMs: number,
+  ) {
+    this.#context = context
+    this.#request = request
+    this.instance = instance
+    this.record = record
+    this.#sentMs = sentMs
+    this.#countAs('requests')
+    context.policy.sent(instance.id, sentMs)
+  }
+
+  answered(status: number, nowMs: number): void {
+    endHttp(this.span, status)
+    // An instance that keeps to the client's own deadline has neither failed nor been fast.
+    const isCutShort =
+      status === 504 && isTimeUp(limitsInHeaders(this.#request.headers).leftMs - (nowMs - this.#sentMs))
+    this.record.durationMs = this.#settle('replied', nowMs, isCutShort)
+    if (isCutShort) return
+    // With these, an instance says that it could not serve.
+    if (status === 502 || status === 504) this.judge('failure', `status ${status}`, nowMs)
+    else this.judge('success', '', nowMs)
+    if (status === 101) this.#countAs('tunnels')
+  }
+
+  failed(failure: AttemptFailure): void {
+    const { phase, kind, message } = failure
+    const text = `${phase}: ${kind}: ${message}`
+    this.#context.counters.countFailure(kind)
+    this.span?.end('failed', text)
+    this.giveUp('failed', text)
+    if (!isBlameless(failure)) this.judge(kind === 'refused' ? 'refused' : 'failure', message)
+  }
+
+  giveUp(outcome: SettledAttempt['outcome'], failure: string): void {
+    this.record.durationMs = this.#settle(outcome)
+    this.record.failure = failure
+    this.end()
+  }
+
+  /** The instance has no more work with it. Idempotent. */
+  end(): void {
+    if (this.#load === undefined) return
+    if (this.record.durationMs === undefined) this.#settle('abandoned')
+    this.#countAs(undefined)
+    this.span?.end('succeeded')
+  }
+
+  /** Counts for or against ejecting the instance. */
+  judge(outcome: OutcomeOfAttempt, cause: string, nowMs = this.#context.clock.monotonicMs()): void {
+    if (this.#context.policy.record(this.instance.id, outcome, cause, nowMs))
+      reportEjection(this.#context, this.instance, cause)
+  }
+
+  /** Ends the wait for a reply, and returns its length. */
+  #settle(
+    outcome: SettledAttempt['outcome'],
+    nowMs = this.#context.clock.monotonicMs(),
+    isCutShort = false,
+  ): number {
+    const attempt = {
+      sentMs: this.#sentMs,
+      outcome,
+      tellsLatency: !isCutShort && hasSmallBody(this.#request),
+    }
+    this.#context.policy.settled(this.instance.id, attempt, nowMs)
+    return nowMs - this.#sentMs
+  }
+
+  #countAs(load: 'requests' | 'tunnels' | undefined): void {
+    if (this.#load !== undefined) this.#context.policy.count(this.instance.id, this.#load, -1)
+    if (load !== undefined) this.#context.policy.count(this.instance.id, load, 1)
+    this.#load = load
+  }
+}
+
+export function reportEjection(context: AttemptContext, instance: ServiceInstance, cause: string): void {
+  const details = { service: context.service, instance: instance.id, address: instance.address, cause }
+  context.counters.count('ejections')
+  context.logger.log('warn', 'instance ejected from the gateway', details)
+}
+
+/** The time until the reply to a long upload is the client's as much as the instance's. */
+function hasSmallBody({ headers }: ProxyRequest): boolean {
+  return headers['transfer-encoding'] === undefined && Number(headers['content-length'] ?? 0) <= 64 * 1024
+}

@@ -1,0 +1,91 @@
+import { z } from 'zod'
+import { errorText } from '../../../core/base/error-text.ts'
+import { balancerNames } from '../../discovery/balancing-policies.ts'
+import { checkedDocument } from '../../../core/block/checked-document.ts'
+import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
+import { gatewayPlan } from './gateway-plan.ts'
+import type { GatewayRule, ServiceRouting } from './gateway-rule.ts'
+import { priorities } from '../admission/load-shedding.ts'
+
+const duration = z.union([z.number(), z.string().max(64)])
+const changes = z.record(z.string().max(256), z.string().max(4_096).nullable())
+
+const serviceFields = {
+  balancer: z.enum(balancerNames),
+  sticky: z.boolean(),
+  loadFactor: z.number(),
+  userHeader: z.string(),
+  deviceHeader: z.string(),
+  attemptsMax: z.number(),
+  retryRatio: z.number(),
+  retriesPerSecondMin: z.number(),
+  failuresMax: z.number(),
+  ejectFor: duration,
+  ejectForMax: duration,
+  ejectShareMax: z.number(),
+  sessionsMax: z.number(),
+  sessionIdle: duration,
+  requestsMax: z.number(),
+  requestsPerInstanceMax: z.number(),
+  tunnelsMax: z.number(),
+  slowStart: duration,
+  hangAfter: duration,
+  hedgeAfter: duration,
+  priorityHeader: z.string(),
+  latencyTarget: duration,
+  clientRequestsMax: z.number(),
+  clientRequestsPerSecond: z.number(),
+  clientBurst: z.number(),
+  clientTunnelsMax: z.number(),
+  routeHeaders: z.enum(['none', 'node', 'route']),
+} satisfies Record<keyof ServiceRouting, z.ZodType>
+
+/** The options that a rule can set for its service. */
+export const serviceOptionNames: readonly string[] = Object.keys(serviceFields)
+
+const rule = z.strictObject({
+  service: z.string().min(1).max(128),
+  ...z
+    .object({
+      name: z.string().min(1).max(128),
+      host: z.string().min(1).max(253),
+      path: z.string().min(1).max(1_024),
+      exact: z.boolean(),
+      methods: z.array(z.string().max(32)).min(1).max(32),
+      ifHeaders: z.record(z.string().max(256), z.string().max(4_096)),
+      stripPrefix: z.boolean(),
+      setRequestHeaders: changes,
+      setReplyHeaders: changes,
+      replyTimeout: duration,
+      priority: z.enum(priorities),
+      ...serviceFields,
+    })
+    .partial().shape,
+})
+
+export interface GatewayRules {
+  readonly routes?: readonly GatewayRule[]
+}
+
+/** The form alone: what JSON Schema can say of rules. */
+const rulesForm = z.object({ routes: z.array(rule).max(2_000) })
+
+/** Throws `invalid-argument` where the rules are not of their form. */
+export function checkedRules(routes: unknown): readonly GatewayRule[] {
+  return checkedDocument('rules', rulesForm, { routes }).routes as readonly GatewayRule[]
+}
+
+/**
+ * A configuration with the rules of gateways under `routes`. For `althing.config`: as the schema of who writes and reads them, and to be stored with them
+ * (`setSchema`), which checks their form at each write.
+ */
+export const gatewayRules: StandardSchema<GatewayRules> = rulesForm
+  .partial()
+  .superRefine(({ routes = [] }, context) => {
+    try {
+      gatewayPlan(routes as readonly GatewayRule[], {})
+    } catch (error) {
+      context.addIssue({ code: 'custom', path: ['routes'], message: errorText(error) })
+    }
+  })
+  .meta({ title: 'Rules of Althing gateways' }) as unknown as StandardSchema<GatewayRules>

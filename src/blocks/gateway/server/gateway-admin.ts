@@ -1,0 +1,38 @@
+import { hostname } from 'node:os'
+import { isLoopback } from '../../../core/contracts/address.ts'
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { ServiceInstance } from '../../discovery/discovery-types.ts'
+
+const replyTimeoutMs = 800
+const replyBytesMax = 4 * 1024 * 1024
+
+/** What a gateway registers of itself, so that it can be asked on its own machine. */
+export function adminMetadata(admin: string): Readonly<Record<string, string>> {
+  return { admin, machine: hostname() }
+}
+
+/** Asks a gateway of this machine. `undefined`: it knows nothing of that. Rejects with `unavailable`, `too-large`, or the system's own error. */
+export async function askGateway({ metadata }: ServiceInstance, target: string): Promise<unknown> {
+  const { admin, machine = hostname() } = metadata
+  // Anyone who may write to the store can write this address: only this machine's own are asked.
+  if (admin === undefined || !isLoopback(admin))
+    throw refusal('unavailable', 'it has registered no admin address of this machine')
+  if (machine !== hostname()) throw refusal('unavailable', `it runs on ${machine}, and answers only there`)
+  const { request } = await import('undici')
+  const reply = await request(`http://${admin}${target}`, {
+    headersTimeout: replyTimeoutMs,
+    bodyTimeout: replyTimeoutMs,
+  })
+  const chunks: Uint8Array[] = []
+  let length = 0
+  for await (const chunk of reply.body as AsyncIterable<Uint8Array>) {
+    length += chunk.byteLength
+    if (length > replyBytesMax)
+      throw new AlthingError('too-large', `its answer is over ${replyBytesMax} bytes`)
+    chunks.push(chunk)
+  }
+  if (reply.statusCode === 404) return undefined
+  if (reply.statusCode !== 200)
+    throw new AlthingError('unavailable', `it answered with status ${reply.statusCode}`)
+  return JSON.parse(Buffer.concat(chunks).toString('utf8'))
+}

@@ -1,0 +1,98 @@
+import { Registry } from 'prom-client'
+import { grouped } from '../../../core/base/grouped.ts'
+import {
+  type Durations,
+  histogramValues,
+  type MetricTable,
+  registerMetric,
+  registerTable,
+  type Series,
+} from '../../../core/metrics/metric-table.ts'
+
+type Counts = Readonly<Partial<Record<string, number>>>
+
+/** What a gateway has done for one service since it started, and has open now. */
+export interface ServiceFigures {
+  readonly service: string
+  readonly metrics: {
+    readonly requests: number
+    readonly replies: Counts
+    readonly refusals: Counts
+    readonly failures: Counts
+    readonly moves: Counts
+    readonly retries: number
+    readonly retriesDenied: number
+    readonly hedges: number
+    readonly hedgesWon: number
+    readonly broken: number
+    readonly abandoned: number
+    readonly ejections: number
+    readonly tunnelsOpened: number
+    readonly requestsOpen: number
+    readonly tunnelsOpen: number
+    readonly sessions: number
+    readonly replyTimes: Durations
+  }
+  readonly instances: readonly { readonly state: string }[]
+}
+
+type Services = readonly ServiceFigures[]
+type CountsField = 'replies' | 'refusals' | 'failures' | 'moves'
+
+function byService(field: Exclude<keyof ServiceFigures['metrics'], CountsField | 'replyTimes'>) {
+  return (all: Services) => all.map(({ service, metrics }): Series => [service, metrics[field]])
+}
+
+function byKind(field: CountsField) {
+  return (all: Services) =>
+    all.flatMap(({ service, metrics }) =>
+      Object.entries(metrics[field]).map((count): Series => [service, ...count]),
+    )
+}
+
+export const serviceMetrics: MetricTable<Services> = {
+  'gateway_requests_total{service}': ['Requests that came', byService('requests')],
+  'gateway_replies_total{service,class}': ['Replies passed on, by class of status', byKind('replies')],
+  'gateway_refusals_total{service,code}': ['Requests that the gateway refused', byKind('refusals')],
+  'gateway_failures_total{service,kind}': ['Failed attempts', byKind('failures')],
+  'gateway_session_moves_total{service,cause}': ['Sessions that moved', byKind('moves')],
+  'gateway_retries_total{service}': ['Attempts after a failed one', byService('retries')],
+  'gateway_retries_denied_total{service}': [
+    'Retries that the budget did not allow',
+    byService('retriesDenied'),
+  ],
+  'gateway_hedges_total{service}': ['Requests sent to a second instance too', byService('hedges')],
+  'gateway_hedges_won_total{service}': ['Hedges that the second instance answered', byService('hedgesWon')],
+  'gateway_broken_total{service}': ['Replies that broke off', byService('broken')],
+  'gateway_abandoned_total{service}': ['Requests whose clients left', byService('abandoned')],
+  'gateway_ejections_total{service}': ['Times that an instance was ejected', byService('ejections')],
+  'gateway_websockets_total{service}': ['WebSockets opened', byService('tunnelsOpened')],
+  'gateway_requests_open{service}': ['Requests under way', byService('requestsOpen')],
+  'gateway_websockets_open{service}': ['WebSockets open', byService('tunnelsOpen')],
+  'gateway_sessions{service}': ['Clients that stay on an instance', byService('sessions')],
+  'gateway_instances{service,state}': [
+    'Instances, by state',
+    (all) =>
+      all.flatMap(({ service, instances }) =>
+        [...grouped(instances, ({ state }) => state)].map(
+          ([state, { length }]): Series => [service, state, length],
+        ),
+      ),
+  ],
+}
+
+/** The metrics of one gateway, with the label `service`. `docs/blocks/block-metrics.md` tells what each means. `unrouted`: requests that fit no rule so far, of no service. */
+export function gatewayMetrics(figures: () => readonly ServiceFigures[], unrouted: () => number): Registry {
+  const registry = new Registry()
+  registerTable(
+    registry,
+    { gateway_unrouted_total: ['Requests that fit no rule', (count) => count] },
+    unrouted,
+  )
+  registerTable(registry, serviceMetrics, figures)
+  const name = 'althing_gateway_reply_seconds'
+  registerMetric(registry, name, 'histogram', 'Until the head of the reply', () =>
+    figures().flatMap(({ service, metrics }) => histogramValues(name, { service }, metrics.replyTimes)),
+  )
+  return registry
+}

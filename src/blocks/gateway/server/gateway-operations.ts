@@ -1,0 +1,138 @@
+import { z } from 'zod'
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions, Store } from '../../../core/contracts/store.ts'
+import type { ServiceInstance } from '../../discovery/discovery-types.ts'
+import { decodeInstance, serviceRange } from '../../discovery/instance-entry.ts'
+import { operationsOn } from '../../../core/block/operation.ts'
+import { text, whole } from '../../../core/block/operation-fields.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { formatNextRoutes, formatWhy } from './format-why.ts'
+import { askGateway } from './gateway-admin.ts'
+import { gatewayService } from './gateway-service.ts'
+
+export const about = 'ask the gateways of this machine where requests go'
+export const tag = 'live'
+
+const moved = z.object({ instanceId: z.string(), cause: z.string() }).optional()
+
+const answeredBy = { gateway: z.string().describe('id of the gateway that answered') }
+
+const explained = {
+  requestId: z.string(),
+  atMs: z.number(),
+  method: z.string(),
+  host: z.string(),
+  path: z.string(),
+  client: z.string().describe('as it was counted: `user:42`; empty where no service was chosen'),
+  rule: z.string().optional(),
+  service: z.string().optional(),
+  attempts: z.array(
+    z.object({
+      instanceId: z.string(),
+      reason: z.string(),
+      movedFrom: moved,
+      startedMs: z.number().describe('after the request came'),
+      durationMs: z.number().optional().describe("until the reply's head, or the failure"),
+      failure: z.string().optional(),
+    }),
+  ),
+  refusal: z.string().optional().describe('why the gateway answered itself'),
+  status: whole.describe('0: no reply'),
+  end: z.string().optional().describe('absent: still under way'),
+  durationMs: z.number(),
+}
+
+const whyAnswer = z.object({ ...answeredBy, ...explained }).meta({ id: 'RequestRoute' })
+
+export type WhyAnswer = z.output<typeof whyAnswer>
+
+const nextRoute = z
+  .object({
+    gateway: z.string(),
+    rule: z.string().optional(),
+    service: z.string().optional(),
+    identity: z.object({ kind: z.string(), key: z.string() }),
+    route: z.object({
+      kind: z.enum(['to', 'none']),
+      instance: z.object({ id: z.string(), address: z.string() }).optional(),
+      reason: z.string().optional(),
+      movedFrom: moved,
+      cause: z.string().optional().describe('why no instance can serve'),
+    }),
+  })
+  .meta({ id: 'NextRoute' })
+
+export type NextRoute = z.output<typeof nextRoute>
+
+const { read } = operationsOn(({ store }) => new GatewayQuestions(store))
+
+export const operations = {
+  why: read({
+    summary: 'tell where a request went, and why',
+    description: 'For as long as a gateway remembers it. Only gateways on the machine of the node are asked.',
+    input: { request: text(128).describe('its id: `x-request-id` of the reply') },
+    answer: whyAnswer,
+    run: (gateways, { request }, call) => gateways.why(request, call),
+    show: formatWhy,
+  }),
+  next: read({
+    summary: 'tell where the next request of a client would go, and why',
+    input: {
+      user: text(256).optional().describe('id of its user'),
+      device: text(256).optional().describe('id of its device'),
+      address: text(64).optional().describe('its IP address'),
+      method: text(32).default('GET').describe('method of the request'),
+      host: text(253).optional().describe('host that it names'),
+      path: text(1_024).default('/').describe('path that it asks for'),
+    },
+    answer: z.array(nextRoute),
+    run: (gateways, client, call) => gateways.next(client, call),
+    show: formatNextRoutes,
+  }),
+}
+
+/** Asks all gateways of this machine that have registered. */
+class GatewayQuestions {
+  readonly #store: Store
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  async why(request: string, call: CallOptions): Promise<WhyAnswer> {
+    const query = new URLSearchParams({ request })
+    const { answers, problems } = await this.#ask(`/why?${query}`, z.object(explained), call)
+    const [newest] = answers.toSorted((a, b) => b.atMs - a.atMs)
+    if (newest !== undefined) return newest
+    const silent = problems.length === 0 ? '' : ` (not asked: ${problems.join('; ')})`
+    throw refusal('not-found', `no gateway here remembers a request ${request}${silent}`)
+  }
+
+  async next(client: Readonly<Record<string, string | undefined>>, call: CallOptions): Promise<NextRoute[]> {
+    const given = Object.entries(client).filter((entry): entry is [string, string] => entry[1] !== undefined)
+    const query = new URLSearchParams(given)
+    const { answers, problems } = await this.#ask(`/why?${query}`, nextRoute.omit({ gateway: true }), call)
+    if (answers.length > 0 || problems.length === 0) return answers
+    throw new AlthingError('unavailable', `no gateway answers: ${problems.join('; ')}`)
+  }
+
+  async #ask<T extends object>(target: string, form: z.ZodType<T>, { signal, timeoutMs }: CallOptions) {
+    const range = serviceRange(gatewayService)
+    const { kvs } = await readWholeRange(this.#store, range, { signal, timeoutMs })
+    const instances = kvs.flatMap((kv) => decodeInstance(kv) ?? [])
+    if (instances.length === 0) throw refusal('not-found', 'no gateway is registered')
+    const answers: (T & { gateway: string })[] = []
+    const problems: string[] = []
+    const ask = async (instance: ServiceInstance): Promise<void> => {
+      try {
+        const answer = await askGateway(instance, target)
+        if (answer !== undefined) answers.push({ ...form.parse(answer), gateway: instance.id })
+      } catch (error) {
+        problems.push(`${instance.id}: ${errorText(error)}`)
+      }
+    }
+    await Promise.all(instances.map(ask))
+    return { answers, problems }
+  }
+}

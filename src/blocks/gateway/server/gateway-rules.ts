@@ -1,0 +1,46 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import type { ConfigReader } from '../../config/config-types.ts'
+import { type JsonSchema, jsonSchemaFrom } from '../../../core/schemas/json-schema.ts'
+import { type GatewayRules, gatewayRules } from '../rules/gateway-rule-schema.ts'
+import type { Althing } from '../../althing.ts'
+
+/**
+ * Follows the rules in a configuration. Where no schema is stored with it, or that of an older gateway, this one's is, so that wrong rules are refused when
+ * they are written.
+ */
+export function followRules(
+  althing: Althing,
+  name: string,
+  localCopy: string | undefined,
+): ConfigReader<GatewayRules> {
+  void storeForm(althing, name)
+  return althing.config.open(name, { schema: gatewayRules, localCopy })
+}
+
+async function storeForm({ config, world }: Althing, name: string): Promise<void> {
+  try {
+    const { schema } = await config.get(name)
+    if (schema === undefined || isOlder(schema))
+      await config.setSchema(name, gatewayRules, { author: 'gateway', message: 'the form of rules' })
+  } catch (error) {
+    world.logger.log('warn', 'rules of the gateway are not checked when they are written', {
+      config: name,
+      error: errorText(error),
+    })
+  }
+}
+
+/** A gateway's schema that knows fewer options of a rule. One that somebody else wrote stays. */
+function isOlder(stored: JsonSchema): boolean {
+  const own = jsonSchemaFrom(gatewayRules)
+  return stored['title'] === own['title'] && optionsIn(stored) < optionsIn(own)
+}
+
+function optionsIn(schema: JsonSchema): number {
+  const { properties } = schema as { readonly properties?: { readonly routes?: RuleList } }
+  return Object.keys(properties?.routes?.items?.properties ?? {}).length
+}
+
+interface RuleList {
+  readonly items?: { readonly properties?: object }
+}

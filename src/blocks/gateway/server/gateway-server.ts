@@ -1,0 +1,186 @@
+import { Hono } from 'hono'
+import { errorText } from '../../../core/base/error-text.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { Registration } from '../../discovery/discovery-types.ts'
+import { gatewayMetrics } from './gateway-metrics.ts'
+import { metricsText } from '../../../core/metrics/metrics-text.ts'
+import { createGateway, type Gateway, type GatewayOptions, type RoutedGatewayOptions } from '../gateway.ts'
+import type { GatewayRule } from '../rules/gateway-rule.ts'
+import { expandHome } from '../../../world/home-folder.ts'
+import { NodeHttpProxyHost } from '../adapters/http-proxy.ts'
+import { type Althing, open, type OpenOptions } from '../../althing.ts'
+import { tlsOf } from '../../../engines/open/client-security.ts'
+import { adminMetadata } from './gateway-admin.ts'
+import { followRules } from './gateway-rules.ts'
+import { gatewayService } from './gateway-service.ts'
+import { RememberedDirectory } from './remembered-directory.ts'
+import { HttpListener } from '../../../server/http-listener.ts'
+import { quietWorld } from '../../../engines/open/open-engine.ts'
+
+/** One of `service`, `routes` and `config`. */
+export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
+  readonly service?: string
+  readonly routes?: readonly GatewayRule[]
+  /** Where the store is, with the discovery of the service's instances. */
+  readonly url: string
+  /** The configuration that has the rules. */
+  readonly config?: string
+  /** `host:port` of this machine, for metrics and questions. Default: a free port. */
+  readonly admin?: string
+  /** A folder that keeps the last good rules and the instances, so that the gateway starts while the store (`althing://`) is away. Default: none. */
+  readonly data?: string
+  /** Traces requests, as `open` does. */
+  readonly traces?: OpenOptions['traces']
+}
+
+export interface GatewayServer {
+  readonly gateway: Gateway
+  /** `host:port` of this machine: `/metrics`, `/stats`, `/why`. */
+  readonly admin: string
+  /** Lets what is under way finish, then ends. Idempotent. */
+  close(): Promise<void>
+}
+
+/** Enough to find a request a while later. */
+const recentRoutesMax = 10_000
+const retryMs = 1_000
+
+/** A gateway as a server: fed by the cluster's discovery, and found through it by the console. */
+export async function startGatewayServer(options: GatewayServerOptions): Promise<GatewayServer> {
+  const {
+    url,
+    config,
+    admin: adminAddress = '127.0.0.1:0',
+    data,
+    traces: wish = false,
+    ...gatewayOptions
+  } = options
+  const traces = wish === true ? { service: 'gateway' } : wish
+  const own = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
+  const althing = await open(url, { traces, world: own, awaitStore: own === undefined })
+  const { world, discovery } = althing
+  const ending = new AbortController()
+  let gateway: Gateway | undefined
+  let admin: HttpListener | undefined
+  try {
+    const directory = data === undefined ? discovery : await RememberedDirectory.open(discovery, world)
+    const copy = data === undefined ? undefined : 'rules'
+    const rules = config === undefined ? {} : { routes: followRules(althing, config, copy) }
+    gateway = await createGateway({ world, http: new NodeHttpProxyHost(), directory, store: althing.raw }, {
+      recentRoutesMax,
+      ...gatewayOptions,
+      ...rules,
+    } as RoutedGatewayOptions)
+    admin = await HttpListener.start(adminApp(gateway, options).fetch, adminAddress)
+    const registering = register(althing, gateway, ending.signal, {
+      ...adminMetadata(admin.address),
+      upstream: upstreamOf(options),
+    })
+    // Without a folder there is no start without the store.
+    if (data === undefined) await registering
+    return openGateway(althing, gateway, admin, ending, registering)
+  } catch (error) {
+    await admin?.close()
+    await gateway?.close()
+    await althing.close()
+    throw error
+  }
+}
+
+/** Tries again while the store is away. `undefined`: the gateway ended before. */
+async function register(
+  { world, discovery }: Althing,
+  { address }: Gateway,
+  signal: AbortSignal,
+  metadata: Readonly<Record<string, string>>,
+): Promise<Registration | undefined> {
+  for (;;) {
+    try {
+      return await discovery.register({ service: gatewayService, address, metadata, signal })
+    } catch (error) {
+      if (signal.aborted) return undefined
+      if (!asAlthingError(error).retryable) throw error
+      await pause(world, retryMs, signal)
+    }
+  }
+}
+
+function openGateway(
+  althing: Althing,
+  gateway: Gateway,
+  admin: HttpListener,
+  ending: AbortController,
+  registering: Promise<Registration | undefined>,
+): GatewayServer {
+  registering.catch((error: unknown) =>
+    althing.world.logger.log('error', 'the gateway cannot register itself', { error: errorText(error) }),
+  )
+  const end = async (): Promise<void> => {
+    try {
+      ending.abort()
+      const registration = await registering.catch(() => undefined)
+      // Requests under way do not need the store.
+      await registration?.drain().catch((error: unknown) =>
+        althing.world.logger.log('warn', 'the gateway cannot announce its end', {
+          error: errorText(error),
+        }),
+      )
+      await gateway.drain({ within: '5s' })
+      await registration?.deregister()
+    } finally {
+      await gateway.close()
+      await admin.close()
+      await althing.close()
+    }
+  }
+  let ended: Promise<void> | undefined
+  return {
+    gateway,
+    admin: admin.address,
+    close: () => {
+      ended ??= end()
+      return ended
+    },
+  }
+}
+
+/** What it stands before, for those who look at its registration. */
+function upstreamOf({ service, config }: GatewayServerOptions): string {
+  return (
+    service ??
+    (config === undefined ? 'several services' : `several services, by the configuration ${config}`)
+  )
+}
+
+/** What the gateway tells of itself, on this machine only. */
+function adminApp(gateway: Gateway, options: GatewayServerOptions): Hono {
+  const app = new Hono()
+  const metrics = gatewayMetrics(
+    () => gateway.services(),
+    () => gateway.metrics().unrouted,
+  )
+  app.get('/metrics', async (context) => {
+    const { text, contentType } = await metricsText(metrics, context.req.header('accept'))
+    return context.text(text, 200, { 'content-type': contentType })
+  })
+  app.get('/stats', (context) =>
+    context.json({
+      address: gateway.address,
+      service: upstreamOf(options),
+      metrics: gateway.metrics(),
+      services: gateway.services(),
+      instances: gateway.instances(),
+      recentRoutes: gateway.recentRoutes().slice(0, 50),
+    }),
+  )
+  // By the id of a request, or for the next one of a client.
+  app.get('/why', (context) => {
+    const { request, user, device, address, method, host, path } = context.req.query()
+    if (request === undefined)
+      return context.json(gateway.why({ userId: user, deviceId: device, address, method, host, path }))
+    const found = gateway.why({ requestId: request })
+    return found === undefined ? context.notFound() : context.json(found)
+  })
+  return app
+}

@@ -1,0 +1,82 @@
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { textFromBytes } from '../../../core/base/bytes.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { LiveSet, ServiceDirectory, ServiceInstance } from '../../discovery/discovery-types.ts'
+import { replaceFile } from '../../../core/contracts/replace-file.ts'
+
+type Known = Readonly<Record<string, readonly ServiceInstance[]>>
+type Parts = Pick<World, 'disk' | 'logger'>
+
+const fileName = 'instances.json'
+
+/** Until the store has answered, services have the instances that they had last: those are kept in a file of the world's disk. */
+export class RememberedDirectory implements Pick<ServiceDirectory, 'watch'> {
+  readonly #directory: Pick<ServiceDirectory, 'watch'>
+  readonly #world: Parts
+  #known: Known
+  #isWriting = false
+  /** What the file has is not what is known. */
+  #isOld = false
+
+  static async open(directory: Pick<ServiceDirectory, 'watch'>, world: Parts): Promise<RememberedDirectory> {
+    return new RememberedDirectory(directory, world, await read(world))
+  }
+
+  private constructor(directory: Pick<ServiceDirectory, 'watch'>, world: Parts, known: Known) {
+    this.#directory = directory
+    this.#world = world
+    this.#known = known
+  }
+
+  watch(service: string): LiveSet {
+    const live = this.#directory.watch(service)
+    const last = Object.hasOwn(this.#known, service) ? this.#known[service] : undefined
+    return {
+      service,
+      ready: last === undefined ? live.ready : Promise.resolve(),
+      current: live.current,
+      changes: live.changes,
+      subscribe: (listener) =>
+        live.subscribe((state) => {
+          const isHeard = state.revision > 0
+          if (isHeard) this.#remember(service, state.instances)
+          listener(isHeard || last === undefined ? state : { ...state, instances: last })
+        }),
+      close: () => live.close(),
+    }
+  }
+
+  #remember(service: string, instances: readonly ServiceInstance[]): void {
+    this.#known = { ...this.#known, [service]: instances }
+    this.#isOld = true
+    if (!this.#isWriting) void this.#write()
+  }
+
+  async #write(): Promise<void> {
+    this.#isWriting = true
+    while (this.#isOld) {
+      this.#isOld = false
+      try {
+        await replaceFile(this.#world.disk, fileName, jsonBytes(this.#known))
+      } catch (error) {
+        this.#world.logger.log('warn', 'the instances cannot be kept for a start without the store', {
+          error: errorText(error),
+        })
+      }
+    }
+    this.#isWriting = false
+  }
+}
+
+async function read({ disk, logger }: Parts): Promise<Known> {
+  try {
+    await disk.makeDirectory('.')
+    return JSON.parse(textFromBytes(await disk.read(fileName))) as Known
+  } catch (error) {
+    if (!isAlthingError(error, 'not-found'))
+      logger.log('warn', 'the instances of the last run cannot be read', { error: errorText(error) })
+    return {}
+  }
+}

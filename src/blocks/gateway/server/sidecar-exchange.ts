@@ -1,0 +1,114 @@
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import { AlthingError, asAlthingError, type ErrorCode, refusal } from '../../../core/contracts/errors.ts'
+import { retryAfterMsOf } from '../../../core/contracts/retry-after.ts'
+import type {
+  AttemptFailure,
+  ExchangeEnd,
+  ProxyExchange,
+  ProxyRequest,
+  ProxyStep,
+} from '../../../core/contracts/http.ts'
+import { type CallScope, withinScope } from '../../../core/block/call-scope.ts'
+import { isFailingStatus } from '../../resilience/calls/answer-errors.ts'
+import { isRepeatable } from '../../resilience/calls/request-form.ts'
+import type { InstanceContext, ServiceClient } from '../../resilience/calls/service-client.ts'
+import { httpStatusOf } from '../../../server/http/http-status.ts'
+
+const codes: Partial<Record<AttemptFailure['kind'], ErrorCode>> = {
+  timeout: 'timeout',
+  'too-large': 'too-large',
+}
+
+/** One request through the sidecar. The service's policy decides when and where it is sent; the data path sends it. */
+export class SidecarExchange implements ProxyExchange {
+  readonly #client: ServiceClient
+  readonly #request: ProxyRequest
+  /** Path and query for the instance. */
+  readonly #target: string
+  readonly #scope: CallScope
+  readonly #over = new AbortController()
+  #isRunning = false
+  #step = createDeferred<ProxyStep>()
+  /** Settles with the attempt that is under way. */
+  #attempt: Deferred<void> | undefined
+
+  constructor(client: ServiceClient, request: ProxyRequest, target: string, scope: CallScope) {
+    this.#client = client
+    this.#request = request
+    this.#target = target
+    this.#scope = scope
+  }
+
+  next(): Promise<ProxyStep> {
+    if (!this.#isRunning) void this.#run()
+    return this.#step.promise
+  }
+
+  failed({ phase, kind, message, canReplay }: AttemptFailure): void {
+    this.#step = createDeferred()
+    if (!canReplay) this.#scope.retriesLeft = 0
+    const outcome = phase === 'connect' ? 'none' : 'unknown'
+    const code = codes[kind] ?? 'unavailable'
+    this.#fail(new AlthingError(code, `${this.#client.service} did not answer: ${message}`, { outcome }))
+  }
+
+  answered(status: number): void {
+    // The answer is on its way to the client, whatever it says.
+    this.#scope.retriesLeft = 0
+    if (isFailingStatus(status))
+      this.#fail(new AlthingError('unavailable', `status ${status}`, { outcome: 'unknown' }))
+    else this.#attempt?.resolve()
+  }
+
+  ended(_end: ExchangeEnd): void {
+    this.#over.abort()
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    const { method, headers } = this.#request
+    const options = { once: !isRepeatable(method, headers), signal: this.#over.signal }
+    try {
+      await withinScope(this.#scope, () => this.#client.run((at) => this.#forward(at), options))
+    } catch (error) {
+      this.#step.resolve(refuseStep(asAlthingError(error)))
+    }
+  }
+
+  #forward({ address, headers, signal }: InstanceContext): Promise<void> {
+    // The data path has one attempt at a time.
+    if (this.#attempt !== undefined) throw refusal('conflict', 'a request through the sidecar is not hedged')
+    const attempt = createDeferred<void>()
+    this.#attempt = attempt
+    const host = this.#request.headers['host'] === undefined ? {} : { host: address }
+    const requestHeaders = { ...headers, ...host }
+    this.#step.resolve({
+      kind: 'forward',
+      address,
+      target: this.#target,
+      signal,
+      requestHeaders,
+      replyHeaders: {},
+    })
+    return attempt.promise
+  }
+
+  #fail(error: AlthingError): void {
+    const attempt = this.#attempt
+    this.#attempt = undefined
+    attempt?.reject(error)
+  }
+}
+
+/** A request that goes nowhere. */
+export function refusedExchange(error: AlthingError): ProxyExchange {
+  const step = refuseStep(error)
+  return { next: () => step, failed: () => {}, answered: () => {}, ended: () => {} }
+}
+
+function refuseStep(error: AlthingError): ProxyStep {
+  const afterMs = retryAfterMsOf(error)
+  const replyHeaders: Record<string, string> =
+    afterMs > 0 ? { 'retry-after': String(Math.ceil(afterMs / 1_000)) } : {}
+  return { kind: 'refuse', status: httpStatusOf[error.code], error, replyHeaders }
+}

@@ -1,0 +1,115 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { isLoopback } from '../../../core/contracts/address.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type {
+  HttpProxyServer,
+  ProxyExchange,
+  ProxyHandler,
+  ProxyRequest,
+} from '../../../core/contracts/http.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import { ServiceCatalogue } from '../../discovery/service-catalogue.ts'
+import { limitsInHeaders } from '../../resilience/scope-headers.ts'
+import { traceContextIn } from '../../../core/contracts/trace-context.ts'
+import { NodeHttpProxyHost } from '../adapters/http-proxy.ts'
+import { type Althing, open } from '../../althing.ts'
+import { refusedExchange, SidecarExchange } from './sidecar-exchange.ts'
+
+export interface SidecarOptions {
+  /** Of the store that has the discovery. */
+  readonly url: string
+  /** `host:port`; port 0 takes a free one. */
+  readonly listen: string
+}
+
+const firstStateMs = 5_000
+const drainMs = 5_000
+
+/** Calls services for programs on the same machine that cannot use `althing.calls`: `/SERVICE/PATH`, or the service as the host. */
+export class Sidecar implements ProxyHandler {
+  readonly #althing: Althing
+  readonly #services: ServiceCatalogue
+  readonly #known = createDeferred<void>()
+  readonly #isLocal: boolean
+  #server: HttpProxyServer | undefined
+  #ending: Promise<void> | undefined
+
+  private constructor(althing: Althing, listen: string) {
+    this.#althing = althing
+    this.#isLocal = isLoopback(listen)
+    const { raw: store, world } = althing
+    this.#services = new ServiceCatalogue({ store, world, onChange: () => this.#changed() })
+  }
+
+  /** Rejects with `invalid-argument`, or `unavailable` when the address is taken. */
+  static async start({ url, listen }: SidecarOptions): Promise<Sidecar> {
+    const althing = await open(url)
+    const sidecar = new Sidecar(althing, listen)
+    try {
+      await settledWithin(althing.world, sidecar.#known.promise, firstStateMs)
+      sidecar.#server = await new NodeHttpProxyHost().listen({ address: listen }, sidecar)
+      return sidecar
+    } catch (error) {
+      await sidecar.close()
+      throw error
+    }
+  }
+
+  /** `host:port` as bound. */
+  get address(): string {
+    return this.#server?.address ?? ''
+  }
+
+  begin(request: ProxyRequest): ProxyExchange {
+    const { headers } = request
+    // Browsers say so: any page may send requests to this machine.
+    if ((headers['sec-fetch-site'] ?? 'none') !== 'none')
+      return refusedExchange(
+        refusal('permission-denied', 'pages in a browser may not call services this way'),
+      )
+    const place = this.#placeOf(request)
+    if (place === undefined) {
+      const message = 'no instance of such a service: call /SERVICE/PATH, or give the service as the host'
+      return refusedExchange(refusal('unavailable', message))
+    }
+    const { leftMs, retriesLeft } = limitsInHeaders(headers)
+    const deadlineMs = this.#althing.world.clock.monotonicMs() + leftMs
+    const trace = traceContextIn(headers)
+    const client = this.#althing.calls.to(place.service)
+    return new SidecarExchange(client, request, place.target, { deadlineMs, retriesLeft, trace })
+  }
+
+  /** Lets requests under way finish, then ends. Idempotent. */
+  close(): Promise<void> {
+    this.#ending ??= this.#end()
+    return this.#ending
+  }
+
+  async #end(): Promise<void> {
+    await this.#server?.drain(drainMs)
+    await this.#services.close()
+    await this.#althing.close()
+  }
+
+  #changed(): void {
+    this.#known.resolve()
+    const instances = this.#services.names().flatMap((name) => this.#services.instances(name) ?? [])
+    this.#server?.retain(new Set(instances.map(({ address }) => address)))
+  }
+
+  /** `undefined`: no service that is known. */
+  #placeOf({ target, headers }: ProxyRequest): { service: string; target: string } | undefined {
+    const host = String(headers['host'] ?? 'localhost').replace(/:\d*$/, '')
+    if (this.#isService(host)) return { service: host, target }
+    // A page in a browser may have given its own host this machine's address.
+    if (this.#isLocal && !isLoopback(`${host}:0`)) return undefined
+    const [, service = '', rest = ''] = /^\/([^/?]+)(.*)$/.exec(target) ?? []
+    return this.#isService(service)
+      ? { service, target: rest.startsWith('/') ? rest : `/${rest}` }
+      : undefined
+  }
+
+  #isService(name: string): boolean {
+    return this.#services.instances(name) !== undefined
+  }
+}

@@ -1,0 +1,256 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import type { Command } from 'commander'
+import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Timers } from '../../../core/contracts/world.ts'
+import { guarantees } from '../../../core/block/guarantees.ts'
+import type { Lock, MultiLock } from '../lock-types.ts'
+import type { Permit } from '../../semaphores/semaphore-types.ts'
+import type { Althing } from '../../althing.ts'
+import { spawnReason } from '../../../world/spawn-reason.ts'
+import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
+import { addCommand, type Typed } from '../../../cli/command-form.ts'
+import { withSlowProgress } from '../../../cli/progress.ts'
+import { reportFailure } from '../../../cli/report.ts'
+import { withStore } from '../../../cli/target.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+
+const takes = {
+  '<name>': '',
+  '<command...>': 'after --',
+  '--ttl <duration>': ['if this process dies, the lock is free after this time', '30s'],
+  '--wait <duration>': ['wait for the lock for at most this time', '1h'],
+  '--accept <guarantee...>': ['run even if the store lacks this guarantee', undefined, guarantees],
+  '--read': 'share the lock with other readers',
+  '--also <name...>': 'take these locks too, all or none',
+  '--limit <number>': 'use a semaphore called NAME, with this many permits',
+  '--permits <number>': 'take this many permits of the semaphore (default: 1)',
+  '--grace <duration>': ['if the lock is lost: time between SIGTERM and SIGKILL', '2s'],
+} as const
+
+type LockOptions = Typed<typeof takes>
+
+/** A lock, several, or permits of a semaphore. */
+type Held = Lock | MultiLock | Permit
+
+/** Exit codes of its own, beside the command's; those of timeout(1) and env(1) where they mean the same. */
+export const lockExitCodes = {
+  lost: 123,
+  notObtained: 124,
+  failed: 125,
+  cannotRun: 126,
+  notFound: 127,
+} as const
+
+const help = `
+The command gets its fencing token in ALTHING_LOCK_TOKEN, and the name in ALTHING_LOCK_NAME. It runs in its own process group. If the
+lock is lost, the group gets SIGTERM, and SIGKILL after --grace.
+
+Exit code: that of the command (128 + number if a signal ended it); 123 the lock was lost, so the command was stopped; 124 the lock was not
+free within --wait; 125 the store cannot be reached, or refused; 126 the command cannot run; 127 the command does not exist.`
+
+/** `althing lock NAME -- COMMAND ARGS...` */
+export function registerLockCommand(program: Command): void {
+  addCommand(program, 'lock', {
+    about: 'run a command while holding a lock',
+    more: help,
+    takes,
+    run: async (options) => {
+      process.exitCode = await lock(options)
+    },
+  })
+}
+
+async function lock(options: LockOptions): Promise<number> {
+  const { name, rest: command } = options
+  const graceMs = durationMs('--grace', options.grace)
+  const asked = askedFor(options)
+  const signals = new SignalRelay()
+  try {
+    return await withStore(
+      options,
+      async (althing) => {
+        const held = await acquire(althing, name, asked, signals.first)
+        return runUnder(althing, name, held, command, graceMs, signals)
+      },
+      { accept: options.accept },
+    )
+  } catch (error) {
+    if (signals.received !== undefined) return signalExitCode(signals.received)
+    const code = reportFailure(error, options.json === true)
+    if (isAlthingError(error, 'timeout') && error.details?.['waitTimeoutMs'] !== undefined)
+      return lockExitCodes.notObtained
+    return code === 2 ? code : lockExitCodes.failed
+  } finally {
+    signals.close()
+  }
+}
+
+interface Asked {
+  readonly turn: { readonly ttl: number; readonly waitTimeout: number; readonly note: string }
+  readonly mode: 'read' | 'write'
+  readonly also: readonly string[]
+  readonly semaphore?: { readonly permits: number; readonly limit?: number }
+  readonly isShown: boolean
+}
+
+/** Throws `invalid-argument`, before anything is opened. */
+function askedFor(options: LockOptions): Asked {
+  const { rest: command, also = [], limit, permits, read = false } = options
+  const isSemaphore = limit !== undefined || permits !== undefined
+  const kinds = [isSemaphore, also.length > 0, read].filter(Boolean)
+  if (kinds.length > 1)
+    throw invalidArgument(
+      'options',
+      kinds.length,
+      '1: use only one of --read, --also, and --limit with --permits',
+    )
+  const semaphore = {
+    permits: wholeNumber('--permits', permits ?? '1'),
+    limit: wholeNumber('--limit', limit),
+  }
+  return {
+    turn: {
+      ttl: durationMs('--ttl', options.ttl),
+      waitTimeout: durationMs('--wait', options.wait, 0),
+      // Not half of a character.
+      note: command
+        .join(' ')
+        .slice(0, 256)
+        .replace(/\p{Surrogate}$/u, ''),
+    },
+    mode: read ? 'read' : 'write',
+    also,
+    ...(isSemaphore ? { semaphore } : {}),
+    isShown: options.json !== true,
+  }
+}
+
+function acquire(althing: Althing, name: string, asked: Asked, signal: AbortSignal): Promise<Held> {
+  const { also, mode, semaphore, isShown } = asked
+  const turn = { ...asked.turn, signal }
+  return withSlowProgress<Held>(althing.world.timers, `Waiting for lock ${name}`, isShown, () => {
+    if (semaphore !== undefined) return althing.semaphores.acquire(name, { ...turn, ...semaphore })
+    if (also.length > 0) return althing.locks.acquireAll([name, ...also], turn)
+    return althing.locks.acquire(name, { ...turn, mode })
+  })
+}
+
+async function runUnder(
+  althing: Althing,
+  name: string,
+  lock: Held,
+  command: readonly string[],
+  graceMs: number,
+  signals: SignalRelay,
+): Promise<number> {
+  const { timers } = althing.world
+  try {
+    const child = new LockedChild(name, lock, command)
+    signals.relayTo((signal) => child.signal(signal))
+    const onLost = (): void => child.end(timers, graceMs)
+    lock.lost.addEventListener('abort', onLost, { once: true })
+    if (lock.lost.aborted) onLost()
+    const code = await child.exited
+    if (!lock.lost.aborted) return code
+    process.stderr.write(textLines([`althing: ${(lock.lost.reason as Error).message} [lost]`]))
+    return lockExitCodes.lost
+  } finally {
+    await lock.release().catch((error: unknown) => {
+      process.stderr.write(
+        textLines([
+          `althing: the lock could not be released, and ends after its ttl: ${(error as Error).message}`,
+        ]),
+      )
+    })
+  }
+}
+
+/** The command, in a process group of its own: what it starts in turn is ended with it. */
+class LockedChild {
+  /** The exit code to pass on. */
+  readonly exited: Promise<number>
+  readonly #child: ChildProcess
+  #hasExited = false
+
+  constructor(name: string, lock: Held, command: readonly string[]) {
+    const [file = '', ...args] = command
+    this.#child = spawn(file, args, {
+      stdio: 'inherit',
+      detached: true,
+      env: { ...process.env, ALTHING_LOCK_TOKEN: String(lock.token), ALTHING_LOCK_NAME: name },
+    })
+    this.exited = new Promise((resolve) => {
+      this.#child.once('error', (error: NodeJS.ErrnoException) => {
+        process.stderr.write(textLines([`althing: cannot run ${file}: ${spawnReason(file, error)}`]))
+        resolve(error.code === 'ENOENT' ? lockExitCodes.notFound : lockExitCodes.cannotRun)
+      })
+      this.#child.once('exit', (code, signal) => {
+        this.#hasExited = true
+        resolve(signal === null ? (code ?? 0) : signalExitCode(signal))
+      })
+    })
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    const { pid } = this.#child
+    if (pid === undefined) return
+    try {
+      process.kill(-pid, signal)
+    } catch {
+      // The whole group has ended already.
+    }
+  }
+
+  /** SIGTERM, then SIGKILL to what is left of the group. A stopped group cannot heed the first, and is waked for it. */
+  end(timers: Timers, graceMs: number): void {
+    this.signal('SIGTERM')
+    this.signal('SIGCONT')
+    const timer = timers.after(graceMs, () => this.signal('SIGKILL'))
+    void this.exited.then(() => {
+      timer.cancel()
+      // What outlives the command itself must not go on without the lock.
+      if (this.#hasExited) this.signal('SIGKILL')
+    })
+  }
+}
+
+/** Takes the signals that would end this process: before the command runs they end the wait, afterwards they go on to it. */
+class SignalRelay {
+  readonly #abort = new AbortController()
+  readonly #signals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP']
+  #relay: ((signal: NodeJS.Signals) => void) | undefined
+  #received: NodeJS.Signals | undefined
+
+  constructor() {
+    for (const signal of this.#signals) process.on(signal, this.#on)
+  }
+
+  /** Fires with the first signal. */
+  get first(): AbortSignal {
+    return this.#abort.signal
+  }
+
+  get received(): NodeJS.Signals | undefined {
+    return this.#received
+  }
+
+  relayTo(relay: (signal: NodeJS.Signals) => void): void {
+    this.#relay = relay
+    if (this.#received !== undefined) relay(this.#received)
+  }
+
+  close(): void {
+    for (const signal of this.#signals) process.off(signal, this.#on)
+  }
+
+  readonly #on = (signal: NodeJS.Signals): void => {
+    this.#received ??= signal
+    this.#abort.abort(new AlthingError('aborted', `stopped by ${signal}`, { outcome: 'none' }))
+    this.#relay?.(signal)
+  }
+}
+
+function signalExitCode(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal]
+}

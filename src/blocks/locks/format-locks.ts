@@ -1,0 +1,82 @@
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatTime } from '../../core/base/format-time.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import type { LockExplanation, LockParty } from './lock-types.ts'
+import type { ForcedRelease } from './forced-release.ts'
+import type { SemaphoreExplanation } from '../semaphores/semaphore-types.ts'
+import type { Party } from './party.ts'
+
+/** Each lock with its holder and those who wait, in order. */
+export function formatLocks(locks: readonly LockExplanation[], nowMs: number): string {
+  if (locks.length === 0) return 'no lock is held\n'
+  return textLines(locks.flatMap((lock) => linesOfLock(lock, nowMs)))
+}
+
+function linesOfLock({ name, holders, waiters }: LockExplanation, nowMs: number): string[] {
+  const [first, ...others] = holders
+  if (first === undefined) return [`${name}: free`]
+  const queue = waiters.map((waiter, i) => waitingText(waiter, i + 1, nowMs))
+  const verb = first.mode === 'read' ? 'read' : 'held'
+  if (others.length === 0) {
+    const facts = holderFacts(first, nowMs).map((fact) => `  ${fact}`)
+    return [`${name}: ${verb} by ${party(first)}`, ...facts, ...queue]
+  }
+  const readers = holders.map((each) => `  reads: ${party(each)}, ${holderFacts(each, nowMs).join(', ')}`)
+  return [`${name}: read by ${holders.length}`, ...readers, ...queue]
+}
+
+function waitingText(waiter: LockParty, place: number, nowMs: number): string {
+  const what = waiter.mode === 'read' ? 'waits to read' : 'waits'
+  return `  ${place}. ${what}: ${party(waiter)}, for ${agoMs(waiter.queuedAtMs, nowMs)}`
+}
+
+export function party({ owner, note, token }: Party): string {
+  const who = owner ?? `token ${token}`
+  return note === undefined ? who : `${who} (${note})`
+}
+
+export function agoMs(thenMs: number, nowMs: number): string {
+  return formatDurationMs(Math.max(0, nowMs - thenMs))
+}
+
+function holderFacts(holder: Party, nowMs: number): string[] {
+  const { token, ttlMs, heldSinceMs, sinceRenewalMs, endsInMs } = holder
+  const facts = [`token ${token}, ttl ${formatDurationMs(ttlMs)}`]
+  if (heldSinceMs !== undefined) facts.push(`held for ${agoMs(heldSinceMs, nowMs)}`)
+  if (sinceRenewalMs !== undefined && endsInMs !== undefined)
+    facts.push(
+      `renewed ${formatDurationMs(sinceRenewalMs)} ago, ends in ${formatDurationMs(endsInMs)} without a renewal`,
+    )
+  return facts
+}
+
+/** Each semaphore with its limit, its holders and those who wait, in order. */
+export function formatSemaphores(found: readonly SemaphoreExplanation[], nowMs: number): string {
+  if (found.length === 0) return 'no semaphore is in use\n'
+  return textLines(found.flatMap((each) => linesOfSemaphore(each, nowMs)))
+}
+
+function linesOfSemaphore(semaphore: SemaphoreExplanation, nowMs: number): string[] {
+  const { name, limit, limitSetBy, taken, holders, waiters } = semaphore
+  const by = limitSetBy === undefined ? '' : `, set by ${limitSetBy}`
+  const head = `${name}: ${taken} of ${limit ?? '?'} permits in use${by}`
+  const held = holders.map(
+    (each) => `  holds ${each.permits}: ${party(each)}, ${holderFacts(each, nowMs).join(', ')}`,
+  )
+  const line = waiters.map(
+    (each, i) =>
+      `  ${i + 1}. waits for ${each.permits}: ${party(each)}, for ${agoMs(each.queuedAtMs, nowMs)}`,
+  )
+  return [head, ...held, ...line]
+}
+
+/** One line for each record. */
+export function formatReleases(records: readonly ForcedRelease[]): string {
+  if (records.length === 0) return 'nothing was released by force\n'
+  return textLines(
+    records.map(
+      ({ name, token, by, reason, atMs, holder }) =>
+        `${formatTime(atMs)} ${name}: token ${token} was taken from ${party(holder)} by ${by}: ${reason}`,
+    ),
+  )
+}

@@ -1,0 +1,46 @@
+import { AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { FenceStamp } from '../../../core/block/fencing.ts'
+
+/** More holders at a time than this do not fit into what is shown to a resource. */
+export const liveMax = 512
+
+const nameCharsMax = 1_024
+
+/** Throws `invalid-argument` unless it is what `hold.stamp`, or the fence of a leadership, is. */
+export function checkStamp(stamp: FenceStamp): void {
+  const allowed = 'the stamp of a hold, or the fence of a leadership'
+  if (typeof stamp !== 'object' || stamp === null || !isToken(stamp.token)) {
+    throw invalidArgument('stamp', stamp, allowed)
+  }
+  if (stamp.kind === undefined || stamp.kind === 'shared') return
+  if (stamp.kind !== 'member' || !isToken(stamp.asOf) || !Array.isArray(stamp.live)) {
+    throw invalidArgument('stamp', stamp, allowed)
+  }
+  const { live, token } = stamp
+  if (live.length > liveMax) {
+    throw invalidArgument(
+      'stamp.live',
+      `${live.length} tokens`,
+      `at most ${liveMax}: guard a semaphore of fewer holders`,
+    )
+  }
+  if (!live.every(isToken) || !live.includes(token)) throw invalidArgument('stamp', stamp, allowed)
+}
+
+export function checkResource(resource: string): void {
+  if (typeof resource === 'string' && resource.length > 0 && resource.length <= nameCharsMax) return
+  throw invalidArgument('resource', resource, `1..${nameCharsMax} characters`)
+}
+
+export function isToken(token: unknown): token is number {
+  return Number.isSafeInteger(token) && (token as number) > 0
+}
+
+/** A later holder was here before. `what` names the resource in the message. */
+export function refusedStamp(resource: string, { token }: FenceStamp, what = `"${resource}"`): AlthingError {
+  return refusal(
+    'stale-token',
+    `token ${token} is refused, and nothing was changed: a higher one has used ${what} before. A later holder was faster, or the store of the locks began anew`,
+    { token, resource },
+  )
+}

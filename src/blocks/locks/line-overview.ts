@@ -1,0 +1,97 @@
+import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { refuseFence } from '../../core/contracts/known-options.ts'
+import type { KeyValue, ReadOptions, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { type ForcedRelease, type ForceReleaseOptions, recordsIn, releaseByForce } from './forced-release.ts'
+import { holding, type Leases, leasesOf, type Party, partyOf } from './party.ts'
+
+export interface LineExplanation<P> {
+  readonly name: string
+  readonly revision: number
+  readonly holders: readonly P[]
+  readonly waiters: readonly P[]
+}
+
+/** All that differs between locks and semaphores for an operator. */
+export interface LineKind<P extends Party, Explanation> {
+  readonly noun: string
+  /** The parties of NAME have the keys `PREFIX/NAME/ID`. */
+  readonly prefix: ByteString
+  releasesPrefix(name: string): ByteString
+  split(kvs: readonly KeyValue[]): Pick<LineExplanation<KeyValue>, 'holders' | 'waiters'>
+  party(party: Party, kv: KeyValue): P
+  explain(line: LineExplanation<P>, kvs: readonly KeyValue[]): Explanation
+}
+
+/** Shows the holders and waiters of locks or semaphores, and removes holders by force. */
+export class LineOverview<P extends Party, Explanation> {
+  protected readonly store: Store
+  protected readonly world: World
+  readonly #kind: LineKind<P, Explanation>
+
+  constructor(store: Store, world: World, kind: LineKind<P, Explanation>) {
+    this.store = store
+    this.world = world
+    this.#kind = kind
+  }
+
+  async explain(name: string, options: ReadOptions): Promise<Explanation> {
+    const { revision, kvs } = await this.#read(name, options)
+    return this.#explain(name, revision, kvs, await leasesOf(this.store, kvs, options))
+  }
+
+  async list(options: ReadOptions): Promise<readonly Explanation[]> {
+    const { prefix } = this.#kind
+    const { revision, kvs } = await readWholeRange(this.store, prefixRange(prefix), options)
+    const leases = await leasesOf(this.store, kvs, options)
+    return [...grouped(kvs, ({ key }) => nameOfKey(prefix, key))]
+      .filter(([name]) => name !== '')
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([name, own]) => this.#explain(name, revision, own, leases))
+  }
+
+  async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedRelease<P>> {
+    refuseFence(options)
+    const kind = this.#kind
+    const target = {
+      name,
+      what: `${kind.noun} "${name}"`,
+      holders: kind.split((await this.#read(name)).kvs).holders,
+      partyOf: (kv: KeyValue) => kind.party(partyOf(kv, new Map()), kv),
+      auditKey: (token: number) => kind.releasesPrefix(name) + String(token).padStart(16, '0'),
+    }
+    return await releaseByForce({ store: this.store, world: this.world }, target, options)
+  }
+
+  async forcedReleases(name: string): Promise<readonly ForcedRelease<P>[]> {
+    return await recordsIn(this.store, prefixRange(this.#kind.releasesPrefix(name)))
+  }
+
+  #read(name: string, options?: ReadOptions): ReturnType<typeof readWholeRange> {
+    return readWholeRange(
+      this.store,
+      prefixRange(`${this.#kind.prefix}${keySegment('name', name)}/`),
+      options,
+    )
+  }
+
+  #explain(name: string, revision: number, kvs: readonly KeyValue[], leases: Leases): Explanation {
+    const { holders, waiters } = this.#kind.split(kvs)
+    const party = (kv: KeyValue): P => this.#kind.party(partyOf(kv, leases), kv)
+    const line = { name, revision, holders: holders.map(party).map(holding), waiters: waiters.map(party) }
+    return this.#kind.explain(line, kvs)
+  }
+}
+
+/** Empty for a key of another form. */
+function nameOfKey(prefix: ByteString, key: ByteString): string {
+  const segment = key.slice(prefix.length, key.lastIndexOf('/'))
+  try {
+    return segment.includes('/') ? '' : nameOfSegment(segment)
+  } catch {
+    return ''
+  }
+}

@@ -1,0 +1,91 @@
+import { z } from 'zod'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { LockOverview } from './lock-overview.ts'
+import type { ForcedLockRelease, LockExplanation, LockParty } from './lock-types.ts'
+
+export const about = 'show who holds each lock, since when, and who waits'
+export const tag = 'coordination'
+
+/** Of locks and semaphores. */
+export const name = z.string().min(1).describe('URL-encoded in a path')
+
+/** Takes a right from its holder. */
+export const releaseOrder = {
+  name,
+  by: z.string().min(1).describe('who does it'),
+  reason: z.string().min(1),
+  token: wholeFrom(0)
+    .optional()
+    .describe('only from the holder with this token (else `conflict`); needed where several hold'),
+}
+
+/** The record of a forced release, but for its holder. */
+export const forcedBy = {
+  name: z.string(),
+  token: whole,
+  by: z.string(),
+  reason: z.string(),
+  atMs: z.number(),
+}
+
+/** Who holds something or waits for it. */
+export const party = {
+  token: whole.describe('fencing token'),
+  owner: z.string().optional(),
+  note: z.string().optional(),
+  traceId: z.string().optional(),
+  ttlMs: z.number(),
+  lease: whole,
+  queuedAtMs: z.number(),
+  heldSinceMs: z.number().optional(),
+  sinceRenewalMs: z.number().optional(),
+  endsInMs: z.number().optional(),
+}
+
+const lockParty = z
+  .object({ ...party, mode: z.enum(['write', 'read']) })
+  .meta({ id: 'LockParty' }) satisfies Describes<LockParty>
+
+/** `holder`, the first of the holders, is left out of the JSON when nobody holds the lock. */
+const lock = z
+  .object({
+    name: z.string(),
+    holder: lockParty.optional(),
+    holders: z.array(lockParty).describe('one writer, or all readers'),
+    waiters: z.array(lockParty).describe('in the order in which they will get it'),
+    revision: whole,
+  })
+  .meta({ id: 'Lock' }) satisfies Describes<
+  Omit<LockExplanation, 'holder'> & { holder?: LockParty | undefined }
+>
+
+const forcedRelease = z.object({ ...forcedBy, holder: lockParty }) satisfies Describes<ForcedLockRelease>
+
+const { read, change } = operationsOn(({ store, world }) => new LockOverview(store, world))
+
+export const operations = {
+  list: read({
+    id: 'listLocks',
+    summary: 'Every lock that is held or waited for',
+    answer: z.array(lock),
+    run: (locks, _, call) => locks.list(call),
+  }),
+  explain: read({
+    http: 'GET /locks/{name}',
+    id: 'explainLock',
+    summary: 'Who holds a lock and who waits; a lock nobody wants has neither',
+    input: { name },
+    answer: lock,
+    run: (locks, { name }, call) => locks.explain(name, call),
+  }),
+  release: change({
+    http: 'DELETE /locks/{name}',
+    id: 'forceReleaseLock',
+    summary:
+      'Takes a lock from its holder; the store refuses its token from then on, and keeps a record for 30 days',
+    input: releaseOrder,
+    answer: forcedRelease,
+    run: (locks, { name, ...order }) => locks.forceRelease(name, order),
+  }),
+}

@@ -1,0 +1,119 @@
+import type { Fence } from '../../../core/block/fencing.ts'
+import {
+  checkHeldTogether,
+  type HeldPart,
+  type TogetherRule,
+} from '../../../testing/invariants/held-together.ts'
+import {
+  insisted,
+  repeatedly,
+  succeeded,
+  tried,
+  type User,
+  useWhile,
+} from '../../../testing/recipe-simulation/user.ts'
+import { Workload, type WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
+
+const losses = ['lost', 'lease-not-found', 'stale-token']
+
+/** What a user was given: one right, or several that come and go together. */
+export interface Holding {
+  readonly token: number
+  readonly isHeld: boolean
+  readonly lost: AbortSignal
+  readonly fences: readonly Fence[]
+  readonly parts: readonly HeldPart[]
+  release(): Promise<void>
+}
+
+/** One user's access to the recipe. */
+interface Hand {
+  /** Something of it, as chance has it. */
+  take(): Promise<Holding>
+  /** All that there is, so that nobody can have anything beside it. */
+  takeAll(waitTimeout: string): Promise<Holding>
+  close(): Promise<void>
+}
+
+export interface SharedKind {
+  readonly prefix: string
+  readonly rule: TogetherRule
+  open(user: User): Hand
+}
+
+/** Rights that some may hold together and others may not: who does at any moment is judged by a rule. */
+export class SharedRightsWorkload extends Workload<Holding> {
+  readonly leavesNothingUnder: readonly string[]
+  readonly #kind: SharedKind
+  readonly counts = { beside: 0, gaveUpWaiting: 0 }
+
+  constructor(stage: WorkloadStage, kind: SharedKind) {
+    super(stage)
+    this.#kind = kind
+    this.leavesNothingUnder = [kind.prefix]
+  }
+
+  async take(user: User): Promise<void> {
+    const hand = this.#kind.open(user)
+    this.#given(user, await insisted(user, () => hand.takeAll('1m')))
+  }
+
+  async use(user: User): Promise<void> {
+    const hand = this.#kind.open(user)
+    const take = (): Promise<Holding> => (user.random.chance(0.1) ? hand.takeAll('4s') : hand.take())
+    await repeatedly(user, hand, async () => {
+      const holding = await tried(user, take, losses)
+      if (holding === undefined) this.counts.gaveUpWaiting++
+      else await this.#hold(user, holding)
+    })
+  }
+
+  override look(): void {
+    for (const holding of this.present.keys()) if (!holding.isHeld) this.present.delete(holding)
+    const parts = [...this.present].map(([{ parts }, user]) => ({ user, parts }))
+    const violation = checkHeldTogether(this.#kind.rule, parts)
+    if (violation !== undefined) this.stage.observations.report(violation)
+  }
+
+  async #hold(user: User, holding: Holding): Promise<void> {
+    this.#given(user, holding)
+    await useWhile(user, () => holding.isHeld)
+    user.observations.look()
+    await succeeded(user, () => holding.release(), losses)
+    this.rounds++
+  }
+
+  #given(user: User, holding: Holding): void {
+    for (const [i, fence] of holding.fences.entries())
+      user.observations.shared(user, {
+        name: holding.parts[i]?.name ?? '',
+        token: fence.token,
+        fence,
+        lost: holding.lost,
+        get isHeld() {
+          return holding.isHeld
+        },
+      })
+    this.present.set(holding, user.name)
+    this.look()
+    if (this.present.size > 1) this.counts.beside++
+  }
+}
+
+/** What the harness asks of a right, by whatever recipe it was given. */
+export function holdingOf(
+  hold: Omit<Holding, 'fences' | 'parts'>,
+  fences: readonly Fence[],
+  parts: readonly HeldPart[],
+): Holding {
+  return {
+    token: hold.token,
+    lost: hold.lost,
+    fences,
+    parts,
+    release: () => hold.release(),
+    get isHeld() {
+      return hold.isHeld
+    },
+  }
+}

@@ -1,0 +1,176 @@
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { currentTrace } from '../../core/contracts/tracing.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { leaseTtlMs, shortText } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import type { Hold } from './hold-types.ts'
+import type { Line } from './line.ts'
+import type { LockEntry } from './lock-entry.ts'
+import { LockQueue, type Turn, type TurnRequest } from './lock-queue.ts'
+
+export interface TurnTakerOptions extends ServiceOptions {
+  /** Bound on the line of one name (`overloaded`): 0..1,000,000. Default 1000. */
+  readonly waitersMax?: number
+}
+
+/** What callers say of themselves and of their patience. */
+export interface TurnOptions {
+  /**
+   * Default 30 s, renewed at a third of it while held. After the death of the holder the next one has it within this time. Short
+   * ones fail over sooner and bear less silence of the store.
+   */
+  readonly ttl?: Duration
+  /** Default 1 minute; then `timeout`. */
+  readonly waitTimeout?: Duration
+  readonly signal?: AbortSignal
+  /** Who holds, for `explain`. 1..256 characters. */
+  readonly owner?: string
+  /** What the holder does, for `explain`. At most 512 characters. */
+  readonly note?: string
+  /** Trace of what the holder does, for `explain`. At most 128 characters. */
+  readonly traceId?: string
+}
+
+export const turnDefaults = { ttl: '30s', waitTimeout: '1m', waitersMax: 1_000 } as const
+
+/** Of locks and semaphores together: a program may pass one object to both. */
+const turnOptions = [
+  'ttl',
+  'waitTimeout',
+  'signal',
+  'owner',
+  'note',
+  'traceId',
+  'mode',
+  'limit',
+  'permits',
+  'waitersMax',
+]
+
+/** A service of locks or semaphores: it takes turns. */
+export abstract class TurnTaker extends Service {
+  readonly #queue: LockQueue
+
+  constructor(
+    block: string,
+    requirements: Requirements,
+    options: TurnTakerOptions,
+    handles: readonly { readonly prototype: object }[],
+  ) {
+    super(block, requirements, options, handles)
+    const { store, world, keeper } = this
+    const waitersMax = wholeNumber('waitersMax', options.waitersMax ?? turnDefaults.waitersMax, 0, 1_000_000)
+    this.#queue = new LockQueue({ store, world, keeper, waitersMax })
+  }
+
+  protected request(lines: readonly Line[], options: TurnOptions, waitTimeoutMs: number): TurnRequest {
+    this.assertOpen()
+    warnOfUnknownOptions(options, turnOptions)
+    const owner = shortText('owner', options.owner, 256)
+    if (owner === '') throw invalidArgument('owner', owner, '1..256 characters')
+    const note = shortText('note', options.note, 512)
+    const trace = currentTrace()
+    const traceId = shortText('traceId', options.traceId, 128) ?? trace?.traceId
+    const entry: LockEntry = {
+      owner,
+      note,
+      traceId,
+      program: trace?.program,
+      ttlMs: leaseTtlMs('ttl', options.ttl ?? turnDefaults.ttl),
+      queuedAtMs: this.world.clock.wallMs(),
+    }
+    return { lines, entry, waitTimeoutMs, signal: options.signal }
+  }
+
+  protected async take(request: TurnRequest): Promise<Turn> {
+    try {
+      const turn = await this.whileOpen(request.signal, (signal) =>
+        this.#queue.takeTurn({ ...request, signal }),
+      )
+      for (const hold of turn.holds) this.held.set(hold, () => hold.release())
+      return turn
+    } catch (error) {
+      throw this.#blamingItself(error, request)
+    }
+  }
+
+  /** It has been released: closing need not do it. */
+  protected forget(holds: readonly ExclusiveHold[]): void {
+    for (const hold of holds) this.held.delete(hold)
+  }
+
+  /** Runs `body` under the hold and releases it; `lost` when it was not held any more once `body` had ended. */
+  protected async runUnder<H extends Hold, T>(
+    what: string,
+    hold: H,
+    body: (hold: H) => T | Promise<T>,
+  ): Promise<T> {
+    try {
+      const result = await body(hold)
+      if (!hold.isHeld) throw lostDuringWork(what, hold)
+      return result
+    } finally {
+      await this.#releaseQuietly(hold, what)
+    }
+  }
+
+  /** The work is done, whether the store can be told or not; its lease tells it in the end. */
+  async #releaseQuietly(hold: Hold, what: string): Promise<void> {
+    try {
+      await hold.release()
+    } catch (error) {
+      this.world.logger.log('warn', 'a hold could not be released and is left to its lease', {
+        what,
+        error: String(error),
+      })
+    }
+  }
+
+  /** Who waits for what its own program holds waits in vain. */
+  #blamingItself(error: unknown, { lines }: TurnRequest): unknown {
+    if (!isAlthingError(error, 'timeout') || error.details?.['waitTimeoutMs'] === 0) return error
+    const keys = ([...this.held.keys()] as ExclusiveHold[]).map(({ fence }) => fence.key)
+    const own = lines.filter(({ span }) => keys.some((key) => key.startsWith(span.key)))
+    if (own.length === 0) return error
+    const names = own.map(({ what }) => what).join(', ')
+    return new AlthingError(
+      'timeout',
+      `${error.message}; ${names} is held by this service itself: a program that waits for its own hold (or for a read hold of its own to ` +
+        'become a write hold) waits in vain',
+      {
+        outcome: error.outcome ?? 'none',
+        details: { ...error.details, heldHere: own.map(({ name }) => name) },
+      },
+    )
+  }
+}
+
+export function waitOf(options: TurnOptions): number {
+  return durationArgument('waitTimeout', options.waitTimeout ?? turnDefaults.waitTimeout)
+}
+
+/** `null` where `take` found out that it would have to wait. */
+export async function orNullIfTaken<T>(take: () => Promise<T | null>): Promise<T | null> {
+  try {
+    return await take()
+  } catch (error) {
+    if (isAlthingError(error, 'timeout') && error.details?.['waitTimeoutMs'] === 0) return null
+    throw error
+  }
+}
+
+/** The work under it may have overlapped with another's. */
+function lostDuringWork(what: string, hold: Hold): unknown {
+  if (hold.lost.aborted) return hold.lost.reason
+  return refusal('lost', `${what} was not held any more when its work had ended`, { what, token: hold.token })
+}
+
+/** What `with` takes after the name: the options may be left out. */
+export type WithArguments<Options, Held, T> =
+  | [body: (held: Held) => T | Promise<T>]
+  | [options: Options, body: (held: Held) => T | Promise<T>]

@@ -1,0 +1,237 @@
+import { assert } from '../../../core/base/assert.ts'
+import { withDefaults } from '../../../core/base/with-defaults.ts'
+import { Swim } from '../../../protocols/membership/swim.ts'
+import type {
+  MemberId,
+  SwimEffect,
+  SwimEvent,
+  SwimMessage,
+  SwimOptions,
+} from '../../../protocols/membership/types.ts'
+import { MessageNetwork, type Packet } from '../../../testing/machines/message-network.ts'
+import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+
+export interface SwimGroupOptions {
+  readonly seed: number | string
+  readonly size: number
+  readonly swim?: Partial<Omit<SwimOptions, 'id' | 'address'>>
+  /** One way, uniform (default 0.5 to 2 ms). */
+  readonly latencyMs?: readonly [min: number, max: number]
+  /** Share of the messages (default 0). */
+  readonly loss?: number
+  readonly doubled?: number
+  /** How far the members' clocks run apart, at most (default 0): 0.01 is one in a hundred. */
+  readonly drift?: number
+  /** Messages from the one never reach the other. */
+  readonly cut?: (from: MemberId, to: MemberId) => boolean
+  /** More of it on that way. */
+  readonly delayMs?: (from: MemberId, to: MemberId) => number
+  /** Processes that go by another name than their own. */
+  readonly named?: Readonly<Record<MemberId, MemberId>>
+  /** `false`: they know nobody at the start. Default: each knows all. */
+  readonly isIntroduced?: boolean
+  happened?(at: MemberId, effect: Exclude<SwimEffect, { type: 'send' }>, nowMs: number): void
+  sent?(from: MemberId, to: MemberId, message: SwimMessage, nowMs: number): void
+}
+
+/** A process of the group, which may be down or stand still. */
+class Place {
+  readonly id: MemberId
+  readonly rate: number
+  swim: Swim | undefined
+  life = 0
+  wakeMs = Number.POSITIVE_INFINITY
+  blockedUntilMs = 0
+  heldUntilMs = 0
+  readonly waiting: SwimEvent[] = []
+
+  constructor(id: MemberId, rate: number) {
+    this.id = id
+    this.rate = rate
+  }
+}
+
+/**
+ * Many members of {@link Swim} on simulated time, with nothing around them: a thousand of them for minutes in seconds. Members crash, come back, stand still (what
+ * is due meanwhile, timers first, is done when they go on, as in a blocked event loop); messages are lost, doubled, overtaken and cut off. The same seed gives the same run.
+ */
+export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, MemberId> {
+  readonly #options: SwimGroupOptions
+  readonly #places = new Map<MemberId, Place>()
+
+  constructor(options: SwimGroupOptions) {
+    const { latencyMs: [delayMsMin, delayMsMax] = [0.5, 2], loss = 0, doubled = 0, drift = 0, cut } = options
+    const random = new SeededRandom(`${options.seed}/network`)
+    super(
+      random,
+      { delayMsMin, delayMsMax, lossShare: loss, doubleShare: doubled },
+      ({ from, to, message }) => this.#deliver(this.#place(to), { type: 'receive', message, replyTo: from }),
+    )
+    this.#options = options
+    this.cut((from, to) => !this.#places.has(to) || cut?.(from, to) === true)
+    for (let i = 1; i <= options.size; i++) {
+      const rate = 1 + drift * (2 * random.float() - 1)
+      this.#places.set(`m${i}`, new Place(`m${i}`, rate))
+    }
+    for (const id of this.#places.keys()) this.start(id)
+    if (options.isIntroduced !== false) this.#introduceAll()
+  }
+
+  get ids(): MemberId[] {
+    return [...this.#places.keys()]
+  }
+
+  /** Those that run, be it that they stand still. */
+  get running(): MemberId[] {
+    return [...this.#places.values()].filter(({ swim }) => swim !== undefined).map(({ id }) => id)
+  }
+
+  member(id: MemberId): Swim {
+    const { swim } = this.#place(id)
+    assert(swim !== undefined, 'the member is down', { id })
+    return swim
+  }
+
+  /** A new life of the member; it knows nobody. */
+  start(id: MemberId, swim: Partial<Omit<SwimOptions, 'id' | 'address'>> = {}): void {
+    const place = this.#place(id)
+    place.life++
+    place.wakeMs = Number.POSITIVE_INFINITY
+    place.waiting.length = 0
+    place.blockedUntilMs = 0
+    const random = new SeededRandom(`${this.#options.seed}/${id}/${place.life}`)
+    const { membersMax = Math.max(10, 2 * this.#options.size) } = this.#options.swim ?? {}
+    const shared = withDefaults({ incarnation: 0, ...this.#options.swim, membersMax }, swim)
+    const options = { ...shared, id: this.#nameOf(id), address: id }
+    place.swim = new Swim(options, random, this.#local(place))
+    this.#arm(place)
+  }
+
+  /** Ends it without a word. */
+  crash(id: MemberId): void {
+    const place = this.#place(id)
+    place.swim = undefined
+    place.wakeMs = Number.POSITIVE_INFINITY
+  }
+
+  step(id: MemberId, event: SwimEvent): void {
+    this.#step(this.#place(id), event)
+  }
+
+  /** It stands still: it does nothing for so long, and then all that has come meanwhile. */
+  block(id: MemberId, ms: number): void {
+    const place = this.#place(id)
+    const untilMs = this.nowMs + ms
+    if (untilMs <= place.blockedUntilMs) return
+    place.blockedUntilMs = untilMs
+    const { life } = place
+    this.at(untilMs, () => {
+      if (place.life === life && place.blockedUntilMs === untilMs) this.#unblock(place)
+    })
+  }
+
+  /** What it sends and what is sent to it stays where it is for so long; it goes on by its timers, and takes all others for silent. */
+  hold(id: MemberId, ms: number): void {
+    const place = this.#place(id)
+    place.heldUntilMs = Math.max(place.heldUntilMs, this.nowMs + ms)
+  }
+
+  isBlocked(id: MemberId): boolean {
+    return this.#place(id).blockedUntilMs > this.nowMs
+  }
+
+  /** Members on different sides do not reach each other; `undefined`: all do. */
+  partition(side: ((id: MemberId) => number) | undefined): void {
+    this.part(new Map(side && this.ids.map((id) => [id, side(id)])))
+  }
+
+  /** Something that the one who runs the group does at that time. */
+  at(atMs: number, run: () => void): void {
+    this.after(atMs - this.nowMs, run)
+  }
+
+  /** Runs until `isTrue`, looking every `everyMs`; the time it took, or `undefined` when it is not within `withinMs`. */
+  runUntilTrue(isTrue: () => boolean, everyMs: number, withinMs: number): number | undefined {
+    const startMs = this.nowMs
+    while (this.nowMs - startMs <= withinMs) {
+      if (isTrue()) return this.nowMs - startMs
+      this.runUntil(this.nowMs + everyMs)
+    }
+    return undefined
+  }
+
+  #introduceAll(): void {
+    for (const place of this.#places.values()) {
+      for (const id of this.#places.keys()) {
+        const name = this.#nameOf(id)
+        if (name !== place.swim?.self.id)
+          place.swim?.step({ type: 'introduce', id: name, address: id }, this.#local(place))
+      }
+      this.#arm(place)
+    }
+  }
+
+  #place(id: MemberId): Place {
+    const place = this.#places.get(id)
+    assert(place !== undefined, 'no such member', { id })
+    return place
+  }
+
+  #nameOf(id: MemberId): MemberId {
+    return this.#options.named?.[id] ?? id
+  }
+
+  #local({ rate }: Place): number {
+    return this.nowMs * rate
+  }
+
+  #step(place: Place, event: SwimEvent): void {
+    const { swim } = place
+    if (swim === undefined) return
+    if (place.blockedUntilMs > this.nowMs) {
+      if (event.type !== 'tick') place.waiting.push(event)
+      return
+    }
+    for (const effect of swim.step(event, this.#local(place))) {
+      if (effect.type === 'send') this.#send(place, effect.to, effect.message)
+      else this.#options.happened?.(place.id, effect, this.nowMs)
+    }
+    this.#arm(place)
+  }
+
+  #unblock(place: Place): void {
+    place.wakeMs = Number.POSITIVE_INFINITY
+    if (place.swim !== undefined && place.swim.dueMs <= this.#local(place))
+      this.#step(place, { type: 'tick' })
+    for (const event of place.waiting.splice(0)) this.#step(place, event)
+    this.#arm(place)
+  }
+
+  #arm(place: Place): void {
+    const { swim, rate, life } = place
+    if (swim === undefined || place.blockedUntilMs > this.nowMs) return
+    // A little later, so that it is due by the clock of the member too, whatever was rounded.
+    const wakeMs = Math.max(this.nowMs, swim.dueMs / rate + 0.001)
+    if (wakeMs >= place.wakeMs || wakeMs === Number.POSITIVE_INFINITY) return
+    place.wakeMs = wakeMs
+    this.at(wakeMs, () => {
+      if (place.life !== life || place.wakeMs !== wakeMs) return
+      place.wakeMs = Number.POSITIVE_INFINITY
+      // What is due while it stands still is seen to when it goes on.
+      if (place.blockedUntilMs > this.nowMs) return
+      if (swim.dueMs <= this.#local(place)) this.#step(place, { type: 'tick' })
+      else this.#arm(place)
+    })
+  }
+
+  #send(place: Place, to: MemberId, message: SwimMessage): void {
+    this.#options.sent?.(place.id, to, message, this.nowMs)
+    const lateMs = Math.max(0, place.heldUntilMs - this.nowMs) + (this.#options.delayMs?.(place.id, to) ?? 0)
+    this.send({ from: place.id, to, message }, message.type, lateMs)
+  }
+
+  #deliver(target: Place, event: SwimEvent): void {
+    if (target.heldUntilMs <= this.nowMs) this.#step(target, event)
+    else this.at(target.heldUntilMs, () => this.#deliver(target, event))
+  }
+}

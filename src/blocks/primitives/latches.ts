@@ -1,0 +1,200 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import type { Compare, KeyValue, Operation, ReadOptions } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { readKeys } from '../../core/block/key-operations.ts'
+import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import {
+  compareAndWrite,
+  type SingleFenceOptions,
+  type WriteOptions,
+} from '../../core/block/compare-and-write.ts'
+import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
+
+export const latchRequirements: Requirements = {
+  recipe: 'latch',
+  needs: ['linearizable', 'fencing', 'watch-resume'],
+}
+
+const countMax = 1_000_000_000
+const attemptsMax = 100
+
+export interface LatchState {
+  /** What is left: 0 when it is open, for good. */
+  readonly count: number
+  readonly initial: number
+}
+
+export interface CreateLatchOptions extends WriteOptions {
+  /** After this time it is taken out of the store, open or not. Default: it stays until `delete`. */
+  readonly keepFor?: Duration
+}
+
+export interface CountDownOptions extends SingleFenceOptions {
+  /** Default 1. */
+  readonly by?: number
+  /** Who counts down: each party counts once, however often it calls; so a call of unknown outcome can be made again. 1..256 characters. */
+  readonly party?: string
+}
+
+/** Latches by name: opened once, by a number of countings down, and open for good. */
+export class Latches extends Service {
+  constructor(options: ServiceOptions) {
+    super('latches', latchRequirements, options)
+  }
+
+  /**
+   * Makes it, with this count (1..1,000,000,000). True when this call has made it, false when it was there with the same initial count; `conflict` when with
+   * another.
+   */
+  async create(name: string, count: number, options: CreateLatchOptions = {}): Promise<boolean> {
+    const { keepFor, ...call } = options
+    const key = latchKey(name)
+    wholeNumber('count', count, 1, countMax)
+    const ttlMs = keepFor === undefined ? undefined : leaseTtlMs('keepFor', keepFor)
+    this.assertOpen()
+    const lease = ttlMs === undefined ? 0 : (await this.store.grantLease({ ttlMs }, call)).lease
+    const made = jsonBytes({ count, initial: count })
+    const reply = await writeTxn(
+      this.store,
+      {
+        compare: [{ target: 'createRevision', key, op: '=', value: 0 }],
+        then: [{ op: 'put', key, value: made, lease }],
+        else: [{ op: 'range', key }],
+      },
+      call,
+    )
+    if (reply.succeeded) return true
+    if (lease !== 0) await this.store.revokeLease(lease, call)
+    const [read] = reply.replies
+    const found = read?.op === 'range' ? read.kvs[0] : undefined
+    if (found !== undefined && decode(found).initial === count) return false
+    throw refusal('conflict', `latch "${name}" exists with another count`, { name })
+  }
+
+  /** Returns what is left: never less than 0. `not-found` when there is none; `stale-token` with a fence that has ended. */
+  async countDown(name: string, options: CountDownOptions = {}): Promise<number> {
+    const { by = 1, party, ...write } = options
+    const key = latchKey(name)
+    wholeNumber('by', by, 1, countMax)
+    const partyKey = party === undefined ? undefined : `${key}/${keySegment('party', party)}`
+    this.assertOpen()
+    if (partyKey !== undefined) return await this.#countOnce(name, partyKey, by, write)
+    const change = (found: KeyValue | undefined) => {
+      const next = countedDown(latchOf(name, found), by)
+      return { write: putLatch(key, next), result: next.count }
+    }
+    return (await compareAndWrite(this.store, key, change, write)).result
+  }
+
+  /** `not-found` when there is none. */
+  async state(name: string, options?: ReadOptions): Promise<LatchState> {
+    const key = latchKey(name)
+    this.assertOpen()
+    return latchOf(name, (await this.store.range({ key }, options)).kvs[0])
+  }
+
+  /** Resolves when it is open; at once when it is open already. Rejects with `not-found` (also when it is deleted meanwhile), `timeout`, `aborted`, `closed`. */
+  async wait(name: string, options: WaitOptions = {}): Promise<void> {
+    const limit = waitLimit(this.world, `the wait for latch "${name}"`, options, this.closing)
+    try {
+      limit.throwIfEnded()
+      await untilAborted(this.#untilOpen(name, limit.signal), limit.signal, (signal) => signal.reason)
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  /** The state now and after each change; undefined while there is none. A slow reader skips to the newest. */
+  changes(
+    name: string,
+    options: { readonly signal?: AbortSignal } = {},
+  ): AsyncIterable<LatchState | undefined> {
+    const read = (kv: KeyValue | undefined) => (kv === undefined ? undefined : decode(kv))
+    return this.follow(latchKey(name), read, options.signal)
+  }
+
+  /** Takes it out of the store, with all that it knows of its parties. False when there was none. */
+  async delete(name: string, options?: WriteOptions): Promise<boolean> {
+    const key = latchKey(name)
+    this.assertOpen()
+    const reply = await writeTxn(
+      this.store,
+      {
+        then: [
+          { op: 'delete', key },
+          { op: 'delete', ...prefixRange(`${key}/`) },
+        ],
+      },
+      options,
+    )
+    const [first] = reply.replies
+    return first?.op === 'delete' && first.deleted > 0
+  }
+
+  async #untilOpen(name: string, signal: AbortSignal): Promise<void> {
+    for await (const state of this.changes(name, { signal })) {
+      if (state === undefined) throw noLatch(name)
+      if (state.count === 0) return
+    }
+    signal.throwIfAborted()
+    throw refusal('closed', 'the store has been closed')
+  }
+
+  async #countOnce(name: string, partyKey: string, by: number, options: WriteOptions): Promise<number> {
+    const key = latchKey(name)
+    const { fence: _, ...call } = options
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const [latch, party] = await readKeys(this.store, [key, partyKey], call)
+      const state = latchOf(name, latch)
+      if (party !== undefined) return state.count
+      const next = countedDown(state, by)
+      const compare: Compare[] = [
+        { target: 'modRevision', key, op: '=', value: latch?.modRevision ?? 0 },
+        { target: 'createRevision', key: partyKey, op: '=', value: 0 },
+      ]
+      const mark: Operation = { op: 'put', key: partyKey, value: new Uint8Array(0), lease: latch?.lease ?? 0 }
+      const request = { compare, then: [putLatch(key, next), mark] }
+      const reply = await writeTxn(this.store, request, options)
+      if (reply.succeeded) return next.count
+    }
+    throw new AlthingError('conflict', `latch "${name}" was changed by others ${attemptsMax} times`, {
+      outcome: 'none',
+      retryable: true,
+    })
+  }
+}
+
+function latchKey(name: string): string {
+  return `/althing/latches/${keySegment('name', name)}`
+}
+
+/** What goes below 0 stays at 0: it is open. */
+function countedDown({ count, initial }: LatchState, by: number): LatchState {
+  return { count: Math.max(0, count - by), initial }
+}
+
+function putLatch(key: string, state: LatchState): Operation {
+  return { op: 'put', key, value: jsonBytes(state), lease: 'keep' }
+}
+
+function latchOf(name: string, kv: KeyValue | undefined): LatchState {
+  if (kv === undefined) throw noLatch(name)
+  return decode(kv)
+}
+
+function decode(kv: KeyValue): LatchState {
+  const state = objectFromBytes<LatchState>(kv.value)
+  if (typeof state?.count === 'number' && typeof state.initial === 'number') return state as LatchState
+  throw refusal('corrupt', `${kv.key} is no latch`, { key: kv.key })
+}
+
+function noLatch(name: string): AlthingError {
+  return refusal('not-found', `there is no latch "${name}"`, { name })
+}

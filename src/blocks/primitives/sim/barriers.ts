@@ -1,0 +1,149 @@
+import { barrierRange, Barriers, type DoubleBarrier } from '../barriers.ts'
+import type { Passage } from '../gathering.ts'
+import { checkBarrierGenerations, type ObservedPassage, type WatchedBarrier } from './barrier-generations.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import {
+  insisted,
+  rest,
+  succeeded,
+  tried,
+  type User,
+  useWhile,
+} from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const losses = ['lost', 'lease-not-found']
+const couple = 2
+/** What a process believes right after a stall, before its timers have fired, nobody can ask it from outside. */
+const wakingMs = 100
+
+/** A user between the two barriers of a double barrier, as it is told. */
+interface Inside {
+  readonly user: User
+  readonly stay: DoubleBarrier
+  hasLeft: boolean
+}
+
+/** Users meet at a barrier, and in the room behind a double one, in which they stay for a while. */
+class BarrierWorkload extends Workload<Inside> {
+  readonly leavesNothingUnder = ['/althing/barriers/', '/althing/double-barriers/']
+  readonly #gate = barrierOf('gate', Math.min(this.stage.configuration.users, 3), false)
+  readonly #room = barrierOf('room', couple, true)
+  readonly #passages: ObservedPassage[] = []
+  readonly counts = { passed: 0, entered: 0, leftTogether: 0, waitedInVain: 0 }
+
+  async take(user: User): Promise<void> {
+    const barriers = new Barriers(user)
+    const options = { parties: couple, ttl: user.configuration.ttlMs }
+    // Two at once, as a generation of its own: the next one is let in when both have gone.
+    const enter = (): Promise<unknown> => insisted(user, () => barriers.enter('succession', options))
+    await Promise.all([enter(), enter()])
+  }
+
+  async use(user: User): Promise<void> {
+    const barriers = new Barriers(user)
+    let inVain = 0
+    while (!user.isStopping()) {
+      // Who has waited in vain goes where all go that have.
+      const isAtGate = inVain > 0 || user.random.chance(0.5)
+      const hasPassed = await (isAtGate ? this.#pass(user, barriers) : this.#stay(user, barriers))
+      if (!hasPassed) this.counts.waitedInVain++
+      inVain = hasPassed ? 0 : inVain + 1
+      await rest(user)
+    }
+    await barriers.close()
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const { events } = this.stage.log
+    return (
+      checkBarrierGenerations(this.#gate, this.#passages, events) ??
+      checkBarrierGenerations(this.#room, this.#passages, events)
+    )
+  }
+
+  async #pass(user: User, barriers: Barriers): Promise<boolean> {
+    const cameMs = user.nowMs()
+    const { name, parties } = this.#gate
+    const passage = await tried(user, () => barriers.wait(name, this.#options(user, parties)), losses)
+    if (passage === undefined) return false
+    this.#passed(user, this.#gate, cameMs, passage)
+    return true
+  }
+
+  async #stay(user: User, barriers: Barriers): Promise<boolean> {
+    const cameMs = user.nowMs()
+    const { name, parties } = this.#room
+    const stay = await tried(user, () => barriers.enter(name, this.#options(user, parties)), losses)
+    if (stay === undefined) return false
+    this.#passed(user, this.#room, cameMs, stay)
+    this.counts.entered++
+    const inside = this.#goIn(user, stay)
+    await useWhile(user, () => !stay.lost.aborted)
+    inside.hasLeft = true
+    const isAlone = await succeeded(user, () => stay.leave({ waitTimeout: '12s' }), losses)
+    this.present.delete(inside)
+    if (isAlone) this.#allHaveLeft(inside)
+    return true
+  }
+
+  #options(user: User, parties: number): { parties: number; ttl: number; waitTimeout: number } {
+    const { ttlMs: ttl } = user.configuration
+    return { parties, ttl, waitTimeout: user.random.pick([3_000, 6_000]) }
+  }
+
+  #passed(user: User, barrier: WatchedBarrier, cameMs: number, { generation, index }: Passage): void {
+    this.counts.passed++
+    this.rounds++
+    const passedMs = user.nowMs()
+    this.#passages.push({ user: user.name, barrier: barrier.name, generation, index, cameMs, passedMs })
+  }
+
+  #goIn(user: User, stay: DoubleBarrier): Inside {
+    const inside: Inside = { user, stay, hasLeft: false }
+    user.observations.shared(user, {
+      name: stay.name,
+      token: stay.generation,
+      lost: stay.lost,
+      get isHeld() {
+        return !inside.hasLeft && !stay.lost.aborted
+      },
+    })
+    const former = this.#others(inside).find((each) => each.stay.generation !== stay.generation)
+    if (former !== undefined)
+      this.#violated(inside, `while ${former.user.name} of ${former.stay.generation} was told that it stays`)
+    this.present.set(inside, user.name)
+    return inside
+  }
+
+  #allHaveLeft(inside: Inside): void {
+    this.counts.leftTogether++
+    const other = this.#others(inside).find((each) => each.stay.generation === inside.stay.generation)
+    if (other !== undefined) this.#violated(inside, `and left it, while ${other.user.name} had not`)
+  }
+
+  /** The others who are told that they stay. Who sleeps, or has just woken, is not asked. */
+  #others(inside: Inside): Inside[] {
+    return [...this.present.keys()].filter(
+      (each) => each !== inside && !each.hasLeft && !each.stay.lost.aborted && !this.#isWaking(each),
+    )
+  }
+
+  #isWaking({ user }: Inside): boolean {
+    const { observations, nowMs } = this.stage
+    return observations.stalls.some(
+      ({ process, untilMs }) => process === user.process && untilMs + wakingMs > nowMs(),
+    )
+  }
+
+  #violated({ user, stay }: Inside, what: string): void {
+    const who = `${user.name} was let into ${stay.name} with generation ${stay.generation}`
+    this.stage.observations.violated('barrier-generations', `${who}, ${what}`)
+  }
+}
+
+function barrierOf(name: string, parties: number, isDouble: boolean): WatchedBarrier {
+  return { name, parties, isDouble, range: barrierRange(name, isDouble) }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new BarrierWorkload(stage)

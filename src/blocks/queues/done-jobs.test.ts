@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest'
+import { type App, eventually, sleep, withBed } from '../../core/block/test-bed.test-support.ts'
+import { QueueKeys } from './queue-keys.ts'
+import { QueueService } from './queue-service.ts'
+
+const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1m' })
+const keys = new QueueKeys('mails')
+
+async function remembered({ store }: App): Promise<string[]> {
+  const { kvs } = await store.range(keys.range('done'))
+  return kvs.map(({ key }) => keys.partsOf(key)[1] as string)
+}
+
+test('jobs with ids count towards the most results once their ids are free again', () =>
+  withBed(async (app) => {
+    await using queues = open(app)
+    const queue = queues.open('mails', { results: { for: '1d', most: 2 } })
+    queue.process(() => 'sent')
+    for (const id of ['a', 'b', 'c']) await (await queue.add(0, { id })).result()
+    await sleep(app.world, 590_000)
+    expect(await remembered(app)).toEqual(['a', 'b', 'c'])
+    await eventually(app.world, async () => expect(await remembered(app)).toEqual(['b', 'c']))
+  }))
+
+test('a new dispatcher forgets old results, though a newer one has an id that sorts first', () =>
+  withBed(async (app) => {
+    const options = { results: { for: '10m' } } as const
+    {
+      await using queues = open(app)
+      const queue = queues.open('mails', options)
+      queue.process(() => 'sent')
+      await (await queue.add(0, { id: 'older' })).result()
+      await sleep(app.world, 300_000)
+      await (await queue.add(0, { id: 'newer' })).result()
+    }
+    await using queues = open(app)
+    queues.open('mails', options).process(() => 'sent')
+    await sleep(app.world, 290_000)
+    await eventually(app.world, async () => expect(await remembered(app)).toEqual(['newer']))
+  }))

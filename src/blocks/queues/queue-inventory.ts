@@ -1,0 +1,36 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import { headerOf, type JobHeader } from './job-record.ts'
+
+const decode = ({ value }: KeyValue): unknown => headerOf(value)
+const byCreation = { by: 'createRevision', mayTie: () => true } as const
+/** Dependencies compare revisions alone, to rule out cycles. */
+const isIndependent = ({ value }: KeyValue): boolean => headerOf<JobHeader>(value).after === undefined
+
+export const queueInventory: BlockData = {
+  toFree:
+    'start a worker, or run althing queues purge NAME --state dead (or waiting); with BullMQ, call queue.clean()',
+  keys: [
+    { prefix: '/althing/queues/', lifetime: 'durable' },
+    { prefix: '/althing/queues/*/workers/', lifetime: 'process' },
+    { prefix: '/althing/queues/*/dispatcher', lifetime: 'process' },
+    { prefix: '/althing/queues/*/figures', lifetime: 'process' },
+    { prefix: '/althing/bullmq/', lifetime: 'durable' },
+    { prefix: '/althing/bullmq/*/parents/', lifetime: 'durable', order: byCreation },
+    {
+      prefix: '/althing/queues/*/jobs/',
+      lifetime: 'durable',
+      decode,
+      order: { ...byCreation, mayTie: isIndependent },
+    },
+    { prefix: '/althing/queues/*/active/', lifetime: 'durable', order: byCreation },
+    { prefix: '/althing/queues/*/tries/', lifetime: 'durable', decode },
+    {
+      prefix: '/althing/queues/*/done/',
+      lifetime: 'durable',
+      decode,
+      order: { ...byCreation, by: 'modRevision' },
+    },
+    { prefix: '/althing/queues/*/dead/', lifetime: 'durable', decode, order: byCreation },
+  ],
+}

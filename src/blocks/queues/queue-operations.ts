@@ -1,0 +1,236 @@
+import { z } from 'zod'
+import { parseExactJson } from '../../core/base/exact-json.ts'
+import { jsonMistake } from '../../core/base/json-mistake.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type Describes, operationsOn, type Sent } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { typeOperations } from '../../core/messages/types/type-operations.ts'
+import { formatJob, formatJobs, formatQueues } from './format-queues.ts'
+import { type JobDetails, type JobPage, jobStates, type JobSummary } from './job-finder.ts'
+import type { JobFailure } from './job-record.ts'
+import { QueueOverview, type QueueSummary } from './queue-overview.ts'
+import { queueRequirements, QueueService } from './queue-service.ts'
+
+export const about = 'look into job queues; add, replay, cancel or delete jobs'
+
+const counts = z.object({ added: z.number(), completed: z.number(), failed: z.number() })
+
+const queueSummary = z
+  .object({
+    name: z.string(),
+    waiting: whole.describe('could start now'),
+    delayed: whole
+      .optional()
+      .describe('wait for their time; absent while nobody works on it: then they count as waiting'),
+    active: whole,
+    retrying: whole.describe('wait for another attempt'),
+    dead: whole,
+    workers: whole,
+    isPaused: z.boolean(),
+    dueSinceMs: z.number().optional().describe('of the oldest job that has not ended'),
+    perSecond: counts
+      .optional()
+      .describe('over the last ten seconds; `failed` counts attempts; absent while nobody works on it'),
+  })
+  .meta({ id: 'Queue' }) satisfies Describes<QueueSummary>
+
+const failure = z.object({
+  reason: z.enum(['failed', 'rejected', 'timeout', 'worker-lost', 'dependency', 'expired']),
+  message: z.string(),
+  stack: z.string().optional(),
+  worker: z.string().optional(),
+}) satisfies Describes<JobFailure>
+
+const job = {
+  id: z.string(),
+  state: z.enum(jobStates),
+  addedAtMs: z.number().optional().describe('absent of completed and cancelled ones'),
+  attempts: whole.optional(),
+  key: z.string().optional(),
+  priority: z.number().optional(),
+  notBeforeMs: z.number().optional().describe('it does not start before'),
+  endedAtMs: z.number().optional(),
+  worker: z.string().optional(),
+  progress: z.unknown().optional().describe('as its handler said last'),
+  failure: failure.optional().describe('of the last attempt'),
+}
+
+const jobPage = z.object({
+  jobs: z.array(z.object(job).meta({ id: 'Job' }) satisfies Describes<JobSummary>),
+  cursor: z.string().optional().describe('where the next page begins; absent: there is none'),
+}) satisfies Describes<JobPage>
+
+const jobDetails = z.object({
+  ...job,
+  data: z.unknown().optional(),
+  result: z.unknown().optional().describe('what the handler of a completed one returned'),
+  header: z.record(z.string(), z.unknown()).optional().describe('what else was given with it'),
+}) satisfies Describes<JobDetails>
+
+const changed = z.object({
+  ids: z.array(z.string()),
+  isAll: z.boolean().describe('false: there may be more than `limit`'),
+})
+
+const name = text(256).describe('of the queue')
+const id = text(256).describe('of the job')
+const contains = text(256)
+  .optional()
+  .describe('only jobs with this text in their id, key, data or last error')
+const selection = {
+  name,
+  id: text(256).optional().describe('only this job'),
+  contains,
+  limit: wholeFrom(1, 100_000).default(10_000).describe('change at most this many'),
+  dryRun: z.boolean().optional().describe('change nothing, and show how many are meant'),
+}
+/** A job can be as large as the store allows. */
+const jobBytesMax = 2 * 1024 * 1024
+
+const { read, change } = operationsOn(({ store, world }) => new QueueOverview(store, world))
+
+/** The store is as good as those who work on the queue have accepted. */
+const adding = operationsOn(({ store, world }) => ({
+  queues: new QueueService({ store, world, accept: queueRequirements.needs }),
+  nowMs: () => world.clock.wallMs(),
+}))
+
+export const operations = {
+  list: read({
+    summary: 'show each queue: its jobs by state, its rates, and the age of its oldest job',
+    answer: z.array(queueSummary),
+    run: (queues, _, call) => queues.list(call),
+    show: (found, _, nowMs) => formatQueues(found, nowMs),
+  }),
+  jobs: read({
+    summary: 'show jobs of a queue, the oldest first',
+    input: {
+      name,
+      state: z
+        .enum(jobStates)
+        .optional()
+        .describe(`only those that are ${jobStates.join(', ')}; default: all that have not ended`),
+      contains,
+      limit: wholeFrom(1, 1_000).default(20).describe('show at most this many'),
+      cursor: text(1_024).optional().describe('go on where the last page ended'),
+    },
+    answer: jobPage,
+    run: (queues, { name, ...filter }, call) => queues.jobs(name, { ...call, ...filter }),
+    show: (page, _, nowMs) => formatJobs(page, nowMs),
+  }),
+  job: read({
+    http: 'GET /queues/{name}/jobs/{id}',
+    summary: 'show one job with its data, its progress and its last failure',
+    input: { name, id },
+    answer: jobDetails,
+    run: (queues, { name, id }, call) => queues.job(name, id, call),
+    show: (found, _, nowMs) => formatJob(found, nowMs),
+  }),
+  add: adding.change({
+    http: 'POST /queues/{name}/jobs',
+    summary: 'add a job',
+    input: {
+      name,
+      data: z.string().describe('as JSON'),
+      id: text(256).optional().describe('no other job of this id is added meanwhile'),
+      key: text(256).optional().describe('jobs of one key share limits, and can keep their order'),
+      priority: whole.optional().describe('higher comes first'),
+      delay: text(32).optional().describe('start not before, such as 5m'),
+      at: text(64).optional().describe('start not before, such as 2026-01-31T12:00:00Z'),
+    },
+    bytesMax: jobBytesMax,
+    answer: z.object({ id: z.string(), isNew: z.boolean().describe('false: one of this id is there') }),
+    run: async ({ queues, nowMs }, { name, data, at, delay, ...options }, call) => {
+      const start = at === undefined ? delay : Math.max(0, momentFrom(at) - nowMs())
+      const queue = queues.open(name)
+      const job = await queue.add(dataFrom(data), { ...call, ...options, delay: start })
+      return { id: job.id, isNew: job.isNew }
+    },
+    show: ({ id, isNew }) =>
+      textLines([isNew ? `added job ${id}` : `there is a job ${id} already: nothing is added`]),
+  }),
+  cancel: change({
+    http: 'POST /queues/{name}/jobs/{id}/cancel',
+    summary: 'cancel a job; a handler at work on it is told',
+    input: { name, id },
+    answer: z.object({ cancelled: z.boolean().describe('false: it has ended already') }),
+    run: async (queues, { name, id }, call) => ({ cancelled: await queues.cancel(name, id, call) }),
+    show: ({ cancelled }, { id }) =>
+      textLines([cancelled ? `${id} is cancelled` : `${id} has ended already`]),
+  }),
+  pause: change({
+    summary: 'start no more jobs until you resume it; those at work go on',
+    input: { name },
+    answer: z.object({ paused: z.boolean() }),
+    run: async (queues, { name }, call) => {
+      await queues.assertKnown(name, call)
+      await queues.setPaused(name, true, call)
+      return { paused: true }
+    },
+    show: (_, { name }) => textLines([`${name} is paused`]),
+  }),
+  resume: change({
+    summary: 'start jobs again',
+    input: { name },
+    answer: z.object({ paused: z.boolean() }),
+    run: async (queues, { name }, call) => {
+      await queues.assertKnown(name, call)
+      await queues.setPaused(name, false, call)
+      return { paused: false }
+    },
+    show: (_, { name }) => textLines([`${name} goes on`]),
+  }),
+  replay: change({
+    summary: 'have dead jobs done again, with all their attempts',
+    input: {
+      ...selection,
+      data: z.string().optional().describe('new data as JSON, for the job of that id'),
+      perSecond: z.number().positive().optional().describe('start at most this many a second'),
+    },
+    bytesMax: jobBytesMax,
+    answer: changed,
+    run: async (queues, { name, data, ...options }, call) => {
+      const ids = await queues.replay(name, { ...call, ...options, data: dataFrom(data) })
+      return { ids, isAll: ids.length < options.limit }
+    },
+    show: (answer, { dryRun }) => said(dryRun === true ? 'would replay' : 'replayed', answer),
+  }),
+  purge: change({
+    summary: 'delete dead jobs for good, or cancel many others',
+    input: {
+      ...selection,
+      state: z
+        .enum(['waiting', 'delayed', 'active', 'retrying', 'dead'])
+        .default('dead')
+        .describe('which jobs'),
+    },
+    answer: changed,
+    run: async (queues, { name, ...options }, call) => {
+      const ids = await queues.purge(name, { ...call, ...options })
+      return { ids, isAll: ids.length < options.limit }
+    },
+    show: (answer, { dryRun }) => said(dryRun === true ? 'would delete' : 'deleted', answer),
+  }),
+  ...typeOperations,
+}
+
+function momentFrom(given: string): number {
+  const atMs = Date.parse(given)
+  if (Number.isNaN(atMs)) throw invalidArgument('at', given, 'a time such as 2026-01-31T12:00:00Z')
+  return atMs
+}
+
+function dataFrom(given: string | undefined): unknown {
+  if (given === undefined) return undefined
+  try {
+    return parseExactJson(given, 'shared')
+  } catch {
+    throw invalidArgument('data', given, `JSON: ${jsonMistake(given)}`)
+  }
+}
+
+function said(what: string, { ids, isAll }: Sent<z.output<typeof changed>>): string {
+  const jobs = ids.length === 1 ? `job ${ids[0]}` : `${ids.length} jobs`
+  return textLines([`${what} ${jobs}${isAll ? '' : '; there may be more (see --limit)'}`])
+}

@@ -1,0 +1,109 @@
+import { detached } from '../../core/base/async-context.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { leaseTtlMs } from '../../core/block/names.ts'
+import { Uuids } from '../ids/uuids.ts'
+import { type Bridge, type BridgeOptions, openBridge } from '../../compat/rabbitmq/bridge.ts'
+import { Dispatcher } from './dispatcher.ts'
+import type { DispatcherParts } from './dispatcher-term.ts'
+import { Queue, type QueueOptions, type QueueParts } from './queue.ts'
+import { QueueKeys } from './queue-keys.ts'
+import { QueueOverview } from './queue-overview.ts'
+import { queueSettings } from './queue-settings.ts'
+import { SharedWrites } from '../../core/block/shared-writes.ts'
+import { JobWorker } from './worker.ts'
+
+export const queueRequirements: Requirements = {
+  recipe: 'queue',
+  needs: ['linearizable', 'lease-survives-failover', 'server-time', 'fencing', 'watch-resume'],
+}
+
+export interface QueueServiceOptions extends ServiceOptions {
+  /** Named where a job failed. */
+  readonly program?: string
+  /** After the death of a worker its jobs go to others within this time. Default '10s'. */
+  readonly ttl?: Duration
+}
+
+/** The queues of a store. */
+export class QueueService extends Service {
+  readonly #program: string
+  readonly #ttlMs: number
+  readonly #ids: Uuids
+  readonly #writes: SharedWrites
+  readonly #dispatchers = new Map<string, Dispatcher>()
+
+  constructor(options: QueueServiceOptions) {
+    super('queues', queueRequirements, options, [Queue])
+    const { program, ttl } = withDefaults({ program: '', ttl: '10s' }, options)
+    this.#program = program
+    this.#ttlMs = leaseTtlMs('ttl', ttl)
+    this.#ids = new Uuids(options.world)
+    this.#writes = new SharedWrites(options.store)
+  }
+
+  /** What is in all queues, and ways to put it right: for operators, and for pages of your own. */
+  get overview(): QueueOverview {
+    this.assertOpen()
+    return new QueueOverview(this.store, this.world)
+  }
+
+  /** A queue, to add jobs and to work on them. */
+  open<Payload = unknown>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
+    this.assertOpen()
+    const { store, world, keeper } = this
+    const keys = new QueueKeys(name)
+    const settings = queueSettings(options)
+    const nowMs = (): number => world.clock.wallMs()
+    const shared = { store, writes: this.#writes, world, keeper, keys, ttlMs: this.#ttlMs, nowMs }
+    const parts: QueueParts = {
+      ...shared,
+      name,
+      settings,
+      newId: () => this.#ids.v7(),
+      add: async (job) =>
+        await (this.#dispatchers.get(name)?.add(job) ??
+          this.#writes.write(job).then((writtenAt) => writtenAt !== undefined)),
+      follow: (write) => this.#dispatchers.get(name)?.follow(write) ?? write,
+      closing: this.closing,
+      work: (handler, options) => {
+        const dispatcher = this.#dispatcherOf(name, shared)
+        const workerParts = { ...shared, dispatcher, settings, program: this.#program }
+        const worker = this.#kept(new JobWorker(workerParts, handler, options))
+        void worker.closed.then(() => this.held.delete(worker))
+        return worker
+      },
+    }
+    return new Queue(parts, options)
+  }
+
+  /** Moves messages between a queue here and another broker, until it is closed. Resolves once both sides are connected. */
+  async bridge(options: BridgeOptions): Promise<Bridge> {
+    return await this.whileOpen(options.signal, async (signal) => {
+      try {
+        const bridge = await openBridge({ ...options, signal, world: this.world })
+        if (this.closing.aborted) await bridge.close()
+        return this.#kept(bridge)
+      } finally {
+        this.assertOpen()
+      }
+    })
+  }
+
+  #kept<T extends { close(): unknown }>(opened: T): T {
+    this.held.set(opened, () => opened.close())
+    return opened
+  }
+
+  #dispatcherOf(name: string, parts: DispatcherParts): Dispatcher {
+    const known = this.#dispatchers.get(name)
+    if (known !== undefined) return known
+    const dispatcher = new Dispatcher(parts)
+    this.#dispatchers.set(name, dispatcher)
+    const running = detached(() => dispatcher.run(this.closing))
+    this.held.set(dispatcher, () => running)
+    return dispatcher
+  }
+}

@@ -1,0 +1,109 @@
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Delivery } from './delivery.ts'
+import { reject, retryAfter } from './job-errors.ts'
+import type { Handler, JobWorker } from './worker.ts'
+
+export interface ReceiveOptions extends Pick<CallOptions, 'signal'> {
+  /** Gives `undefined` when no job came. Default: waits for one. */
+  readonly timeout?: Duration
+}
+
+/** A job that one ends by hand. Each of these resolves once the store has it, and rejects with `stale-token` when the job is not with this delivery any more. */
+export interface ReceivedJob<Payload = unknown> extends Delivery<Payload> {
+  /** It is done. */
+  ack(result?: unknown): Promise<void>
+  /** It failed, and is to be done again: after the queue's pause, or after `delay`. */
+  nack(
+    reason: string | Error,
+    options?: { readonly delay?: Duration | undefined; readonly counts?: boolean | undefined },
+  ): Promise<void>
+  /** Another attempt could not help. */
+  reject(reason: string | Error): Promise<void>
+}
+
+/** A job that nobody asks for any more goes back after this time. */
+const keptMs = 1_000
+
+/** Hands jobs to whoever asks for one: a worker whose handler waits for {@link ReceivedJob.ack} or its like. */
+export class Receiver<Payload> {
+  readonly #world: World
+  readonly #worker: JobWorker<Payload>
+  #concurrency = 1
+  readonly #waiting: Deferred<ReceivedJob<Payload>>[] = []
+  readonly #kept: ReceivedJob<Payload>[] = []
+
+  constructor(world: World, work: (handler: Handler<Payload>) => JobWorker<Payload>) {
+    this.#world = world
+    this.#worker = work((job) => this.#hand(job))
+  }
+
+  async receive({ signal, timeout }: ReceiveOptions = {}): Promise<ReceivedJob<Payload> | undefined> {
+    const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
+    const kept = this.#kept.shift()
+    if (kept !== undefined) return kept
+    const waiting = createDeferred<ReceivedJob<Payload>>()
+    this.#waiting.push(waiting)
+    const wanted = this.#waiting.length + this.#worker.active
+    if (wanted > this.#concurrency) this.#allow(wanted)
+    try {
+      const given = untilAborted(waiting.promise, signal)
+      if (timeoutMs === undefined) return await given
+      await settledWithin(this.#world, given, timeoutMs)
+      if (!this.#forget(waiting)) return await waiting.promise
+      if (signal?.aborted === true) throw abortedError(signal)
+      return undefined
+    } finally {
+      this.#forget(waiting)
+    }
+  }
+
+  /** Jobs that were received and have not ended go to others. */
+  async close(): Promise<void> {
+    await this.#worker.close()
+  }
+
+  #forget(waiting: Deferred<ReceivedJob<Payload>>): boolean {
+    const at = this.#waiting.indexOf(waiting)
+    if (at >= 0) this.#waiting.splice(at, 1)
+    return at >= 0
+  }
+
+  #allow(handlers: number): void {
+    this.#concurrency = handlers
+    // A store that cannot be reached gets it with the next announcement.
+    this.#worker.setConcurrency(handlers).catch(() => {})
+  }
+
+  async #hand(job: Delivery<Payload>): Promise<unknown> {
+    const end = createDeferred<unknown>()
+    const endWith = async (result: unknown): Promise<void> => {
+      end.resolve(result)
+      await job.settled
+    }
+    const failWith = (error: Error): Promise<void> => endWith(Promise.reject(error))
+    const received: ReceivedJob<Payload> = Object.assign(job, {
+      ack: endWith,
+      nack: (reason, { delay, counts } = {}) => failWith(retryAfter(delay, reason, { counts })),
+      reject: (reason) => failWith(reject(reason)),
+    } satisfies Pick<ReceivedJob, 'ack' | 'nack' | 'reject'>)
+    const first = this.#waiting.shift()
+    if (first === undefined) void this.#keep(received)
+    else first.resolve(received)
+    return await end.promise
+  }
+
+  async #keep(job: ReceivedJob<Payload>): Promise<void> {
+    this.#kept.push(job)
+    await pause(this.#world, keptMs, job.signal)
+    const at = this.#kept.indexOf(job)
+    if (at < 0) return
+    this.#kept.splice(at, 1)
+    this.#allow(Math.max(0, this.#waiting.length + this.#worker.active - 1))
+    await job.nack('nobody asked for it', { delay: 0, counts: false }).catch(() => {})
+  }
+}

@@ -1,0 +1,126 @@
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { Delivery } from '../delivery.ts'
+import type { Queue } from '../queue.ts'
+import { QueueKeys } from '../queue-keys.ts'
+import { QueueService } from '../queue-service.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { checkQueueRules, checkRate } from './queue-rules.ts'
+import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const effects = '/effects/'
+const names = ['a', 'b', 'c']
+const rate = { max: 3, perMs: 5_000 }
+/** By how much clocks differ. */
+const clockErrorMs = 2_500
+
+/** Every user adds jobs and does them. Each job writes an effect together with its end. */
+class QueueWorkload extends Workload {
+  readonly leavesNothingUnder = ['/althing/queues/']
+  readonly #acknowledged = new Set<string>()
+  #isRated = false
+  readonly counts = { added: 0, delayed: 0, begun: 0, again: 0, failed: 0, cancelled: 0 }
+
+  take(user: User): Promise<void> {
+    return heldJob(user, 1)
+  }
+
+  override takeOver(user: User): Promise<void> {
+    return heldJob(user, 2)
+  }
+
+  /** Its worker and the dispatcher may die together. */
+  override get takeOverMs(): number {
+    return super.takeOverMs + 2_500
+  }
+
+  async use(user: User): Promise<void> {
+    const service = serviceOf(user)
+    const queue = open(service, 'work')
+    const worker = queue.process((job) => this.#do(user, job), { concurrency: 3 })
+    const rated = open(service, 'rated')
+    rated.process(() => {}, { concurrency: 5 })
+    if (!this.#isRated) {
+      this.#isRated = true
+      await tried(user, () => rated.addMany(Array.from({ length: 9 }, (_, data) => ({ data, key: 'slow' }))))
+    }
+    while (!user.isStopping()) {
+      await this.#add(user, queue)
+      await rest(user)
+    }
+    await untilEmpty(user, queue)
+    await untilEmpty(user, rated)
+    // Who works on a queue forgets its limits when their time is over.
+    await untilEmpty(user, rated, 'rates')
+    await worker.drain()
+    await service.close()
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const { log } = this.stage
+    const acknowledged = this.#acknowledged
+    return (
+      checkQueueRules(log, { keys: new QueueKeys('work'), clockErrorMs, acknowledged, effects }) ??
+      checkRate(log, new QueueKeys('rated'), rate.max, rate.perMs - clockErrorMs)
+    )
+  }
+
+  async #add(user: User, queue: Queue<number>): Promise<void> {
+    const { random } = user
+    const delay = random.chance(0.1) ? random.integer(3_000, 6_000) : undefined
+    const key = random.chance(0.5) ? random.pick(names) : undefined
+    const job = await tried(user, () => queue.add(random.integer(0, 9), { key, delay }))
+    if (job === undefined) return
+    this.counts.added++
+    if (delay !== undefined) this.counts.delayed++
+    if (random.chance(0.05) && (await tried(user, () => queue.cancel(job.id))) !== false)
+      this.counts.cancelled++
+    else this.#acknowledged.add(job.id)
+  }
+
+  async #do(user: User, job: Delivery<number>): Promise<void> {
+    this.counts.begun++
+    if (job.attempt > 1) this.counts.again++
+    await pause(user.world, Math.min(user.random.exponential(50), 500))
+    if (user.random.chance(0.1)) {
+      this.counts.failed++
+      throw new Error('as chance has it')
+    }
+    job.atEnd([{ op: 'put', key: effects + job.id, value: new Uint8Array() }])
+    this.rounds++
+  }
+}
+
+function serviceOf(user: User): QueueService {
+  return new QueueService({ ...user, ttl: user.configuration.ttlMs })
+}
+
+function open(service: QueueService, name: string): Queue<number> {
+  return service.open<number>(name, {
+    perKey: name === 'rated' ? { rate: { max: rate.max, per: rate.perMs } } : { concurrency: 1 },
+    attempts: 1_000,
+    backoff: { first: 20, most: 200 },
+    results: { most: 0 },
+  })
+}
+
+async function untilEmpty(user: User, queue: Queue<number>, kind = 'jobs'): Promise<void> {
+  const range = new QueueKeys(queue.name).range(kind)
+  while ((await insisted(user, () => user.store.range({ ...range, countOnly: true }))).count > 0)
+    await pause(user.world, 100)
+}
+
+/** The first attempt never ends: resolves when this user has it, or when another attempt has done the job. */
+async function heldJob(user: User, attempt: number): Promise<void> {
+  const queue = open(serviceOf(user), 'succession')
+  if (attempt === 1) await insisted(user, () => queue.add(0))
+  await new Promise<void>((resolve) => {
+    queue.process(async (job) => {
+      resolve()
+      if (job.attempt === 1) await new Promise<never>(() => {})
+    })
+  })
+  if (attempt > 1) await untilEmpty(user, queue)
+}
+
+export const createWorkload: CreateWorkload = (stage) => new QueueWorkload(stage)

@@ -1,0 +1,96 @@
+import { readStart } from '../../../core/base/read-start.ts'
+import {
+  AlthingError,
+  type ErrorCode,
+  type ErrorJson,
+  errorFromJson,
+} from '../../../core/contracts/errors.ts'
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import type { HttpAnswer } from '../../../core/contracts/http-client.ts'
+
+const failedBodyBytesMax = 1024 * 1024
+
+const codes: Readonly<Record<number, ErrorCode>> = {
+  401: 'unauthenticated',
+  403: 'permission-denied',
+  404: 'not-found',
+  408: 'timeout',
+  409: 'conflict',
+  412: 'conflict',
+  413: 'too-large',
+  429: 'overloaded',
+  502: 'unavailable',
+  503: 'unavailable',
+  504: 'timeout',
+}
+
+/** Statuses of a service that could not do its work, though another attempt may succeed. */
+export function isFailingStatus(status: number): boolean {
+  return status === 429 || status === 502 || status === 503 || status === 504
+}
+
+/** What an answer says that is no success. `details` has its `status` and the beginning of its body. */
+export function answerError(
+  service: string,
+  status: number,
+  headers: HttpHeaders,
+  text: string,
+): AlthingError {
+  const said = ownError(text)
+  const retryAfterMs = retryAfterMsIn(headers)
+  const details = { ...said?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
+  if (said !== undefined) {
+    const { code, message, retryable, outcome } = said
+    return new AlthingError(code, `${service}: ${message}`, { retryable, outcome, details })
+  }
+  const code = codes[status] ?? (status < 500 ? 'invalid-argument' : 'internal')
+  const outcome = status < 500 ? 'none' : 'unknown'
+  const start = text.length > 300 ? `${text.slice(0, 300)}…` : text
+  return new AlthingError(code, `${service} answered with status ${status}`, {
+    outcome,
+    details: { ...details, body: start },
+  })
+}
+
+/** An answer with a failing status. To policies it is an error, so that another attempt may take its place. */
+export class FailedAnswer extends AlthingError {
+  readonly answer: HttpAnswer
+
+  constructor(service: string, answer: HttpAnswer, text: string) {
+    const { status, headers } = answer
+    const { message, outcome = 'unknown', details } = answerError(service, status, headers, text)
+    super(codes[status] ?? 'unavailable', message, { outcome, details })
+    this.answer = answer
+  }
+}
+
+/** Reads the body: nobody else would when there is another attempt, and its connection waits for that. A longer one is cut off. */
+export async function failedAnswer(service: string, answer: HttpAnswer): Promise<FailedAnswer> {
+  const { status } = answer
+  const body = new Blob([await readStart(answer.body, failedBodyBytesMax)])
+  const text = await body.text()
+  const isCut = Number(answer.headers['content-length']) > body.size && body.size === failedBodyBytesMax
+  const headers = isCut ? { ...answer.headers, 'content-length': String(body.size) } : answer.headers
+  const kept = { status, headers, body: body.stream(), text: () => Promise.resolve(text) }
+  return new FailedAnswer(service, kept, text)
+}
+
+/** Services that are built with Althing, and the gateway, send errors in this form. */
+function ownError(text: string): AlthingError | undefined {
+  if (!text.startsWith('{')) return undefined
+  try {
+    const { error } = JSON.parse(text) as { readonly error?: Partial<ErrorJson> }
+    return typeof error?.code === 'string' && typeof error.message === 'string'
+      ? errorFromJson(error as ErrorJson)
+      : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** A date counts from the answer's own, so the clocks need not agree. */
+function retryAfterMsIn({ 'retry-after': field, date }: HttpHeaders): number {
+  if (typeof field !== 'string') return 0
+  if (/^\d{1,6}$/.test(field)) return Number(field) * 1_000
+  return field.endsWith('GMT') ? Date.parse(field) - Date.parse(String(date)) || 0 : 0
+}

@@ -1,0 +1,219 @@
+import { channel } from 'node:diagnostics_channel'
+import { withAnySignal } from '../../../core/base/any-signal.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { ServiceBalancer } from '../../discovery/service-balancer.ts'
+import type { CallContext } from '../attempt.ts'
+import { currentScope } from '../../../core/block/call-scope.ts'
+import { isFailure } from '../policy-call.ts'
+import type { Policy } from '../policy.ts'
+import { headersOfScope, isTimeUp } from '../scope-headers.ts'
+import { answerError, FailedAnswer, failedAnswer, isFailingStatus } from './answer-errors.ts'
+import { bodyOf, fieldsOf, isRepeatable, pathOf } from './request-form.ts'
+import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
+
+export interface CallOptions {
+  readonly headers?: Readonly<Record<string, string>> | Headers
+  readonly signal?: AbortSignal
+  /** `consistent-hash`: calls of the same key go to the same instance. */
+  readonly key?: string
+  /** The call may be made twice without harm. Default: for `GET`, `HEAD`, `OPTIONS`, `PUT`, `DELETE`, and with the field `idempotency-key`. */
+  readonly repeatable?: boolean
+}
+
+export interface ServiceRequest extends CallOptions {
+  /** Default `GET`. */
+  readonly method?: string
+  /** Path and query: `/orders?customer=42`. */
+  readonly path: string
+  /** Texts, bytes and forms are sent as they are, other values as JSON. */
+  readonly body?: unknown
+}
+
+/** What the work of {@link ServiceClient.run} is told. */
+export interface InstanceContext extends CallContext {
+  /** Of the instance: `host:port`. */
+  readonly address: string
+  /** Fields that tell the instance how much time and how many retries are left, and the trace. */
+  readonly headers: Readonly<Record<string, string>>
+}
+
+export interface ServiceClientParts {
+  readonly world: Pick<World, 'clock'>
+  readonly http: HttpClient
+  readonly policy: Policy
+  readonly balancer: () => Promise<ServiceBalancer>
+}
+
+const callOptions = ['body', 'headers', 'signal', 'key', 'repeatable']
+const operationOptions = ['params', 'query', ...callOptions]
+const requestOptions = ['method', 'path', ...callOptions]
+
+/** Calls one service: each attempt goes to an instance that discovery knows, under the service's policy. */
+export class ServiceClient<Api extends object = ServiceApi> {
+  readonly service: string
+  readonly #parts: ServiceClientParts
+
+  constructor(service: string, parts: ServiceClientParts) {
+    this.service = service
+    this.#parts = parts
+  }
+
+  /**
+   * Calls an operation such as `'GET /orders/{id}'`, and resolves with its answer, parsed if it is JSON. Rejects with the error that the service sent, or with the nearest code
+   * for its status (`details.status`).
+   */
+  async call<Operation extends keyof Api & string>(
+    operation: Operation,
+    ...[input]: Record<string, never> extends CallInput<Api, Operation>
+      ? [input?: CallInput<Api, Operation> & CallOptions]
+      : [input: CallInput<Api, Operation> & CallOptions]
+  ): Promise<CallAnswer<Api, Operation>> {
+    assertKnownOptions(input ?? {}, operationOptions)
+    const { params, query, ...rest } = (input ?? {}) as {
+      readonly params?: Readonly<Record<string, string | number>>
+      readonly query?: object
+      readonly body?: unknown
+    }
+    const [method = '', template = ''] = operation.split(' ', 2)
+    const request = { ...rest, method, path: pathOf(template, params, query) }
+    const [{ status, headers }, text] = await this.#send(request, async (answer) => [
+      answer,
+      await answer.text(),
+    ])
+    if (status < 200 || status > 299) throw answerError(this.service, status, headers, text)
+    const isJson = /[/+]json\b/.test(String(headers['content-type']))
+    return (isJson && text !== '' ? this.#parsed(text) : text) as CallAnswer<Api, Operation>
+  }
+
+  /** One request, and its answer whatever its status. Rejects when no instance could answer. The rules hold until its head has come. */
+  send(request: ServiceRequest): Promise<HttpAnswer> {
+    return this.#send(request, (answer) => Promise.resolve(answer))
+  }
+
+  /** As the global `fetch`, for libraries that take one: the path counts, and the host is this service. */
+  readonly fetch = async (input: string | URL | Request, init?: RequestInit): Promise<Response> => {
+    const request = new Request(input instanceof Request ? input : new URL(input, 'http://service'), init)
+    const { pathname, search } = new URL(request.url)
+    // Libraries count on `fetch` to decompress the answer, which this one does not do.
+    request.headers.delete('accept-encoding')
+    const bytes = new Uint8Array(await request.arrayBuffer())
+    const { status, headers, body } = await this.send({
+      method: request.method,
+      path: pathname + search,
+      headers: Object.fromEntries(request.headers),
+      body: bytes.length === 0 ? undefined : bytes,
+      signal: request.signal,
+    })
+    const fields = Object.entries(headers).flatMap(([name, value]) =>
+      [value ?? []].flat().map((each): [string, string] => [name, each]),
+    )
+    const hasNoBody = status === 204 || status === 205 || status === 304 || request.method === 'HEAD'
+    return new Response(hasNoBody ? null : body, { status, headers: fields })
+  }
+
+  /**
+   * Does `work` at an instance, and at another one where that fails, as the service's policy has it: for calls that are no HTTP requests. `once`: the work is repeated only after an
+   * error that says that nothing was done.
+   */
+  async run<T>(
+    work: (at: InstanceContext) => Promise<T> | T,
+    { once = false, key, ...options }: Pick<CallOptions, 'signal' | 'key'> & { readonly once?: boolean } = {},
+  ): Promise<T> {
+    const tried = new Set<string>()
+    const attempt = async (context: CallContext): Promise<T> => {
+      const balancer = await this.#parts.balancer()
+      const picked = balancer.pick(key, tried)
+      const { id, address } = picked.instance
+      const { leftMs } = context
+      try {
+        const result = await work({
+          address,
+          headers: this.#scopeHeaders(leftMs),
+          attempt: context.attempt,
+          leftMs,
+          signal: context.signal,
+        })
+        picked.done()
+        return result
+      } catch (error) {
+        const callerLeftMs = (currentScope()?.deadlineMs ?? Infinity) - this.#parts.world.clock.monotonicMs()
+        if (!isTimeUp(callerLeftMs) && isFaultOfInstance(error, context.signal)) {
+          tried.add(id)
+          picked.failed(errorText(error), { isRefused: isRefused(error) })
+        } else picked.done()
+        throw error
+      }
+    }
+    return await withAnySignal([options.signal, currentScope()?.signal], (signal) =>
+      this.#parts.policy.run(attempt, { once, signal }),
+    )
+  }
+
+  async #send<T>(request: ServiceRequest, read: (answer: HttpAnswer) => Promise<T>): Promise<T> {
+    assertKnownOptions(request, requestOptions)
+    const { path: target, signal, key } = request
+    if (!target.startsWith('/')) throw invalidArgument('path', target, 'a path that starts with /')
+    const method = (request.method ?? 'GET').toUpperCase()
+    const body = await bodyOf(request.body)
+    const own = { ...body?.headers, ...fieldsOf(request.headers) }
+    const { repeatable = isRepeatable(method, own) } = request
+    const attempt = async ({ address, ...at }: InstanceContext): Promise<T> => {
+      const headers = { ...at.headers, ...own }
+      // An answer may be read for longer than the rules hold; the caller can still end that.
+      const signals = [at.signal, signal, currentScope()?.signal]
+      const sent = { method, target, headers, body: body?.bytes, signals }
+      try {
+        const answer = await this.#parts.http.send(address, sent)
+        if (isFailingStatus(answer.status)) throw await failedAnswer(this.service, answer)
+        return await read(answer)
+      } catch (error) {
+        throw isAlthingError(error) ? error : this.#brokenOff(error)
+      }
+    }
+    try {
+      return await this.run(attempt, { once: !repeatable, signal, key })
+    } catch (error) {
+      if (error instanceof FailedAnswer) return await read(error.answer)
+      throw error
+    }
+  }
+
+  #scopeHeaders(leftMs: number): Readonly<Record<string, string>> {
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    const { retriesLeft = Number.POSITIVE_INFINITY, trace } = currentScope() ?? {}
+    // An instrumentation, such as that of OpenTelemetry, adds the trace itself: twice would be none.
+    const own = instrumented.hasSubscribers ? undefined : trace
+    return headersOfScope({ deadlineMs: nowMs + leftMs, retriesLeft, trace: own }, nowMs)
+  }
+
+  #parsed(text: string): unknown {
+    try {
+      return parseExactJson(text, 'shared')
+    } catch (cause) {
+      const message = `${this.service} sent an answer that is no JSON, though it says so: ${errorText(cause)}`
+      throw new AlthingError('corrupt', message, { cause, outcome: 'unknown' })
+    }
+  }
+
+  #brokenOff(cause: unknown): AlthingError {
+    const message = `${this.service} broke off its answer: ${errorText(cause)}`
+    return new AlthingError('unavailable', message, { cause, outcome: 'unknown' })
+  }
+}
+
+const instrumented = channel('undici:request:create')
+
+/** Not when the caller has left, or another attempt was faster. */
+function isFaultOfInstance(error: unknown, { aborted, reason }: AbortSignal): boolean {
+  return aborted ? isAlthingError(reason, 'timeout') : isFailure(error)
+}
+
+/** It could not be reached at all. */
+function isRefused(error: unknown): boolean {
+  return isAlthingError(error, 'unavailable') && error.outcome === 'none' && !(error instanceof FailedAnswer)
+}

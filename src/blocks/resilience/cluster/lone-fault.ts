@@ -1,0 +1,43 @@
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Registration } from '../../discovery/discovery-types.ts'
+
+const everyMs = 1_000
+/** A registration that never becomes healthy is ill of something else. */
+const recoveriesMax = 30
+
+export type ReportedRegistration = Pick<Registration, 'reportHealth' | 'instance'>
+
+/** Takes an instance out of discovery while it alone cannot reach a dependency. */
+export class LoneFault {
+  readonly #world: Pick<World, 'timers'>
+  readonly #registration: ReportedRegistration
+  readonly #signal: AbortSignal
+  #isAlone = false
+  #isReporting = false
+
+  constructor(world: Pick<World, 'timers'>, registration: ReportedRegistration, signal: AbortSignal) {
+    this.#world = world
+    this.#registration = registration
+    this.#signal = signal
+  }
+
+  set isAlone(isAlone: boolean) {
+    this.#isAlone = isAlone
+    if (isAlone && !this.#isReporting) void this.#report()
+  }
+
+  async #report(): Promise<void> {
+    this.#isReporting = true
+    for (let left = recoveriesMax; left > 0 && !this.#signal.aborted; left--) {
+      if (this.#isAlone) left = recoveriesMax
+      else if (this.#registration.instance.health.state === 'healthy') break
+      // One result is not enough for a change of health; and the store may be away.
+      await this.#registration
+        .reportHealth(!this.#isAlone, this.#isAlone ? 'only this instance cannot reach a dependency' : '')
+        .catch(() => {})
+      await pause(this.#world, everyMs, this.#signal)
+    }
+    this.#isReporting = false
+  }
+}

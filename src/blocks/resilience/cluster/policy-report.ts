@@ -1,0 +1,31 @@
+import type { Duration } from '../../../core/base/duration.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { PolicyView } from '../policy.ts'
+import type { Refuser } from '../policy-call.ts'
+import type { BreakerChange } from './shared-breaker.ts'
+
+export const reportsPrefix = '/althing/resilience/reports/'
+
+/** One policy as one instance sees it. */
+export interface PolicyStatus extends PolicyView {
+  /** The last change of the breaker. Absent: it has been closed all the time. */
+  readonly change?: (BreakerChange & { readonly atMs: number }) | undefined
+  /** By what calls are being refused, and since when. */
+  readonly refusing: readonly { readonly by: Refuser; readonly sinceMs: number }[]
+  readonly limit?:
+    | { readonly calls: number; readonly every: Duration; readonly isShared: boolean }
+    | undefined
+}
+
+/** What one instance says of its policies. */
+export interface PolicyReport {
+  readonly program: string
+  readonly policies: readonly PolicyStatus[]
+}
+
+/** `undefined` for an entry of another form. */
+export function policyReportIn(kv: KeyValue): PolicyReport | undefined {
+  const report = objectFromBytes<PolicyReport>(kv.value)
+  return Array.isArray(report?.policies) ? (report as PolicyReport) : undefined
+}

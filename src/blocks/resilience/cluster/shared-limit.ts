@@ -1,0 +1,227 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { EntryLeases } from '../../../core/leases/entry-leases.ts'
+import { TokenBucket } from '../../../core/base/token-bucket.ts'
+import type { RateLimit } from '../rate-limit.ts'
+import { type TokenBounds, TokenLedger, type TokenRecord } from './token-ledger.ts'
+
+export interface SharedLimitParts {
+  readonly store: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  readonly leases: EntryLeases
+}
+
+export interface SharedLimitRules extends TokenBounds {
+  /** Of `calls`, without an answer from the store. With 0, the limit trusts no wall clock either. */
+  readonly aloneShare: number
+}
+
+/** A chunk is good for this share of `every`: that much more than the limit may pass. */
+export const chunkLifeShare = 0.2
+const paceMsMax = 2_000
+/** Of the calls in a row so far, this share is fetched ahead. So no more than that can go unused. */
+const aheadShare = 0.1
+const answerMsMax = 500
+const awayMs = 1_000
+const attemptsMax = 4
+const attemptsInPlentyMax = 12
+/** Bounds how long an instance leaves the tokens to others, in halves of its pace. */
+const crowdMax = 20
+/** Records of limits that nobody uses leave the store after a while; by then the bucket is full. */
+const recordMsMin = 20_000
+
+/**
+ * A rate limit that all instances share. This one takes a chunk of tokens from the store, as large as its own recent use asks for, and spends it without asking. What it
+ * has not spent soon lapses, so that no number of instances can pass more than the limit lets in during a chunk's life.
+ */
+export class SharedLimit implements RateLimit {
+  readonly #parts: SharedLimitParts
+  readonly #key: string
+  readonly #recordMs: number
+  readonly #lifeMs: number
+  /** A busy instance asks twice in this time. */
+  readonly #paceMs: number
+  readonly #calls: number
+  /** A low limit takes each call from the store: a token that one instance holds would be missed at another. */
+  readonly #isExact: boolean
+  readonly #maxOwed: number
+  /** Calls that {@link borrow} has let through, and the store has not counted yet. */
+  #owed = 0
+  /** Calls since a chunk last lapsed with tokens left. */
+  #streak = 0
+  readonly #ledger: TokenLedger
+  readonly #alone: TokenBucket | undefined
+  #left = 0
+  #leftUntilMs = 0
+  /** Calls that have asked since the last chunk, and when that was. */
+  #asked = 0
+  #sinceMs: number
+  #waiting = 0
+  #asking: Promise<void> | undefined
+  /** The store is not asked before. */
+  #pausedUntilMs = 0
+  #isAway = false
+  #crowd = 1
+
+  constructor(parts: SharedLimitParts, key: string, rules: SharedLimitRules) {
+    const { calls, everyMs, aloneShare } = rules
+    const nowMs = parts.world.clock.monotonicMs()
+    this.#parts = parts
+    this.#key = key
+    this.#recordMs = Math.max(recordMsMin, 2 * everyMs)
+    this.#lifeMs = everyMs * chunkLifeShare
+    this.#paceMs = Math.min(paceMsMax, this.#lifeMs)
+    this.#calls = calls
+    this.#isExact = calls <= 1_000 && (calls * 1_000) / everyMs <= 10
+    this.#maxOwed = Math.ceil(calls * aloneShare)
+    this.#ledger = new TokenLedger(rules, nowMs)
+    this.#sinceMs = nowMs
+    const callsAlone = calls * aloneShare
+    if (callsAlone > 0)
+      this.#alone = new TokenBucket({ tokensMax: Math.max(1, callsAlone), tokensPerMs: callsAlone / everyMs })
+  }
+
+  take(nowMs: number, calls = 1): number {
+    this.#asked += calls
+    if (this.#left >= calls && nowMs < this.#leftUntilMs) {
+      this.#left -= calls
+      this.#streak += calls
+      return 0
+    }
+    if (nowMs < this.#pausedUntilMs) this.#streak += calls
+    if (this.#isAway && this.#alone !== undefined) {
+      void this.ask(nowMs)
+      return this.#alone.take(nowMs, calls)
+    }
+    return Math.max(1, this.#pausedUntilMs - nowMs)
+  }
+
+  /** Lets a call through ahead of the store's answer, if there was room at the last look. */
+  borrow(nowMs: number): boolean {
+    if (this.#isAway || nowMs < this.#pausedUntilMs || this.#ledger.modRevision === 0) return false
+    if (this.#owed >= Math.min(this.#maxOwed, this.#ledger.left(nowMs) + this.#left - this.#waiting))
+      return false
+    this.#owed += 1
+    this.#streak += 1
+    void this.#fetch()
+    return true
+  }
+
+  /** As far as this instance knows. */
+  left(nowMs: number): number {
+    return this.#ledger.left(nowMs) + (nowMs < this.#leftUntilMs ? this.#left : 0)
+  }
+
+  /** Asks the store for more. `undefined`: not now, {@link take} says when. Resolves in any case, within half a second. */
+  ask(nowMs: number): Promise<void> | undefined {
+    if (this.#asking === undefined && nowMs < this.#pausedUntilMs) return undefined
+    this.#waiting += 1
+    return this.#fetch()
+  }
+
+  #fetch(): Promise<void> {
+    this.#asking ??= detached(() => this.#askInTime()).finally(() => {
+      this.#asking = undefined
+      this.#waiting = 0
+      if (this.#owed > 0 && this.#parts.world.clock.monotonicMs() >= this.#pausedUntilMs) void this.#fetch()
+    })
+    return this.#asking
+  }
+
+  async #askInTime(): Promise<void> {
+    let isAnswered = false
+    const asking = this.#ask().then(
+      () => {
+        isAnswered = true
+      },
+      () => {},
+    )
+    await settledWithin(this.#parts.world, asking, answerMsMax)
+    if (isAnswered) return
+    const { clock, random } = this.#parts.world
+    this.#isAway = true
+    this.#pausedUntilMs = clock.monotonicMs() + awayMs * (0.5 + random.float())
+  }
+
+  /** Rejects when the store does not answer. */
+  async #ask(): Promise<void> {
+    const { clock } = this.#parts.world
+    // Those who call in the same turn are counted.
+    await Promise.resolve()
+    if (this.#left > 0) this.#streak = 0
+    this.#ledger.giveBack(this.#left)
+    this.#left = 0
+    const endMs = clock.monotonicMs() + answerMsMax / 2
+    for (let attempt = 1; ; attempt++) {
+      const nowMs = clock.monotonicMs()
+      // Losing a race is no reason to refuse calls while there is plenty for all.
+      const isPlenty = nowMs < endMs && this.#ledger.left(nowMs) >= this.#calls / 2
+      if (attempt > (isPlenty ? attemptsInPlentyMax : attemptsMax)) break
+      const wanted = this.#wanted(nowMs)
+      const chunk = this.#ledger.take(wanted, nowMs, clock.wallMs())
+      if (chunk === undefined) break
+      if (!(await this.#write(chunk.record))) continue
+      const repaid = Math.min(this.#owed, chunk.taken)
+      this.#owed -= repaid
+      this.#left = chunk.taken - repaid
+      this.#leftUntilMs = nowMs + this.#lifeMs
+      // A store whose chunks arrive lapsed is of no more use than a silent one.
+      this.#isAway = clock.monotonicMs() >= this.#leftUntilMs
+      this.#asked = 0
+      this.#sinceMs = nowMs
+      if (chunk.taken < wanted) this.#rest()
+      return
+    }
+    this.#rest()
+  }
+
+  /** Where there is too little for all, who has got something leaves the next to others. The more write, the less often each asks. */
+  #rest(): void {
+    const { clock, random } = this.#parts.world
+    const nowMs = clock.monotonicMs()
+    // A burst of small chunks looks like a crowd, so the estimate grows in steps.
+    this.#crowd = Math.min(crowdMax, 4 * this.#crowd, Math.max(1, this.#ledger.writesPerMs * this.#paceMs))
+    const restMs = this.#isExact ? 0 : (this.#paceMs / 2) * this.#crowd * (0.5 + random.float())
+    this.#pausedUntilMs = nowMs + Math.max(this.#ledger.waitMs(nowMs), restMs)
+  }
+
+  /** Enough for half of its pace at the present rate, and for all who wait. */
+  #wanted(nowMs: number): number {
+    const elapsedMs = Math.max(1, nowMs - this.#sinceMs)
+    const soon = Math.ceil((this.#asked * this.#paceMs) / 2 / elapsedMs)
+    const needed = Math.max(1, this.#waiting + this.#owed)
+    const ahead = this.#isExact ? 0 : Math.floor(this.#streak * aheadShare)
+    return Math.max(needed, Math.min(2 * this.#asked, soon, needed + ahead))
+  }
+
+  /** False when another was faster: the ledger knows now what it has left. */
+  async #write(record: TokenRecord): Promise<boolean> {
+    const { store, world, leases } = this.#parts
+    const key = this.#key
+    const compare = [{ target: 'modRevision', key, op: '=', value: this.#ledger.modRevision }] as const
+    const lease = await leases.leaseFor(this.#recordMs, 1)
+    try {
+      const { succeeded, revision, replies } = await store.txn(
+        {
+          compare,
+          then: [{ op: 'put', key, value: jsonBytes(record), lease }],
+          else: [{ op: 'range', key }],
+        },
+        { timeoutMs: answerMsMax },
+      )
+      this.#isAway = false
+      if (succeeded) this.#ledger.wrote(record, revision, world.clock.monotonicMs())
+      else if (replies[0]?.op === 'range')
+        this.#ledger.see(replies[0].kvs[0], world.clock.monotonicMs(), this.#alone && world.clock.wallMs())
+      return succeeded
+    } catch (error) {
+      if (!isAlthingError(error, 'lease-not-found')) throw error
+      leases.forget()
+      return false
+    }
+  }
+}

@@ -1,0 +1,61 @@
+import type { JsonValue } from '../../core/base/json-value.ts'
+import type { PolicyRules } from './policy-rules.ts'
+import type { ForcedState } from './policy-call.ts'
+
+/** The configuration whose keys are the names of policies, and `level`. */
+export const resilienceConfig = 'resilience'
+
+export const levelKey = 'level'
+
+/** An operator's word on a breaker. */
+export interface Forced {
+  readonly state: ForcedState
+  /** By wall clocks. */
+  readonly untilMs: number
+  readonly by: string
+  readonly reason?: string | undefined
+}
+
+/** An order ends by itself: a day at most. */
+export const orderMsMax = 86_400_000
+
+export type Values = Readonly<Record<string, JsonValue>>
+
+const isObject = (value: unknown): value is Values =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+/** 0..9; all else counts as 0. */
+export function levelIn(values: Values): number {
+  const level = values[levelKey]
+  return typeof level === 'number' && level >= 0 && level <= 9 ? level : 0
+}
+
+/** What the configuration says of one policy. `forced` is absent once its time is over. */
+export function ordersFor(
+  name: string,
+  values: Values,
+  wallMs: number,
+): { readonly changes: Values; readonly forced: Forced | undefined } {
+  const given = values[name]
+  const { forced, ...changes } = isObject(given) ? given : {}
+  const isValid =
+    isObject(forced) &&
+    (forced['state'] === 'open' || forced['state'] === 'closed') &&
+    Number(forced['untilMs']) > wallMs
+  return { changes, forced: isValid ? (forced as unknown as Forced) : undefined }
+}
+
+/** A rule that is an object keeps what the change does not name; `null` takes a rule, or a part of it, away. */
+export function changedRules(rules: PolicyRules, changes: Values): PolicyRules {
+  return merged(rules as unknown as Values, changes, true) as PolicyRules
+}
+
+function merged(before: Values, changes: Values, isOuter: boolean): Values {
+  const after: Record<string, JsonValue> = { ...before }
+  for (const [name, value] of Object.entries(changes)) {
+    const old = before[name]
+    if (value === null) delete after[name]
+    else after[name] = isOuter && isObject(old) && isObject(value) ? merged(old, value, false) : value
+  }
+  return after
+}

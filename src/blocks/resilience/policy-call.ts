@@ -1,0 +1,328 @@
+import { createDeferred } from '../../core/base/deferred.ts'
+import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { currentOperation } from '../../core/contracts/tracing.ts'
+import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { AttemptContext, attemptWithin, type Work } from './attempt.ts'
+import type { Bulkhead } from './bulkhead.ts'
+import { type CallScope, currentScope } from '../../core/block/call-scope.ts'
+import type { CallOutcome } from './circuit-breaker.ts'
+import type { Deciders } from './policy-rules.ts'
+import type { RateLimit } from './rate-limit.ts'
+import { isTimeUp } from './scope-headers.ts'
+
+export type Refuser = 'breaker' | 'limit' | 'bulkhead' | 'level' | 'operator'
+
+/** `open`: no call is made. `closed`: calls are made, whatever the breaker says. */
+export type ForcedState = 'open' | 'closed'
+
+/** Errors of the caller. */
+const blameless: ReadonlySet<ErrorCode> = new Set([
+  'aborted',
+  'closed',
+  'conflict',
+  'invalid-argument',
+  'missing-guarantee',
+  'not-found',
+  'permission-denied',
+  'stale-token',
+  'too-large',
+])
+
+export type PolicyWorld = Pick<World, 'clock' | 'timers' | 'random'>
+
+/** Shared by all calls of one policy. */
+export interface PolicyState {
+  readonly name: string
+  readonly world: PolicyWorld
+  readonly isFailure: (error: unknown) => boolean
+  readonly isBadAnswer: ((answer: unknown) => boolean) | undefined
+  readonly counts: Record<'calls' | 'failures' | 'timeouts' | 'retries' | 'hedges' | 'fallbacks', number>
+  readonly refused: Record<Refuser, number>
+  rules: Deciders
+  level: number
+  forced: ForcedState | undefined
+  /** The last failure. */
+  problem: unknown
+}
+
+/** A breaker is never in this phase, so it ignores the attempt. */
+const noPhase = -1
+/** Under a policy without a time limit, a caller's deadline of this length counts: else no hang would ever be a failure. */
+const ampleMs = 5_000
+
+/**
+ * One call under a policy. Each attempt takes four steps:
+ *
+ *     enter (operator, breaker, limit, bulkhead) -> attempt -> judge -> pause before the next
+ */
+export class PolicyCall {
+  readonly #policy: PolicyState
+  /** Rules that change meanwhile are for later calls. */
+  readonly #rules: Deciders
+  readonly #scope: CallScope | undefined
+  /** On the monotonic clock. Absent when there is none: `Infinity` would take memory of its own in each call. */
+  readonly #endMs: number | undefined
+  readonly #signal: AbortSignal | undefined
+  readonly #isOnce: boolean
+  #attempts = 0
+  /** Of the breaker, when it let the attempt through. */
+  #phase = noPhase
+  #startedMs = 0
+  /** The caller gives the attempt less time than the policy does. */
+  #isHurried = false
+
+  constructor(policy: PolicyState, signal: AbortSignal | undefined, isOnce: boolean) {
+    this.#policy = policy
+    this.#rules = policy.rules
+    this.#scope = currentScope()
+    this.#endMs = endOf(policy, this.#scope)
+    this.#signal = signal
+    this.#isOnce = isOnce
+    policy.counts.calls += 1
+    policy.rules.retry?.begin()
+  }
+
+  /** Not an async function: that would add a tenth to the cost of a call that succeeds. */
+  run<T>(work: Work<T>, key: string | undefined): Promise<T> {
+    try {
+      const turn = this.#enter(key)
+      return turn === undefined ? this.#judged(work, key) : turn.then(() => this.#judged(work, key))
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  #judged<T>(work: Work<T>, key: string | undefined): Promise<T> {
+    try {
+      return Promise.resolve(this.#attempt(work)).then(
+        (answer) => this.#answered(answer, work, key),
+        (error: unknown) => this.#failed(error, work, key),
+      )
+    } catch (error) {
+      return this.#failed(error, work, key)
+    }
+  }
+
+  #answered<T>(answer: T, work: Work<T>, key: string | undefined): Promise<T> | T {
+    try {
+      if (this.#isGood(answer)) return answer
+    } catch (error) {
+      return this.#failed(error, work, key)
+    }
+    return this.#pauseBeforeNext(undefined).then((isDue) => (isDue ? this.run(work, key) : answer))
+  }
+
+  async #failed<T>(error: unknown, work: Work<T>, key: string | undefined): Promise<T> {
+    if (!this.#isBlamed(error) || !(await this.#pauseBeforeNext(error))) throw error
+    return await this.run(work, key)
+  }
+
+  /** A promise only where there is something to wait for. Throws when the attempt may not be made. */
+  #enter(key: string | undefined): Promise<void> | undefined {
+    const tokens = this.#rules.limit?.of(key)
+    this.#attempts += 1
+    this.#phase = this.#admit()
+    if (tokens === undefined) return this.#enterBulkhead()
+    const waitMs = tokens.take(this.#nowMs())
+    return waitMs > 0 ? this.#untilAllowed(tokens, waitMs) : this.#enterBulkhead()
+  }
+
+  /** The phase of the breaker in which the attempt is made. */
+  #admit(): number {
+    const { name, forced, level } = this.#policy
+    const { breaker, offFrom } = this.#rules
+    if (this.#leftMs() <= 0) throw refusal('timeout', `the time for a call to ${name} was up before it began`)
+    if (forced === 'open') throw this.#refusal('operator', `an operator has switched off calls to ${name}`)
+    if (forced === undefined && level >= offFrom)
+      throw this.#refusal('level', `calls to ${name} are switched off at level ${level}`, { level })
+    if (breaker?.isClosed === true) return breaker.phase
+    // Nothing is learned from calls that an open breaker would not have let through.
+    if (breaker === undefined || forced === 'closed') return noPhase
+    const retryAfterMs = Math.ceil(breaker.admit(this.#nowMs()))
+    if (retryAfterMs === 0) return breaker.phase
+    throw this.#refusal('breaker', `${name} is failing, so it is not called`, { retryAfterMs })
+  }
+
+  async #untilAllowed(tokens: RateLimit, waitMs: number): Promise<void> {
+    const { name, world } = this.#policy
+    const endMs = this.#nowMs() + Math.min(this.#rules.limit?.waitMs ?? 0, this.#leftMs())
+    for (let leftMs = waitMs; leftMs > 0; leftMs = tokens.take(this.#nowMs())) {
+      const asked = tokens.ask?.(this.#nowMs())
+      const mayWait = asked !== undefined || this.#nowMs() + leftMs <= endMs
+      if (mayWait) await (asked ?? pause(world, leftMs, this.#signal, true))
+      if (!mayWait || this.#hasLeft())
+        throw this.#withdraw('limit', `the rate limit of ${name} is reached`, leftMs)
+    }
+    await this.#enterBulkhead()
+  }
+
+  #enterBulkhead(): Promise<void> | undefined {
+    const { bulkhead } = this.#rules
+    return bulkhead === undefined || bulkhead.tryEnter() ? undefined : this.#untilRoom(bulkhead)
+  }
+
+  async #untilRoom(bulkhead: Bulkhead): Promise<void> {
+    const { name, world } = this.#policy
+    const { promise: room, resolve: enter } = createDeferred<void>()
+    const leave = bulkhead.queue(enter)
+    const waitMs = Math.min(bulkhead.waitMs, this.#leftMs())
+    if (leave !== undefined) await settledWithin(world, untilAborted(room, this.#signal), waitMs)
+    if (leave?.() === false) return
+    const message = `${bulkhead.underWay} calls to ${name} are under way, as many as may be`
+    throw this.#withdraw('bulkhead', message, bulkhead.waitMs)
+  }
+
+  /** The breaker let the attempt through, but it is not made. Returns the error for the caller. */
+  #withdraw(by: Refuser, message: string, waitMs: number): AlthingError {
+    this.#rules.breaker?.withdraw(this.#phase)
+    if (this.#signal?.aborted === true) return abortedError(this.#signal)
+    return this.#refusal(by, message, { retryAfterMs: Math.ceil(waitMs) })
+  }
+
+  #refusal(by: Refuser, message: string, details: Readonly<Record<string, number>> = {}): AlthingError {
+    this.#policy.refused[by] += 1
+    return refusal(by === 'limit' || by === 'bulkhead' ? 'overloaded' : 'unavailable', message, {
+      by,
+      ...details,
+    })
+  }
+
+  #attempt<T>(work: Work<T>): Promise<T> | T {
+    if (this.#rules.isTimed) this.#startedMs = this.#nowMs()
+    const context = new AttemptContext(this.#policy.world.clock, this.#attempts, this.#endMs)
+    const isPlain = this.#rules.isPlain && this.#signal === undefined && this.#endMs === undefined
+    return isPlain ? work(context) : this.#attemptWithin(work, context)
+  }
+
+  #attemptWithin<T>(work: Work<T>, context: AttemptContext): Promise<T> {
+    const { name, world, counts } = this.#policy
+    const timeoutMs = Math.min(this.#rules.timeoutMs, this.#leftMs())
+    const isBounded = Number.isFinite(Math.min(this.#rules.timeoutMs, this.#rules.deadlineMs))
+    this.#isHurried =
+      this.#endMs === this.#scope?.deadlineMs && timeoutMs < (isBounded ? this.#rules.timeoutMs : ampleMs)
+    const hedgeMs = this.#isOnce ? Number.POSITIVE_INFINITY : this.#rules.hedgeMs
+    return attemptWithin(world, work, context, { name, counts, timeoutMs, hedgeMs, signal: this.#signal })
+  }
+
+  #isGood(answer: unknown): boolean {
+    const isBad = this.#policy.isBadAnswer?.(answer) === true
+    if (isBad && this.#isCutShort(undefined)) return this.#abandon()
+    this.#leave(isBad ? 'failure' : 'success', isBad)
+    if (isBad) this.#policy.counts.failures += 1
+    return !isBad
+  }
+
+  /** Whether the error speaks against the dependency. It does when the user's `isFailure` throws at it. */
+  #isBlamed(error: unknown): boolean {
+    if (this.#isCutShort(error)) return this.#abandon()
+    let isBlamed = true
+    try {
+      isBlamed = this.#policy.isFailure(error)
+      return isBlamed
+    } finally {
+      if (isBlamed) {
+        this.#policy.counts.failures += 1
+        this.#policy.problem = error
+      }
+      this.#leave(isBlamed && !isRefusedBehind(error) ? 'failure' : undefined, isOverload(error))
+    }
+  }
+
+  /** The caller has left, or its own time is up. */
+  #isCutShort(error: unknown): boolean {
+    if (this.#hasLeft() || (this.#isHurried && isTimeUp(this.#leftMs()))) return true
+    // The work may listen to the request's signal by itself.
+    const reason: unknown = this.#scope?.signal?.reason
+    return (
+      isAlthingError(reason, 'aborted') &&
+      (error === reason || (error as Error | undefined)?.cause === reason)
+    )
+  }
+
+  /** Ends an attempt that is neither good nor to blame. */
+  #abandon(): false {
+    this.#rules.bulkhead?.leave(undefined, false)
+    this.#rules.breaker?.withdraw(this.#phase)
+    return false
+  }
+
+  /** `outcome` undefined: the attempt says nothing about the dependency. */
+  #leave(outcome: CallOutcome | undefined, isOverload: boolean): void {
+    const { breaker, bulkhead, isTimed } = this.#rules
+    if (breaker === undefined && bulkhead === undefined) return
+    const nowMs = breaker === undefined && !isTimed ? 0 : this.#nowMs()
+    const durationMs = isTimed ? nowMs - this.#startedMs : 0
+    bulkhead?.leave(durationMs, isOverload)
+    if (outcome === undefined) breaker?.withdraw(this.#phase)
+    else breaker?.record(this.#phase, outcome, durationMs, nowMs)
+  }
+
+  /** False: there is to be no further attempt. `error` undefined: the answer was bad. */
+  async #pauseBeforeNext(error: unknown): Promise<boolean> {
+    const { world, counts } = this.#policy
+    const { retry, breaker } = this.#rules
+    if (retry === undefined || (this.#isOnce && !isUndone(error))) return false
+    if (this.#hasLeft() || this.#scope?.retriesLeft === 0) return false
+    const nowMs = this.#nowMs()
+    // The error says more than a refusal would.
+    if (breaker?.state(nowMs) === 'open') return false
+    const pauseMs = retry.next(this.#attempts, error, nowMs, world.random)
+    if (pauseMs === undefined || pauseMs >= this.#leftMs()) return false
+    if (this.#scope !== undefined) this.#scope.retriesLeft -= 1
+    counts.retries += 1
+    await pause(world, pauseMs, this.#signal, true)
+    this.#traceLostTime(nowMs)
+    return !this.#hasLeft()
+  }
+
+  /** Only a policy that has repeated a call reads the clock for each: of the very first failure, the pause alone is told. */
+  #traceLostTime(failedMs: number): void {
+    const operation = currentOperation()
+    if (operation === undefined) return
+    operation.add('althing.retry.lost_ms', this.#nowMs() - (this.#startedMs || failedMs))
+    this.#rules.isTimed = true
+  }
+
+  #nowMs(): number {
+    return this.#policy.world.clock.monotonicMs()
+  }
+
+  #leftMs(): number {
+    return this.#endMs === undefined ? Number.POSITIVE_INFINITY : this.#endMs - this.#nowMs()
+  }
+
+  #hasLeft(): boolean {
+    return this.#signal?.aborted === true
+  }
+}
+
+function endOf(
+  { rules: { deadlineMs }, world }: PolicyState,
+  scope: CallScope | undefined,
+): number | undefined {
+  const ownMs = deadlineMs === Number.POSITIVE_INFINITY ? deadlineMs : world.clock.monotonicMs() + deadlineMs
+  const endMs = scope === undefined ? ownMs : Math.min(ownMs, scope.deadlineMs)
+  return endMs === Number.POSITIVE_INFINITY ? undefined : endMs
+}
+
+function isUndone(error: unknown): boolean {
+  return isAlthingError(error) && error.outcome === 'none'
+}
+
+/**
+ * The dependency is well, but a breaker of its own is open. Breakers that open because of another breaker would wait for each other: the trial of the first fails while
+ * the second is still open.
+ */
+function isRefusedBehind(error: unknown): boolean {
+  return isAlthingError(error, 'unavailable') && error.details?.['by'] === 'breaker'
+}
+
+/** Whether an error speaks against the dependency, where a policy is not told otherwise. */
+export function isFailure(error: unknown): boolean {
+  return !isAlthingError(error) || !blameless.has(error.code)
+}
+
+function isOverload(error: unknown): boolean {
+  return isAlthingError(error, 'overloaded') || isAlthingError(error, 'timeout')
+}

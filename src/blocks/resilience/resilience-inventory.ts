@@ -1,0 +1,10 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const resilienceInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/resilience/', lifetime: 'process' },
+    { prefix: '/althing/resilience/limits/', lifetime: 'expiring', decode: recordIn },
+    { prefix: '/althing/resilience/breakers/*/decision', lifetime: 'expiring', decode: recordIn },
+  ],
+}

@@ -1,0 +1,179 @@
+import { z } from 'zod'
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { type Forced, orderMsMax } from './operator-orders.ts'
+import {
+  PolicyOverview,
+  type PolicySummary,
+  type ResilienceState,
+  type Signed,
+} from './cluster/policy-overview.ts'
+
+export const about = 'see which calls are refused and why; open breakers, change limits, shed load'
+
+const refuser = z.enum(['breaker', 'limit', 'bulkhead', 'level', 'operator'])
+
+const forced = z.object({
+  state: z.enum(['open', 'closed']).describe('open: no call is made; closed: all are'),
+  untilMs: z.number(),
+  by: z.string(),
+  reason: z.string().optional(),
+}) satisfies Describes<Forced>
+
+const policySummary = z
+  .object({
+    name: z.string(),
+    instances: whole,
+    open: whole.describe('instances that make no calls, or only trials'),
+    refusing: z
+      .array(z.object({ by: refuser, instances: whole, sinceMs: z.number() }))
+      .describe('what refuses calls now'),
+    seenBy: z.array(z.string()).describe('programs that saw the dependency fail, while its breaker is open'),
+    alone: z.array(z.string()).describe('programs that cannot reach it while others can'),
+    problem: z.string().optional().describe('what the last failure said'),
+    calls: whole,
+    failures: whole,
+    timeouts: whole,
+    retries: whole,
+    fallbacks: whole,
+    refused: whole,
+    limit: z
+      .object({ calls: whole, every: z.union([z.string(), z.number()]), isShared: z.boolean() })
+      .optional(),
+    forced: forced.optional().describe("an operator's order"),
+  })
+  .meta({ id: 'Policy' }) satisfies Describes<PolicySummary>
+
+const state = z.object({
+  level: whole.describe('of degradation'),
+  policies: z.array(policySummary),
+}) satisfies Describes<ResilienceState>
+
+const name = text(128).describe('of the policy')
+const signature = {
+  by: text(128).describe('your name, shown to others'),
+  reason: text(512).optional().describe('the reason, shown to others'),
+}
+const commandDefaults = { by: 'althing resilience' } as const
+const done = z.object({ name: z.string() })
+
+class ResilienceDesk {
+  readonly overview: PolicyOverview
+  readonly #desk: Desk
+
+  constructor(desk: Desk) {
+    this.#desk = desk
+    this.overview = new PolicyOverview(desk.store, desk.world)
+  }
+
+  /** Who has signed in counts for more than the name that is given. */
+  signed({ by, reason }: Signed): Signed {
+    return { by: this.#desk.signer(by) ?? by, reason }
+  }
+}
+
+const { read, change } = operationsOn((desk) => new ResilienceDesk(desk))
+
+export const operations = {
+  list: read({
+    summary: 'show each policy over all instances: what is refused, since when and why',
+    answer: state,
+    run: (desk, _, call) => desk.overview.read(call),
+    show: (answer, _, nowMs) => formatState(answer, nowMs),
+  }),
+  force: change({
+    summary: 'open a breaker for all instances, or keep it closed, for a while',
+    input: {
+      name,
+      state: z.enum(['open', 'closed']).describe('open: no call is made; closed: all are'),
+      for: text(32).default('10m').describe('how long, at most a day'),
+      ...signature,
+    },
+    commandDefaults,
+    answer: forced,
+    run: (desk, { name, state, for: duration, ...signed }, call) => {
+      const forMs = Math.min(orderMsMax, durationArgument('for', duration, 1))
+      return desk.overview.force(name, state, forMs, desk.signed(signed), call)
+    },
+    show: ({ state, untilMs }, { name }, nowMs) =>
+      textLines([`${name} is ${state} for ${formatDurationMs(untilMs - nowMs)}`]),
+  }),
+  release: change({
+    summary: 'let the breakers decide again',
+    input: { name, ...signature },
+    commandDefaults,
+    answer: done,
+    run: async (desk, { name, ...signed }, call) => {
+      await desk.overview.release(name, desk.signed(signed), call)
+      return { name }
+    },
+    show: ({ name }) => textLines([`the breakers of ${name} decide again`]),
+  }),
+  limit: change({
+    summary: 'change a rate limit for all instances; 0 calls: as the programs say',
+    input: {
+      name,
+      calls: wholeFrom(0, 1_000_000_000),
+      every: text(32).optional().describe('the length of time. Default: as it is'),
+      ...signature,
+    },
+    commandDefaults,
+    answer: done,
+    run: async (desk, { name, calls, every, ...signed }, call) => {
+      await desk.overview.limit(name, calls === 0 ? undefined : { calls, every }, desk.signed(signed), call)
+      return { name }
+    },
+    show: ({ name }, { calls }) =>
+      textLines([calls === 0 ? `${name} has its own limit again` : `${name} may make ${calls} calls`]),
+  }),
+  level: change({
+    http: 'PUT /resilience/level',
+    summary: 'set the level of degradation: policies whose `offFrom` it reaches make no calls',
+    input: { level: wholeFrom(0, 9), ...signature },
+    commandDefaults,
+    answer: z.object({ level: whole }),
+    run: async (desk, { level, ...signed }, call) => {
+      await desk.overview.level(level, desk.signed(signed), call)
+      return { level }
+    },
+    show: ({ level }) => textLines([`the level of degradation is ${level}`]),
+  }),
+}
+
+function formatState({ level, policies }: ResilienceState, nowMs: number): string {
+  const head = textLines([`level of degradation: ${level}`])
+  if (policies.length === 0) return `${head}no program has a policy\n`
+  return (
+    head +
+    formatTable([
+      ['POLICY', 'INSTANCES', 'OPEN', 'CALLS', 'FAILED', 'REFUSED', 'REFUSED NOW BY', 'WHY'],
+      ...policies.map((policy) => {
+        const { name, instances, open, calls, failures, refused, refusing, forced } = policy
+        const by = refusing.map(
+          ({ by, sinceMs }) => `${by} for ${formatDurationMs(Math.max(0, nowMs - sinceMs))}`,
+        )
+        return [
+          name,
+          instances,
+          open,
+          calls,
+          failures,
+          refused,
+          by.join(', ') || '-',
+          reasonOf(policy, forced),
+        ]
+      }),
+    ])
+  )
+}
+
+function reasonOf({ alone, open, problem }: PolicySummary, forced: Forced | undefined): string {
+  if (forced !== undefined)
+    return `${forced.state} by ${forced.by}${forced.reason ? `: ${forced.reason}` : ''}`
+  if (alone.length > 0) return `only ${alone.join(', ')} cannot reach it`
+  return open > 0 ? (problem ?? '-') : '-'
+}

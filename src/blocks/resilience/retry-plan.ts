@@ -1,0 +1,70 @@
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { type BackoffRange, doubledMs } from '../../core/base/backoff.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { RetryBudget } from './retry-budget.ts'
+
+/** How often and when a failed call is made again. */
+export interface RetryRules {
+  /** The first included. Default 3. */
+  readonly attempts?: number
+  /** The first pause is at most so long, each later one at most twice the one before. Each is random below that. Default '100ms'. */
+  readonly pause?: Duration
+  /** Default '10s'. */
+  readonly pauseMax?: Duration
+  /** Retries for each call that came, over all calls: an outage is not made worse by being asked again. Default 0.2. */
+  readonly budget?: number
+  /** Retries for each second that are always allowed. Default 5. */
+  readonly budgetPerSecond?: number
+}
+
+const retryDefaults = {
+  attempts: 3,
+  pause: '100ms',
+  pauseMax: '10s',
+  budget: 0.2,
+  budgetPerSecond: 5,
+} as const satisfies RetryRules
+
+/** Pure: time and randomness are given. */
+export class RetryPlan {
+  readonly attemptsMax: number
+  readonly #pauses: BackoffRange
+  readonly #budget: RetryBudget
+
+  constructor(attemptsMax: number, pauses: BackoffRange, budget: RetryBudget) {
+    this.attemptsMax = attemptsMax
+    this.#pauses = pauses
+    this.#budget = budget
+  }
+
+  /** One call came. */
+  begin(): void {
+    this.#budget.deposit()
+  }
+
+  /** Milliseconds until the next attempt; `undefined` when there is to be none. */
+  next(attempts: number, error: unknown, nowMs: number, random: { float(): number }): number | undefined {
+    if (attempts >= this.attemptsMax || !this.#budget.tryWithdraw(nowMs)) return undefined
+    return random.float() * doubledMs(this.#pauses, attempts - 1) + retryAfterMsOf(error)
+  }
+}
+
+/** Throws `invalid-argument`. */
+export function parseRetry(rules: RetryRules, nowMs: number): RetryPlan {
+  assertKnownOptions(rules, Object.keys(retryDefaults))
+  const { attempts, pause, pauseMax, budget, budgetPerSecond } = withDefaults(retryDefaults, rules)
+  if (!(budget >= 0 && budget <= 10)) throw invalidArgument('retry.budget', budget, 'a number from 0 to 10')
+  if (!(budgetPerSecond >= 0 && budgetPerSecond <= 1_000_000))
+    throw invalidArgument('retry.budgetPerSecond', budgetPerSecond, 'a number from 0 to 1000000')
+  const pauseMs = durationArgument('retry.pause', pause)
+  return new RetryPlan(
+    wholeNumber('retry.attempts', attempts, 1, 100),
+    { minMs: pauseMs, maxMs: Math.max(pauseMs, durationArgument('retry.pauseMax', pauseMax)) },
+    new RetryBudget({ ratio: budget, perSecondMin: budgetPerSecond }, nowMs),
+  )
+}

@@ -1,0 +1,31 @@
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+
+export interface LimitBounds {
+  readonly calls: number
+  readonly everyMs: number
+  /** What may pass beyond the limit, in milliseconds of its refill. */
+  readonly overshootMs: number
+  /** By how much of their true rate clocks run fast or slow. */
+  readonly drift: number
+}
+
+/** In no length of time have more calls passed than a full bucket, its refill, and the stated overshoot. `timesMs`: in their order. */
+export function checkLimitOvershoot(
+  name: string,
+  timesMs: readonly number[],
+  { calls, everyMs, overshootMs, drift }: LimitBounds,
+): InvariantViolation | undefined {
+  const perMs = (calls / everyMs) * (1 + drift)
+  const full = calls + overshootMs * perMs * (1 + drift)
+  let left = full
+  let lastMs = timesMs[0] ?? 0
+  for (const atMs of timesMs) {
+    left = Math.min(full, left + (atMs - lastMs) * perMs) - 1
+    lastMs = atMs
+    if (left < -1e-6) {
+      const what = `${name}: at ${atMs} ms more calls have passed than ${calls} in ${everyMs} ms and the overshoot`
+      return new InvariantViolation('limit-overshoot', what)
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,110 @@
+import type { TraceContext } from '../../core/contracts/trace-context.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import {
+  type ClientFrame,
+  clientFrameFrom,
+  closeCodes,
+  type OpenedFrame,
+  type OpenFrame,
+  type ReceivedFrame,
+} from './session-protocol.ts'
+import type { WorkerSocket } from './session-types.ts'
+
+/** So long a client may take to say what it wants. */
+const openTimeoutMs = 10_000
+
+/** What takes the frames of a connection once its session is known. */
+export interface LinkHandler {
+  frame(frame: Exclude<ClientFrame, OpenFrame>): void
+  closed(code: number): void
+}
+
+/** One connection of a client: checks what comes in, and never throws. */
+export class ClientLink {
+  readonly #socket: WorkerSocket
+  readonly #world: World
+  #handler: LinkHandler | undefined
+  #timer: Timer
+  #isOpening = false
+  #isClosed = false
+  heardMs: number
+  spokenMs: number
+  /** The request that opened the connection. */
+  readonly opener: TraceContext | undefined
+
+  /** `open` is called once, with the first frame. */
+  constructor(
+    world: World,
+    socket: WorkerSocket,
+    opener: TraceContext | undefined,
+    open: (frame: OpenFrame) => void,
+  ) {
+    this.#world = world
+    this.opener = opener
+    this.#socket = socket
+    this.heardMs = this.spokenMs = world.clock.monotonicMs()
+    this.#timer = world.timers.after(openTimeoutMs, () => this.close('refused', 'no open frame came'))
+    socket.addEventListener('message', ({ data }) => this.#hear(data, open))
+    socket.addEventListener('close', ({ code }) => this.#end(code))
+    socket.addEventListener('error', () => {})
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  attach(handler: LinkHandler): void {
+    this.#handler = handler
+  }
+
+  send(frame: string | OpenedFrame | ReceivedFrame): void {
+    if (this.#isClosed) return
+    this.spokenMs = this.#world.clock.monotonicMs()
+    try {
+      this.#socket.send(typeof frame === 'string' ? frame : JSON.stringify(frame))
+    } catch {
+      // It is closing: what was sent is kept until the client has it.
+    }
+  }
+
+  close(why: keyof typeof closeCodes, reason: string): void {
+    if (this.#isClosed) return
+    this.#end(closeCodes[why])
+    try {
+      this.#socket.close(closeCodes[why], reason)
+    } catch {
+      this.#socket.terminate?.()
+    }
+  }
+
+  /** The client is not heard any more. */
+  drop(): void {
+    if (this.#isClosed) return
+    this.#end(1006)
+    if (this.#socket.terminate === undefined) this.#socket.close()
+    else this.#socket.terminate()
+  }
+
+  #hear(data: unknown, open: (frame: OpenFrame) => void): void {
+    if (this.#isClosed) return
+    const frame = clientFrameFrom(data)
+    if (frame === undefined) return this.close('refused', 'that was no frame of this protocol')
+    this.heardMs = this.#world.clock.monotonicMs()
+    if (frame.type !== 'open') {
+      if (this.#handler === undefined) this.close('refused', 'the first frame must be `open`')
+      else this.#handler.frame(frame)
+      return
+    }
+    if (this.#isOpening) return this.close('refused', 'only the first frame may be `open`')
+    this.#isOpening = true
+    this.#timer.cancel()
+    open(frame)
+  }
+
+  #end(code: number): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#timer.cancel()
+    this.#handler?.closed(code)
+  }
+}

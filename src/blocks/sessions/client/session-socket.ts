@@ -1,0 +1,337 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { KeptMessages } from '../kept-messages.ts'
+import {
+  closeCodes,
+  inFlightMax,
+  type OpenedFrame,
+  type OpenFrame,
+  protocolVersion,
+  type ReceivedFrame,
+  workerFrameFrom,
+} from '../session-protocol.ts'
+import { webSocketClass, webSurroundings } from './web-surroundings.ts'
+import {
+  SessionCloseEvent,
+  SessionConnectionEvent,
+  SessionMessageEvent,
+  SessionRestartEvent,
+} from './session-events.ts'
+
+/** The part of a WebSocket that is needed. */
+export interface PlainSocket {
+  send(text: string): void
+  close(code?: number, reason?: string): void
+  addEventListener(type: 'open' | 'error', listener: () => void): void
+  addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
+  addEventListener(
+    type: 'close',
+    listener: (event: { readonly code: number; readonly reason: string }) => void,
+  ): void
+}
+
+export interface SessionSocketOptions {
+  readonly protocols?: string | string[]
+  /** Default: the runtime's own. Node.js before 22 has none: give it that of `ws`. */
+  readonly WebSocket?: new (
+    url: string,
+    protocols?: string | string[],
+  ) => PlainSocket
+}
+
+export interface ClientSurroundings {
+  readonly timers: { after(delayMs: number, callback: () => void): Timer }
+  readonly random: { float(): number }
+}
+
+interface SessionSocketEvents {
+  readonly open: Event
+  readonly message: SessionMessageEvent
+  readonly connection: SessionConnectionEvent
+  readonly restart: SessionRestartEvent
+  readonly close: SessionCloseEvent
+}
+
+/** Messages that wait for a connection, or for the worker to have them. */
+const unreceivedMax = { messages: 1_000, characters: 1_048_576 } as const
+const pauses = { minMs: 200, maxMs: 10_000 }
+/** A worker may have to wait for the end of the one before it. */
+const openTimeoutMs = 30_000
+const closeTimeoutMs = 10_000
+const receivedAfterMs = 50
+
+const finalCodes: ReadonlySet<number> = new Set([
+  closeCodes.ended,
+  closeCodes.refused,
+  closeCodes.replaced,
+  1008,
+])
+
+/**
+ * A WebSocket that outlives its connections and the workers behind them: it connects again by itself, and no message is lost or comes twice. Its messages are JSON values. `close` comes
+ * once, when the session has ended.
+ */
+export class SessionSocket extends EventTarget {
+  onopen: ((event: Event) => void) | null = null
+  onmessage: ((event: SessionMessageEvent) => void) | null = null
+  onconnection: ((event: SessionConnectionEvent) => void) | null = null
+  onrestart: ((event: SessionRestartEvent) => void) | null = null
+  onclose: ((event: SessionCloseEvent) => void) | null = null
+  readonly #url: string | (() => string | Promise<string>)
+  readonly #options: SessionSocketOptions
+  readonly #surroundings: ClientSurroundings
+  /** As of WebSockets: 0 to 3. */
+  #readyState = 0
+  #socket: PlainSocket | undefined
+  #isConnected = false
+  #session: string | undefined
+  #kept = new KeptMessages(unreceivedMax)
+  /** The last message that went out on this connection. */
+  #sent = 0
+  #received = 0
+  #toldReceived = 0
+  #spreadMs = 0
+  #failures = 0
+  /** Heartbeats since the worker was heard. */
+  #silence = 0
+  #heartbeat: Timer | undefined
+  #telling: Timer | undefined
+  #next: Timer | undefined
+  #closing: Timer | undefined
+
+  /** `url`: where it changes, as with a token that expires, a function that is asked before each connection. */
+  constructor(
+    url: string | (() => string | Promise<string>),
+    options: SessionSocketOptions = {},
+    surroundings: ClientSurroundings = webSurroundings,
+  ) {
+    super()
+    if (typeof url !== 'string' && typeof url !== 'function')
+      throw invalidArgument('url', url, 'a URL, or a function that gives one')
+    if (options.WebSocket === undefined && webSocketClass() === undefined)
+      throw invalidArgument(
+        'WebSocket',
+        undefined,
+        'a class of WebSockets, such as that of `ws`, as this runtime has none',
+      )
+    this.#url = url
+    this.#options = options
+    this.#surroundings = surroundings
+    void this.#connect()
+  }
+
+  /** 0 until the session has begun, 1 from then on, also while there is no connection; 2 once `close` was called, 3 when it has ended. */
+  get readyState(): number {
+    return this.#readyState
+  }
+
+  get isConnected(): boolean {
+    return this.#isConnected
+  }
+
+  /** Characters that the worker may not have yet. */
+  get bufferedAmount(): number {
+    return this.#kept.characters
+  }
+
+  /** JSON. Also while there is no connection: it is sent later. Throws `closed`, `invalid-argument`, `too-large`, and `overloaded` when too much waits. */
+  send(data: unknown): void {
+    if (this.#readyState >= 2) throw refusal('closed', 'the session was closed')
+    this.#kept.add(data)
+    this.#pump()
+  }
+
+  /** Ends the session, once the worker has all that was sent. Idempotent. */
+  close(): void {
+    if (this.#readyState >= 2) return
+    this.#readyState = 2
+    const { timers } = this.#surroundings
+    this.#closing = timers.after(closeTimeoutMs, () => this.#end(1006, 'no answer'))
+    // As with WebSockets, who listens from now on hears it.
+    timers.after(0, () => {
+      if (this.#session === undefined && this.#kept.characters === 0) this.#end(closeCodes.ended, '')
+      else this.#pump()
+    })
+  }
+
+  override addEventListener<Type extends keyof SessionSocketEvents>(
+    type: Type,
+    listener: (event: SessionSocketEvents[Type]) => void,
+    options?: Parameters<EventTarget['addEventListener']>[2],
+  ): void {
+    super.addEventListener(type, listener as (event: Event) => void, options)
+  }
+
+  async #connect(): Promise<void> {
+    try {
+      const url = typeof this.#url === 'string' ? this.#url : await this.#url()
+      if (this.#readyState === 3) return
+      const Socket =
+        this.#options.WebSocket ?? (webSocketClass() as NonNullable<SessionSocketOptions['WebSocket']>)
+      this.#use(new Socket(url, this.#options.protocols))
+    } catch (error) {
+      // What is no URL will not become one.
+      if (typeof this.#url === 'string') return this.#end(closeCodes.refused, String(error))
+      this.#lost(1006)
+    }
+  }
+
+  #use(socket: PlainSocket): void {
+    this.#socket = socket
+    this.#silence = 0
+    this.#beat(openTimeoutMs)
+    const whileUsed =
+      <Given extends unknown[]>(act: (...given: Given) => void) =>
+      (...given: Given): void => {
+        if (this.#socket === socket) act(...given)
+      }
+    const open = (): OpenFrame => ({
+      type: 'open',
+      version: protocolVersion,
+      session: this.#session,
+      received: this.#received,
+    })
+    socket.addEventListener(
+      'open',
+      whileUsed(() => socket.send(JSON.stringify(open()))),
+    )
+    socket.addEventListener(
+      'message',
+      whileUsed(({ data }) => this.#hear(data)),
+    )
+    socket.addEventListener('error', () => {})
+    socket.addEventListener(
+      'close',
+      whileUsed(({ code, reason }) => this.#closed(code, reason)),
+    )
+  }
+
+  #hear(text: unknown): void {
+    const frame = workerFrameFrom(text)
+    if (frame === undefined) return this.#end(closeCodes.refused, 'the other side speaks another protocol')
+    this.#silence = 0
+    if (frame.type === 'opened') return this.#opened(frame)
+    if (frame.type === 'received') return this.#acknowledged(frame)
+    if (frame.number <= this.#received) return
+    if (frame.number > this.#received + 1) return this.#drop()
+    this.#received = frame.number
+    this.#telling ??= this.#surroundings.timers.after(receivedAfterMs, () => this.#tell())
+    this.#emit(new SessionMessageEvent(frame.data), this.onmessage)
+  }
+
+  #opened({ session, isNew, received, spreadMs, quietMs }: OpenedFrame): void {
+    const isRestart = isNew && this.#session !== undefined
+    const lost = isRestart ? this.#kept.all.map((text) => parseExactJson(text)) : []
+    if (isRestart) {
+      this.#kept = new KeptMessages(unreceivedMax)
+      this.#received = 0
+    }
+    this.#session = session
+    this.#failures = 0
+    this.#spreadMs = spreadMs
+    this.#toldReceived = this.#received
+    this.#kept.acknowledge(received)
+    this.#sent = this.#kept.received
+    this.#beat(quietMs / 3)
+    this.#isConnected = true
+    if (this.#readyState === 0) {
+      this.#readyState = 1
+      this.#emit(new Event('open'), this.onopen)
+    }
+    this.#emit(new SessionConnectionEvent(true), this.onconnection)
+    if (isRestart) this.#emit(new SessionRestartEvent(lost), this.onrestart)
+    this.#pump()
+  }
+
+  #acknowledged({ number, spreadMs }: ReceivedFrame): void {
+    this.#kept.acknowledge(number)
+    this.#spreadMs = spreadMs ?? this.#spreadMs
+    this.#pump()
+  }
+
+  /** Sends what may be sent now. */
+  #pump(): void {
+    if (!this.#isConnected) return
+    const kept = this.#kept
+    let characters = 0
+    for (let number = kept.received + 1; number <= kept.last; number++) {
+      if (number - kept.received > inFlightMax.messages || characters > inFlightMax.characters) break
+      characters += kept.textOf(number).length
+      if (number <= this.#sent) continue
+      this.#sent = number
+      this.#socket?.send(kept.frame(number))
+    }
+    if (this.#readyState === 2 && kept.characters === 0) this.#end(closeCodes.ended, '')
+  }
+
+  #tell(): void {
+    this.#telling = undefined
+    if (!this.#isConnected || this.#toldReceived === this.#received) return
+    this.#toldReceived = this.#received
+    this.#socket?.send(JSON.stringify({ type: 'received', number: this.#received } satisfies ReceivedFrame))
+  }
+
+  /** A worker that is not heard three times in a row is taken for dead. */
+  #beat(everyMs: number): void {
+    this.#heartbeat?.cancel()
+    this.#heartbeat = this.#surroundings.timers.after(everyMs, () => {
+      this.#silence++
+      if (this.#silence > (this.#isConnected ? 3 : 0)) return this.#drop()
+      this.#toldReceived = -1
+      this.#tell()
+      this.#beat(everyMs)
+    })
+  }
+
+  #drop(): void {
+    const socket = this.#socket
+    this.#socket = undefined
+    socket?.close()
+    this.#lost(1006)
+  }
+
+  #closed(code: number, reason: string): void {
+    this.#socket = undefined
+    if (finalCodes.has(code)) this.#end(code, reason)
+    else this.#lost(code)
+  }
+
+  /** Comes back at once where another worker has the session; else at a random moment, and ever later. */
+  #lost(code: number): void {
+    if (this.#readyState === 3) return
+    this.#disconnected()
+    const { timers, random } = this.#surroundings
+    const spreadMs = code === closeCodes.moved ? 0 : random.float() * this.#spreadMs
+    const pauseMs = this.#failures === 0 ? 0 : backoffMs(random, pauses, this.#failures - 1)
+    this.#failures++
+    this.#next = timers.after(spreadMs + pauseMs, () => void this.#connect())
+  }
+
+  #disconnected(): void {
+    this.#heartbeat?.cancel()
+    this.#telling?.cancel()
+    this.#telling = undefined
+    const wasConnected = this.#isConnected
+    this.#isConnected = false
+    if (wasConnected) this.#emit(new SessionConnectionEvent(false), this.onconnection)
+  }
+
+  #end(code: number, reason: string): void {
+    if (this.#readyState === 3) return
+    this.#readyState = 3
+    this.#closing?.cancel()
+    this.#next?.cancel()
+    const socket = this.#socket
+    this.#socket = undefined
+    socket?.close(code === closeCodes.ended ? code : undefined)
+    this.#disconnected()
+    this.#emit(new SessionCloseEvent(code, reason), this.onclose)
+  }
+
+  #emit<Given extends Event>(event: Given, handler: ((event: Given) => void) | null): void {
+    handler?.call(this, event)
+    this.dispatchEvent(event)
+  }
+}

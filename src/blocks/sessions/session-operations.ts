@@ -1,0 +1,87 @@
+import { z } from 'zod'
+import { formatTable } from '../../core/base/format-table.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import {
+  type SessionCount,
+  SessionOverview,
+  type SessionWorker,
+  type ShownSession,
+} from './session-overview.ts'
+
+export const about = 'show which worker has which WebSocket session, and move them'
+
+const sessionCount = z
+  .object({ name: z.string(), sessions: whole.describe('that workers have now') })
+  .meta({ id: 'SessionCount' }) satisfies Describes<SessionCount>
+
+const shownSession = z
+  .object({
+    id: z.string(),
+    user: z.string().nullable(),
+    worker: z.string(),
+    program: z.string().describe('that the worker is'),
+    sinceMs: z.number().describe('when the worker got it'),
+  })
+  .meta({ id: 'Session' }) satisfies Describes<ShownSession>
+
+const sessionWorker = z
+  .object({ worker: z.string(), program: z.string().describe('that the worker is'), sessions: whole })
+  .meta({ id: 'SessionWorker' }) satisfies Describes<SessionWorker>
+
+const name = text(256).describe('of the sessions')
+const { read, change } = operationsOn(({ store }) => new SessionOverview(store))
+
+export const operations = {
+  list: read({
+    summary: 'show how many sessions of each name there are',
+    answer: z.array(sessionCount),
+    run: (sessions, _, call) => sessions.list(call),
+    show: (counts) =>
+      counts.length === 0
+        ? 'there are no sessions\n'
+        : formatTable([['NAME', 'SESSIONS'], ...counts.map((each) => [each.name, each.sessions])]),
+  }),
+  show: read({
+    http: 'GET /sessions/{name}',
+    summary: 'show sessions with their users and workers',
+    input: {
+      name,
+      limit: wholeFrom(1, 1_000).default(100).describe('show at most this many'),
+      after: text(64).optional().describe('go on after the session with this id'),
+    },
+    answer: z.array(shownSession),
+    run: (sessions, { name, limit, after }, call) => sessions.sessions(name, { limit, after }, call),
+    show: (sessions) =>
+      formatTable([
+        ['ID', 'USER', 'WORKER', 'PROGRAM'],
+        ...sessions.map(({ id, user, worker, program }) => [id, user ?? '', worker, program]),
+      ]),
+  }),
+  move: change({
+    http: 'POST /sessions/{name}/{id}/move',
+    summary: 'hand a session over to the worker that its client reaches next',
+    input: { name, id: text(64).describe('of the session') },
+    answer: shownSession,
+    run: (sessions, { name, id }, call) => sessions.move(name, id, call),
+  }),
+  workers: read({
+    http: 'GET /sessions/{name}/workers',
+    summary: 'show how many sessions each worker has',
+    input: { name },
+    answer: z.array(sessionWorker),
+    run: (sessions, { name }, call) => sessions.workers(name, call),
+    show: (workers) =>
+      formatTable([
+        ['WORKER', 'PROGRAM', 'SESSIONS'],
+        ...workers.map(({ worker, program, sessions }) => [worker, program, sessions]),
+      ]),
+  }),
+  moveAll: change({
+    http: 'POST /sessions/{name}/workers/{worker}/move',
+    summary: 'hand all sessions of a worker over, within 10 s, to the workers that their clients reach next',
+    input: { name, worker: text(64).describe('as `workers` names it') },
+    answer: sessionWorker,
+    run: (sessions, { name, worker }, call) => sessions.moveAll(name, worker, call),
+  }),
+}

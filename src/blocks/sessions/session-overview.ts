@@ -1,0 +1,115 @@
+import { type ByteString, prefixEnd, prefixRange } from '../../core/base/bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { nameOfSegment } from '../../core/block/names.ts'
+import { ownersPrefix, SessionKeys } from './session-keys.ts'
+import type { OwnerEntry } from './session-store.ts'
+
+export interface SessionCount {
+  readonly name: string
+  readonly sessions: number
+}
+
+export interface ShownSession {
+  readonly id: string
+  readonly user: string | null
+  readonly worker: string
+  readonly program: string
+  readonly sinceMs: number
+}
+
+export interface SessionWorker {
+  readonly worker: string
+  readonly program: string
+  readonly sessions: number
+}
+
+const pageSize = 1_000
+
+/** So long a request to hand a session over stands. */
+const requestMs = 60_000
+
+/** The sessions of all workers, as operators see and move them. */
+export class SessionOverview {
+  readonly #store: Store
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** How many sessions of each name workers have now. */
+  async list(options: CallOptions = {}): Promise<readonly SessionCount[]> {
+    const counts: SessionCount[] = []
+    const { end } = prefixRange(ownersPrefix)
+    for (let from: string | undefined = ownersPrefix; from !== undefined; ) {
+      const { kvs } = await this.#store.range({ key: from, end, limit: 1, keysOnly: true }, options)
+      const segment = kvs[0]?.key.slice(ownersPrefix.length).split('/')[0]
+      if (segment === undefined) break
+      const own = prefixRange(`${ownersPrefix}${segment}/`)
+      const { count } = await this.#store.range({ ...own, countOnly: true }, options)
+      counts.push({ name: nameOfSegment(segment), sessions: count })
+      from = prefixEnd(own.key)
+    }
+    return counts
+  }
+
+  /** In the order of their ids, from after `after`. */
+  async sessions(
+    name: string,
+    { limit, after }: { readonly limit: number; readonly after?: string | undefined },
+    options?: CallOptions,
+  ): Promise<readonly ShownSession[]> {
+    const { key, end } = new SessionKeys(name).owners
+    const from = after === undefined ? key : `${key}${after}\u0000`
+    const { kvs } = await this.#store.range({ key: from, end, limit }, options)
+    return kvs.map((kv) => shownFrom(kv, key))
+  }
+
+  /** Those that have sessions of this name, the one with the most first. Reads all of them. */
+  async workers(name: string, options?: CallOptions): Promise<readonly SessionWorker[]> {
+    const counts = new Map<string, { worker: string; program: string; sessions: number }>()
+    let after: string | undefined
+    do {
+      const page = await this.sessions(name, { limit: pageSize, after }, options)
+      for (const { worker, program } of page) {
+        const count = counts.get(worker) ?? { worker, program, sessions: 0 }
+        count.sessions += 1
+        counts.set(worker, count)
+      }
+      after = page.length < pageSize ? undefined : page.at(-1)?.id
+    } while (after !== undefined)
+    return [...counts.values()].toSorted((a, b) => b.sessions - a.sessions || (a.worker < b.worker ? -1 : 1))
+  }
+
+  /** Asks a worker to hand over all sessions that it has, over 10 s. It may get new ones. Rejects with `not-found`. */
+  async moveAll(name: string, worker: string, options?: CallOptions): Promise<SessionWorker> {
+    const found = (await this.workers(name, options)).find((each) => each.worker === worker)
+    if (found === undefined)
+      throw refusal('not-found', `no worker "${worker}" has sessions of "${name}"`, { name, worker })
+    await this.#request(new SessionKeys(name).requestForAll(worker), options)
+    return found
+  }
+
+  /** Asks its worker to hand it over: it goes to the worker that its client reaches next. Rejects with `not-found`. */
+  async move(name: string, id: string, options?: CallOptions): Promise<ShownSession> {
+    const keys = new SessionKeys(name)
+    const { kvs } = await this.#store.range({ key: keys.owner(id) }, options)
+    const [owner] = kvs
+    if (owner === undefined)
+      throw refusal('not-found', `no worker has a session "${id}" of "${name}"`, { name, id })
+    const shown = shownFrom(owner, keys.owners.key)
+    await this.#request(keys.request(shown.worker, id), options)
+    return shown
+  }
+
+  async #request(key: ByteString, options?: CallOptions): Promise<void> {
+    const { lease } = await this.#store.grantLease({ ttlMs: requestMs }, options)
+    await this.#store.txn({ then: [{ op: 'put', key, value: new Uint8Array(), lease }] }, options)
+  }
+}
+
+function shownFrom({ key, value }: KeyValue, prefix: string): ShownSession {
+  const { user, worker = '', program = '', sinceMs = 0 } = objectFromBytes<OwnerEntry>(value) ?? {}
+  return { id: key.slice(prefix.length), user: user ?? null, worker, program, sinceMs }
+}

@@ -1,0 +1,47 @@
+import type { Duration } from '../../core/base/duration.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { leaseTtlMs } from '../../core/block/names.ts'
+import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { SessionOverview } from './session-overview.ts'
+import type { Sessions, SessionsOptions } from './session-types.ts'
+import { WorkerSessions } from './worker-sessions.ts'
+
+export const sessionRequirements: Requirements = { recipe: 'sessions', needs: ['linearizable', 'fencing'] }
+
+export interface SessionServiceOptions extends ServiceOptions {
+  /** Shown to operators. */
+  readonly program?: string
+  /** After the death of a worker its sessions are free within this time. Default '10s'. */
+  readonly ttl?: Duration
+}
+
+/** WebSocket sessions that survive their worker. */
+export class SessionService extends Service {
+  readonly #program: string
+  readonly #ttlMs: number
+
+  constructor(options: SessionServiceOptions) {
+    super('sessions', sessionRequirements, options, [WorkerSessions])
+    const { program, ttl } = withDefaults({ program: '', ttl: '10s' }, options)
+    this.#program = program
+    this.#ttlMs = leaseTtlMs('ttl', ttl)
+  }
+
+  /** The sessions of one name, as far as they are in this process. Open each name once in a process, with the same options everywhere. */
+  open<State>(name: string, options: SessionsOptions<State>): Sessions<State> {
+    this.assertOpen()
+    const { store, world, keeper } = this
+    const parts = { store, world, keeper, program: this.#program, ttlMs: this.#ttlMs }
+    const leave = (closed: object): void => void this.held.delete(closed)
+    const sessions = new WorkerSessions<State>(name, { ...parts, leave }, options)
+    this.held.set(sessions, () => sessions.close())
+    return sessions
+  }
+
+  /** All sessions of the store, for operators and for pages of your own. */
+  get overview(): SessionOverview {
+    this.assertOpen()
+    return new SessionOverview(this.store)
+  }
+}

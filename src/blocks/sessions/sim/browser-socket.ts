@@ -1,0 +1,100 @@
+import type { PlainSocket } from '../client/session-socket.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { WorkerSocket } from '../session-types.ts'
+import type { WorkloadStage } from '../../../testing/recipe-simulation/workload.ts'
+
+/** Where a browser's connection may lead. */
+export interface SocketServer {
+  readonly world: World
+  accept(socket: WorkerSocket): void
+}
+
+type Listener = (event: never) => void
+
+/** One end of a simulated WebSocket: what it is told goes to its listeners. */
+class SocketEnd {
+  readonly #listeners = new Map<string, Listener[]>()
+  readonly #send: (text: string) => void
+  readonly #close: (code: number, reason: string) => void
+
+  constructor(send: (text: string) => void, close: (code: number, reason: string) => void) {
+    this.#send = send
+    this.#close = close
+  }
+
+  send(text: string): void {
+    this.#send(text)
+  }
+
+  close(code = 1005, reason = ''): void {
+    this.#close(code, reason)
+  }
+
+  addEventListener(type: string, listener: Listener): void {
+    this.#listeners.set(type, [...(this.#listeners.get(type) ?? []), listener])
+  }
+
+  tell(type: string, event: object = {}): void {
+    for (const listener of this.#listeners.get(type) ?? []) listener(event as never)
+  }
+}
+
+/** A WebSocket from a browser to one of the servers, which may break at any moment: what is on its way then is lost. */
+export class BrowserSocket {
+  readonly client: PlainSocket
+  readonly server: SocketServer | undefined
+  readonly #stage: WorkloadStage
+  readonly #delayMs: number
+  readonly #clientEnd: SocketEnd
+  readonly #serverEnd: SocketEnd
+  #isOver = false
+
+  constructor(stage: WorkloadStage, server: SocketServer | undefined, delayMs: number) {
+    this.#stage = stage
+    this.server = server
+    this.#delayMs = delayMs
+    this.#clientEnd = new SocketEnd(
+      (text) => this.#toServer(() => this.#serverEnd.tell('message', { data: text })),
+      (code, reason) => this.#end(code, reason),
+    )
+    this.#serverEnd = new SocketEnd(
+      (text) => this.#toClient(() => this.#clientEnd.tell('message', { data: text })),
+      (code, reason) => this.#end(code, reason),
+    )
+    this.client = this.#clientEnd
+    if (server === undefined) this.break()
+    else
+      this.#toServer(() => {
+        server.accept(this.#serverEnd)
+        this.#toClient(() => this.#clientEnd.tell('open'))
+      })
+  }
+
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  /** Both ends learn of it. */
+  break(): void {
+    this.#end(1006, '')
+  }
+
+  /** What was sent before arrives before. */
+  #end(code: number, reason: string): void {
+    const event = { code, reason }
+    this.#toServer(() => this.#serverEnd.tell('close', event))
+    this.#toClient(() => this.#clientEnd.tell('close', event))
+    this.#isOver = true
+  }
+
+  #toClient(act: () => void): void {
+    if (!this.#isOver) this.#stage.after(this.#delayMs, act)
+  }
+
+  /** In its process, if that still lives. */
+  #toServer(act: () => void): void {
+    const { server } = this
+    if (this.#isOver || server === undefined) return
+    this.#stage.after(this.#delayMs, () => server.world.timers.immediate(act))
+  }
+}

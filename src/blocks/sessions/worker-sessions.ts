@@ -1,0 +1,401 @@
+import { detached } from '../../core/base/async-context.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { callListener, logUserError } from '../../core/contracts/log-user-error.ts'
+import { pause, pollUntil, WaitLimit } from '../../core/contracts/waiting.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import { SharedLeases } from '../discovery/shared-leases.ts'
+import { EntryLeases } from '../../core/leases/entry-leases.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { randomId } from '../../core/block/names.ts'
+import { followRange } from '../../core/block/range-follower.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { ClientLink } from './client-link.ts'
+import { LiveSession, type SessionKeeper } from './live-session.ts'
+import { SessionKeys, sessionIdOf } from './session-keys.ts'
+import type { OpenFrame } from './session-protocol.ts'
+import { type SessionSettings, sessionSettings } from './session-settings.ts'
+import { type Ownership, type SessionRecord, SessionStore } from './session-store.ts'
+import type {
+  AcceptOptions,
+  DrainOptions,
+  Session,
+  Sessions,
+  SessionsOptions,
+  WorkerSocket,
+} from './session-types.ts'
+import { openerOf } from './traced-message.ts'
+
+export interface WorkerSessionsParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly program: string
+  readonly ttlMs: number
+  /** Forgets it: it is closed. */
+  leave(closed: object): void
+}
+
+const quietMs = 30_000
+/** So long a hand-over waits for a message that is at work. */
+const patienceMs = 5_000
+/** Sessions that are handed over, or told to the store, at the same time. */
+const atOnceMax = 64
+const retryMs = 500
+/** So long sessions leave one after the other. */
+const overMsDefault = 10_000
+
+/** The sessions of one name in one process. */
+export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<State> {
+  readonly name: string
+  readonly world: World
+  readonly quietMs = quietMs
+  readonly #parts: WorkerSessionsParts
+  readonly #options: SessionsOptions<State>
+  readonly #settings: SessionSettings
+  readonly #worker: string
+  readonly #keys: SessionKeys
+  readonly #store: SessionStore
+  readonly #live = new Map<string, LiveSession<State>>()
+  /** Sessions that are on their way to here. */
+  readonly #coming = new Map<string, Promise<LiveSession<State> | undefined>>()
+  readonly #leaving = new Map<LiveSession<State>, Promise<boolean>>()
+  /** Sessions whose lease was lost, and that nobody else can have: they go on, and are told to the store again. */
+  readonly #lapsed = new Set<LiveSession<State>>()
+  readonly #over = sharedAbortController()
+  #upkeep: Timer | undefined
+  #isDraining = false
+  #closed: Promise<void> | undefined
+
+  constructor(name: string, parts: WorkerSessionsParts, options: SessionsOptions<State>) {
+    const { store, world, keeper, program, ttlMs } = parts
+    this.name = name
+    this.world = world
+    this.#parts = parts
+    this.#options = options
+    this.#settings = sessionSettings(options)
+    this.#worker = randomId(world)
+    this.#keys = new SessionKeys(name)
+    this.#store = new SessionStore({
+      store,
+      world,
+      keys: this.#keys,
+      owners: new SharedLeases({ store, world, keeper }),
+      records: new EntryLeases(store, world),
+      worker: this.#worker,
+      program,
+      ttlMs,
+      keepMs: this.#settings.keepMs,
+    })
+    void this.#hearRequests()
+    detached(() => this.#keepUp())
+  }
+
+  get size(): number {
+    return this.#live.size
+  }
+
+  get isDurable(): boolean {
+    return this.#settings.isDurable
+  }
+
+  get unreceivedMax(): number {
+    return this.#settings.unreceivedMax
+  }
+
+  /** A thousand clients a second come back after a crash. */
+  get spreadMs(): number {
+    return this.#live.size
+  }
+
+  [Symbol.iterator](): Iterator<Session<State>> {
+    return this.#live.values()
+  }
+
+  accept(socket: WorkerSocket, { user, request }: AcceptOptions = {}): void {
+    const opener = openerOf(request)
+    const link = new ClientLink(this.world, socket, opener, (frame) => void this.#open(link, frame, user))
+  }
+
+  async drain({
+    over = overMsDefault,
+  }: DrainOptions = {}): Promise<{ readonly moved: number; readonly lost: number }> {
+    const overMs = durationArgument('over', over)
+    this.#isDraining = true
+    await Promise.allSettled(this.#coming.values())
+    return await this.#handAllOver(overMs)
+  }
+
+  async #handAllOver(overMs: number): Promise<{ readonly moved: number; readonly lost: number }> {
+    const sessions = [...this.#live.values()]
+    const startMs = this.world.clock.monotonicMs()
+    let moved = 0
+    await this.#each(sessions, async (session, at) => {
+      const dueMs = startMs + (overMs * at) / sessions.length
+      const leftMs = dueMs - this.world.clock.monotonicMs()
+      if (leftMs > 0) await pause(this.world, leftMs, this.#over.signal, true)
+      if (await this.#handOver(session)) moved++
+    })
+    return { moved, lost: sessions.length - moved }
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close()
+    return this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  receive(session: Session<State>, data: unknown): unknown {
+    return this.#options.receive(session, data)
+  }
+
+  async save({ id, ownership }: LiveSession<State>, record: SessionRecord): Promise<boolean> {
+    try {
+      return await this.#store.save(id, ownership, record)
+    } catch (error) {
+      this.#warn('a session could not be saved', error, id)
+      return false
+    }
+  }
+
+  ended(session: LiveSession<State>): void {
+    this.#forget(session, 'it has ended')
+    session.dismiss('ended', 'the session has ended')
+    void this.#store.end(session.id, session.ownership)
+  }
+
+  lost(session: LiveSession<State>): void {
+    if (!session.isHere) return
+    this.#forget(session, 'it was lost')
+    session.dismiss('moved', 'another worker may have the session')
+    session.ownership.share.abandon()
+  }
+
+  get #isFull(): boolean {
+    return this.#live.size + this.#coming.size >= this.#settings.sessionsMax
+  }
+
+  async #close(): Promise<void> {
+    await this.drain({ over: 0 })
+    this.#upkeep?.cancel()
+    this.#over.abort()
+    for (const session of this.#live.values()) this.lost(session)
+    this.#parts.leave(this)
+  }
+
+  async #open(link: ClientLink, frame: OpenFrame, user: string | undefined): Promise<void> {
+    try {
+      const needsRoom = frame.session === undefined || !this.#live.has(sessionIdOf(frame.session))
+      if (needsRoom && this.#isFull && !this.#isDraining) return link.close('busy', 'this worker is full')
+      const known = frame.session === undefined ? undefined : await this.#find(frame.session, user)
+      if (known !== undefined) return known.connect(link, frame.received, false)
+      if (this.#isDraining) return link.close('moved', 'this worker is about to stop')
+      if (this.#isFull) return link.close('busy', 'this worker is full')
+      const secret = Buffer.from(this.world.random.bytes(32)).toString('base64url')
+      const begun = await this.#come(secret, () => this.#begin(secret, user))
+      if (link.isClosed) begun.end()
+      else begun.connect(link, 0, true)
+    } catch (error) {
+      if (!this.#over.signal.aborted) this.#warn('a session could not be opened', error)
+      link.close('busy', 'the session cannot be opened now')
+    }
+  }
+
+  async #come<Found extends LiveSession<State> | undefined>(
+    key: string,
+    find: () => Promise<Found>,
+  ): Promise<Found> {
+    const coming = (this.#coming.get(key) as Promise<Found> | undefined) ?? find()
+    this.#coming.set(key, coming)
+    try {
+      return await coming
+    } finally {
+      this.#coming.delete(key)
+    }
+  }
+
+  async #begin(secret: string, user: string | undefined): Promise<LiveSession<State>> {
+    const id = sessionIdOf(secret)
+    const record = { user, state: this.#options.state(user), received: 0, sent: 0, messages: [], epoch: 0 }
+    const ownership = await this.#store.begin(id, user, this.isDurable ? record : undefined)
+    return this.#add(secret, id, ownership, record)
+  }
+
+  /** The session if it is here or can be had; `undefined` when there is none of this user. Rejects when it cannot be had now. */
+  async #find(secret: string, user: string | undefined): Promise<LiveSession<State> | undefined> {
+    const id = sessionIdOf(secret)
+    const here = this.#live.get(id)
+    if (here !== undefined) return here.user === user ? here : undefined
+    if (this.#isDraining) return undefined
+    return await this.#come(JSON.stringify([id, user]), () => this.#fetch(secret, id, user))
+  }
+
+  async #fetch(
+    secret: string,
+    id: string,
+    user: string | undefined,
+  ): Promise<LiveSession<State> | undefined> {
+    const timedOut = () =>
+      refusal('timeout', 'the owner of the session did not give it up in time', { session: id })
+    const limit = new WaitLimit()
+      .endWith(this.#over.signal)
+      .endAfter(this.world, this.#parts.ttlMs + 2 * patienceMs, timedOut)
+    try {
+      for (;;) {
+        limit.throwIfEnded()
+        const { owner, record } = await this.#store.read(id, limit.signal)
+        if ((owner ?? record)?.entry.user !== user) return undefined
+        if (owner !== undefined) await this.#store.ask(id, owner, limit.signal)
+        else if (record === undefined) return undefined
+        else {
+          const ownership = await this.#store.take(id, record, this.isDurable)
+          if (ownership !== undefined) return this.#add(secret, id, ownership, record.entry)
+        }
+      }
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  #add(secret: string, id: string, ownership: Ownership, record: SessionRecord): LiveSession<State> {
+    const session = new LiveSession<State>(this, secret, id, ownership, record)
+    this.#live.set(id, session)
+    this.#guard(session)
+    callListener(
+      () => this.#options.arrive?.(session),
+      (error) => this.#warn('`arrive` failed', error, id),
+    )
+    return session
+  }
+
+  /** Another may have a durable session as soon as its lease has ended. Any other is in the memory of this worker alone. */
+  #guard(session: LiveSession<State>): void {
+    const { ownership } = session
+    ownership.share.onLost(() => {
+      if (!session.isHere || session.ownership !== ownership) return
+      if (this.isDurable) return this.lost(session)
+      this.#lapsed.add(session)
+      if (this.#lapsed.size === 1) void detached(() => this.#regainLapsed())
+    })
+  }
+
+  async #regainLapsed(): Promise<void> {
+    while (this.#lapsed.size > 0) {
+      await pause(this.world, retryMs, this.#over.signal)
+      if (this.#over.signal.aborted) return
+      await this.#each([...this.#lapsed], (session) => this.#regain(session))
+    }
+  }
+
+  async #regain(session: LiveSession<State>): Promise<void> {
+    try {
+      const ownership = session.isHere ? await this.#store.regain(session.id, session.user) : undefined
+      if (session.isHere && ownership === undefined) return
+      this.#lapsed.delete(session)
+      if (ownership === undefined) return
+      if (!session.isHere) return await this.#store.end(session.id, ownership)
+      session.ownership.share.abandon()
+      session.ownership = ownership
+      this.#guard(session)
+    } catch (error) {
+      this.#warn('a session goes on, and cannot be told to the store for now', error, session.id)
+    }
+  }
+
+  async #hearRequests(): Promise<void> {
+    const range = this.#keys.requests(this.#worker)
+    const allKey = this.#keys.requestForAll(this.#worker)
+    let heardForAll: number | undefined
+    await followRange({
+      store: this.#parts.store,
+      world: this.world,
+      range,
+      signal: this.#over.signal,
+      onState: ({ kvs }) => {
+        const forAll = kvs.get(allKey)?.modRevision
+        if (forAll !== undefined && forAll !== heardForAll) void this.#handAllOver(overMsDefault)
+        heardForAll = forAll
+        for (const key of kvs.keys()) {
+          const session = this.#live.get(key.slice(range.key.length))
+          if (session !== undefined) void this.#handOver(session)
+        }
+      },
+    }).catch((error: unknown) => this.#warn('sessions cannot be asked for any more', error))
+  }
+
+  /** True when the next owner can have it. */
+  async #handOver(session: LiveSession<State>): Promise<boolean> {
+    const leaving = this.#leaving.get(session) ?? this.#release(session)
+    this.#leaving.set(session, leaving)
+    try {
+      return await leaving
+    } finally {
+      this.#leaving.delete(session)
+    }
+  }
+
+  async #release(session: LiveSession<State>): Promise<boolean> {
+    const { id } = session
+    if (!(await session.hold(patienceMs))) {
+      this.#warn('a session stays, as a message of it is still at work', undefined, id)
+      return false
+    }
+    const isRegained = () => !this.#lapsed.has(session)
+    await pollUntil(this.world, isRegained, { everyMs: retryMs / 5, timeoutMs: patienceMs })
+    if (!session.isHere) return true
+    const record = session.record()
+    this.#forget(session, 'it moves to another worker')
+    const isReleased = await this.#store.release(id, session.ownership, record).catch((error: unknown) => {
+      this.#warn('a session could not be handed over, and is lost', error, id)
+      return false
+    })
+    session.dismiss('moved', 'the session moves to another worker')
+    return isReleased
+  }
+
+  #forget(session: LiveSession<State>, reason: string): void {
+    this.#live.delete(session.id)
+    session.leave(reason)
+  }
+
+  #keepUp(): void {
+    const everyMs = Math.min(quietMs, this.#settings.keepMs) / 3
+    this.#upkeep = this.world.timers.after(everyMs, () => {
+      const nowMs = this.world.clock.monotonicMs()
+      for (const session of this.#live.values()) this.#check(session, nowMs)
+      this.#keepUp()
+    })
+  }
+
+  #check(session: LiveSession<State>, nowMs: number): void {
+    const { link } = session
+    const { keepMs } = this.#settings
+    if (link === undefined && nowMs - session.aloneSinceMs > keepMs) return session.end()
+    if (link !== undefined && nowMs - link.heardMs > quietMs) link.drop()
+    else if (link !== undefined && nowMs - link.spokenMs > quietMs / 4) session.tell()
+    if (this.isDurable && nowMs - session.savedMs > keepMs) session.change()
+  }
+
+  /** A few at a time. `act` must not reject. */
+  async #each(
+    sessions: readonly LiveSession<State>[],
+    act: (session: LiveSession<State>, at: number) => Promise<void>,
+  ): Promise<void> {
+    let next = 0
+    const run = async (): Promise<void> => {
+      for (let at = next++; at < sessions.length; at = next++)
+        await act(sessions[at] as LiveSession<State>, at)
+    }
+    await Promise.all(Array.from({ length: atOnceMax }, run))
+  }
+
+  #warn(message: string, error: unknown, session?: string): void {
+    const { name } = this
+    if (error === undefined) this.world.logger.log('warn', message, { name, session })
+    else logUserError(this.world, 'warn', message, error, { name, session })
+  }
+}

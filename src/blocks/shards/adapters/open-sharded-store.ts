@@ -1,0 +1,51 @@
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { isConvergent, type NewShards } from '../../../core/contracts/shards.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { type ClusterStoreOptions, openClusterStore } from '../../../engines/cluster/cluster-store.ts'
+import { ClusterShards } from './cluster-shards.ts'
+import type { ShardLink } from './shard-link.ts'
+import type { ShardMap } from '../model/shard-map.ts'
+import { assertSameShards, checkShardsName } from '../model/shard-settings.ts'
+import { ConvergentStore } from './convergent/convergent-store.ts'
+import { ShardRouter } from './shard-router.ts'
+import { ShardedStore } from './sharded-store.ts'
+
+export interface ShardedStoreOptions extends Omit<ClusterStoreOptions, 'group'> {
+  /** Its name, and its settings for the case that it does not exist yet. */
+  readonly shards: NewShards
+  /** Where there is none of that name, it is not made: `not-found`. Default false. */
+  readonly mustExist?: boolean
+}
+
+/**
+ * Opens a sharded store of a cluster, and makes it where there is none of that name; only an operator may do that. Rejects with `invalid-argument`, `unavailable`,
+ * `permission-denied`, or `conflict` (it exists with other settings).
+ */
+export async function openShardedStore(
+  world: World,
+  { shards, mustExist = false, ...options }: ShardedStoreOptions,
+): Promise<Store> {
+  checkShardsName(shards.name)
+  const home = openClusterStore(world, options)
+  try {
+    const link = await home.openShardLink()
+    const router = new ShardRouter(link, await mapOf(link, shards, mustExist))
+    if (isConvergent(router.settings.replication)) return new ConvergentStore(world, router, home)
+    return new ShardedStore(world, router, home)
+  } catch (error) {
+    await home.close()
+    throw error
+  }
+}
+
+async function mapOf(link: ShardLink, shards: NewShards, mustExist: boolean): Promise<ShardMap> {
+  const newest = (): ReturnType<ShardLink['map']> => link.newestMap(shards.name)
+  const { map } = await newest().catch(async (error: unknown) => {
+    if (mustExist || !isAlthingError(error, 'not-found')) throw error
+    await new ClusterShards(link).create(shards)
+    return await newest()
+  })
+  assertSameShards(map.settings, shards)
+  return map
+}

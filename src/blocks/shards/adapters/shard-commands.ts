@@ -1,0 +1,98 @@
+import { errorFromJson, isAlthingError, withOutcome, asAlthingError } from '../../../core/contracts/errors.ts'
+import type { CallOptions, TxnReply } from '../../../core/contracts/store.ts'
+import type { Random } from '../../../core/contracts/world.ts'
+import { CommandStamps } from '../../../cluster/client/command-stamps.ts'
+import type { ShardLink } from './shard-link.ts'
+import { unwrapReply } from '../../../cluster/store/unwrap-reply.ts'
+import { encodeShardRequest, isCommand, type ShardRequest } from '../model/shard-requests.ts'
+import type { SessionStamp } from '../../../core/model/types.ts'
+import { decodeStoreReply } from '../../../core/model/wire.ts'
+import type { TimedCall } from './timed-call.ts'
+
+/**
+ * A client's requests to ordered shards. It has a session with each, so a command is applied once. A command that may have been applied is repeated at the same shard,
+ * wherever its keys are by then: only that shard knows.
+ */
+export class ShardCommands {
+  readonly #link: ShardLink
+  readonly #random: Random
+  readonly #stamps = new Map<number, CommandStamps>()
+  readonly #opening = new Map<number, Promise<CommandStamps>>()
+
+  constructor(link: ShardLink, random: Random) {
+    this.#link = link
+    this.#random = random
+  }
+
+  /** Not to be guessed. */
+  secret(): string {
+    return Buffer.from(this.#random.bytes(12)).toString('base64url')
+  }
+
+  /** A request that does no harm when it is repeated. */
+  ask(
+    shard: number,
+    request: ShardRequest,
+    options: CallOptions,
+    to: 'leader' | 'nearest' = 'leader',
+  ): Promise<unknown> {
+    const kind = isCommand(request) ? 'change' : 'read'
+    const { signal, timeoutMs } = options
+    return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to })
+  }
+
+  /** Has a command applied once. A refusal that the shard has kept for it has the outcome `none`. */
+  async once(
+    shard: number,
+    call: TimedCall,
+    commandWith: (stamp: SessionStamp) => ShardRequest,
+  ): Promise<TxnReply> {
+    for (let isFirst = true; ; isFirst = false) {
+      const stamps = this.#stamps.get(shard) ?? (await call.join(this.#open(shard)))
+      const stamp = stamps.take()
+      try {
+        const { session, sequence, acknowledged } = stamp
+        const request = encodeShardRequest(commandWith({ session, sequence, acknowledged }))
+        const { signal, timeoutMs } = call.options
+        const how = { signal, timeoutMs, kind: 'change', to: 'leader', check: refuseExpired } as const
+        return txnReplyOf(await this.#link.ask(shard, request, how))
+      } catch (error) {
+        if (!isAlthingError(error, 'session-expired')) throw error
+        if (this.#stamps.get(shard) === stamps) this.#stamps.delete(shard)
+        // A session that was not used for long is evicted. The one copy of the command was refused, so it may go out in a new one.
+        if (error.outcome !== 'none' || !isFirst) throw error
+      } finally {
+        stamps.settle(stamp)
+      }
+    }
+  }
+
+  #open(shard: number): Promise<CommandStamps> {
+    const opening =
+      this.#opening.get(shard) ??
+      this.ask(shard, { type: 'open', owner: this.secret() }, {})
+        .then(
+          (session) => {
+            const stamps = new CommandStamps(Number(session))
+            this.#stamps.set(shard, stamps)
+            return stamps
+          },
+          (error: unknown) => Promise.reject(withOutcome(asAlthingError(error), 'none')),
+        )
+        .finally(() => this.#opening.delete(shard))
+    this.#opening.set(shard, opening)
+    return opening
+  }
+}
+
+/** Throws what the shard refused. */
+export function txnReplyOf(answer: unknown): TxnReply {
+  return unwrapReply(decodeStoreReply(answer), 'txn').reply
+}
+
+/** This refusal comes without a look at earlier attempts, so the link must say what its outcome is. */
+function refuseExpired(answer: unknown): void {
+  if (!Array.isArray(answer) || answer[0] !== 'error') return
+  const reply = decodeStoreReply(answer)
+  if (!reply.ok && reply.error.code === 'session-expired') throw errorFromJson(reply.error)
+}

@@ -1,0 +1,163 @@
+import { type AlthingError, asAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
+import type { CopyReport, ShardSettings } from '../../../core/contracts/shards.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { callCluster, type CallRequest } from '../../../cluster/client/call.ts'
+import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
+import type { Plain } from '../../../cluster/operating/operator-calls.ts'
+import { methods } from '../../../cluster/client/protocol.ts'
+import { type PlacedMap, type ShardPlace, shardVerbs } from '../server/shard-calls.ts'
+
+export interface ShardCall extends CallOptions {
+  /** A `change` may be sent again and again; a `change-once` is not sent again once it may have been applied. */
+  readonly kind: 'read' | 'change' | 'change-once'
+  readonly to: 'leader' | 'nearest'
+  /** Throws for an answer that is a refusal without a look at earlier attempts. */
+  readonly check?: (answer: unknown) => void
+}
+
+interface Copies {
+  addresses: readonly string[]
+  /** Where it was last said to be led, or the next to try. */
+  leader: string | undefined
+}
+
+const newestWithinMs = 1_500
+
+/** The way to the shards of a cluster, over one connection to each node. */
+export class ShardLink {
+  readonly timeoutMs: number
+  readonly #world: World
+  readonly #pool: EndpointPool
+  readonly #shards = new Map<number, Copies>()
+
+  constructor(world: World, pool: EndpointPool, timeoutMs: number) {
+    this.#world = world
+    this.#pool = pool
+    this.timeoutMs = timeoutMs
+  }
+
+  get isClosed(): boolean {
+    return this.#pool.isClosed
+  }
+
+  /** The map of a store: of `version` or later, or else the newest. Rejects with `not-found`. */
+  async map(name: string, version: number, options: CallOptions = {}): Promise<PlacedMap> {
+    const placed = JSON.parse(String(await this.#read([shardVerbs.map, name, version], options))) as PlacedMap
+    this.learn(placed.places)
+    return placed
+  }
+
+  /** Where group 1 has no leader, one node's map is better than none. */
+  newestMap(name: string, options: CallOptions = {}): Promise<PlacedMap> {
+    const timeoutMs = Math.min(newestWithinMs, options.timeoutMs ?? this.timeoutMs)
+    return this.map(name, Number.MAX_SAFE_INTEGER, { ...options, timeoutMs }).catch((error: AlthingError) =>
+      error.retryable ? this.map(name, 0, options) : Promise.reject(error),
+    )
+  }
+
+  knows(shard: number): boolean {
+    return this.#shards.has(shard)
+  }
+
+  async list(options: CallOptions = {}): Promise<readonly ShardSettings[]> {
+    return JSON.parse(String(await this.#read([shardVerbs.list], options))) as ShardSettings[]
+  }
+
+  /** `undefined`: that node has no copy. */
+  async report(shard: number, address: string, options: CallOptions): Promise<CopyReport | undefined> {
+    return ((await this.#read([shardVerbs.report, shard], options, () => address)) ?? undefined) as CopyReport
+  }
+
+  /** An operator's call, which is sent again only where it surely did nothing or `mayRepeat`. */
+  operate(name: string, argument: Plain, options: CallOptions = {}, mayRepeat = false): Promise<unknown> {
+    return this.#call(
+      { method: methods.operate, body: [name, argument], isMutation: true, isOnce: !mayRepeat },
+      options,
+    )
+  }
+
+  learn(places: readonly ShardPlace[]): void {
+    for (const { id, copies } of places) {
+      const addresses = copies.map(({ address }) => address)
+      const leader = this.#shards.get(id)?.leader
+      this.#shards.set(id, { addresses, leader: addresses.includes(leader ?? '') ? leader : addresses[0] })
+    }
+  }
+
+  /** Tries the copies of the shard until one answers. Rejects with `not-found` when the shard is no more. */
+  async ask(shard: number, request: unknown, call: ShardCall): Promise<unknown> {
+    const isMutation = call.kind !== 'read'
+    const isLocal = call.to === 'nearest'
+    const failed: string[] = []
+    let asked: string | undefined
+    let mayBeApplied = false
+    const attempts = {
+      method: methods.shards,
+      body: [shardVerbs.ask, shard, !isLocal, request],
+      isMutation,
+      isLocal,
+      isOnce: call.kind === 'change-once',
+      at: () => (asked = isLocal ? this.#nearest(shard, failed) : this.#shards.get(shard)?.leader),
+      noticed: (error: AlthingError) => {
+        mayBeApplied ||= error.outcome !== 'none'
+        if (isLocal && asked !== undefined) failed.push(asked)
+        if (error.code !== 'overloaded') this.#redirect(shard, isLocal ? undefined : asked, error)
+      },
+    } as const
+    try {
+      return await this.#call(attempts, call, call.check)
+    } catch (error) {
+      // The refusal of the last attempt says nothing of an earlier one.
+      throw isMutation && mayBeApplied ? withOutcome(asAlthingError(error), 'unknown') : error
+    }
+  }
+
+  close(): void {
+    this.#pool.close()
+  }
+
+  /** Each copy is tried once before any is tried again. */
+  #nearest(shard: number, failed: string[]): string | undefined {
+    const { addresses = [] } = this.#shards.get(shard) ?? {}
+    if (addresses.every((address) => failed.includes(address))) {
+      // All may have left the cluster. Then any node tells the new ones.
+      failed.length = 0
+      return undefined
+    }
+    const left = failed.length === 0 ? addresses : addresses.filter((address) => !failed.includes(address))
+    return this.#pool.nearestOf(left)
+  }
+
+  /** `asked`: the supposed leader that failed. */
+  #redirect(shard: number, asked: string | undefined, { details }: AlthingError): void {
+    const known = this.#shards.get(shard) ?? { addresses: [], leader: undefined }
+    this.#shards.set(shard, known)
+    const { ask, copies } = details ?? {}
+    if (Array.isArray(copies)) known.addresses = copies.map(String)
+    if (typeof ask === 'string') known.leader = ask
+    // Many calls fail together, and only the first moves on. After the last copy any node is asked: all of them may have moved.
+    else if (known.leader === asked) known.leader = known.addresses[known.addresses.indexOf(asked ?? '') + 1]
+  }
+
+  #read(body: unknown, options: CallOptions, at?: () => string): Promise<unknown> {
+    return this.#call({ method: methods.shards, body, isMutation: false, at }, options)
+  }
+
+  #call(
+    request: Omit<CallRequest<unknown>, 'decode' | 'options' | 'timeoutMs'>,
+    options: CallOptions,
+    check?: (answer: unknown) => void,
+  ): Promise<unknown> {
+    const decode = (answer: unknown): unknown => {
+      check?.(answer)
+      return answer
+    }
+    const timeoutMs = options.timeoutMs ?? this.timeoutMs
+    // A lone node holds every shard, and may listen elsewhere than its log says: `althing dev` with another port.
+    const at = (): string | undefined => (this.#pool.isAlone ? undefined : request.at?.())
+    const { method, body, isMutation, isLocal, isOnce, noticed } = request
+    const call = { method, body, isMutation, isLocal, isOnce, noticed, at, decode, options, timeoutMs }
+    return callCluster(this.#world, this.#pool, call)
+  }
+}

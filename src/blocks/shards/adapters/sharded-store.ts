@@ -1,0 +1,264 @@
+import type { ByteString } from '../../../core/base/bytes.ts'
+import {
+  type AlthingError,
+  asAlthingError,
+  invalidArgument,
+  isAlthingError,
+  withOutcome,
+} from '../../../core/contracts/errors.ts'
+import type { Blobs } from '../../../core/contracts/blobs.ts'
+import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { ShardAdmin } from '../../../core/contracts/shards.ts'
+import {
+  type CallOptions,
+  type GrantLeaseRequest,
+  type LeaseGrant,
+  type LeaseId,
+  type LeaseStatus,
+  type Operation,
+  type OperationReply,
+  type RangeReply,
+  type RangeRequest,
+  type ReadOptions,
+  type RenewalSource,
+  type Store,
+  type StoreCapabilities,
+  type TxnReply,
+  type TxnRequest,
+  type Watch,
+  type WatchRequest,
+  type WriteOptions,
+} from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { clusterCapabilities } from '../../../cluster/client/cluster-capabilities.ts'
+import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
+import { closedError } from '../../../cluster/store/command-store.ts'
+import { problemOfWatch } from '../../../cluster/store/watch-validation.ts'
+import { hindranceOf } from '../model/hindrance.ts'
+import { readsThePast } from '../model/shard-model.ts'
+import type { ShardRequest } from '../model/shard-requests.ts'
+import { clientMutation, clientRange } from '../../../core/model/system-keys.ts'
+import { isReadOnly, type TxnMutation } from '../../../core/model/txn.ts'
+import { validateMutation, validateRange } from '../../../core/model/validate.ts'
+import { checkReadOptions } from '../read-options.ts'
+import { ShardCommands } from './shard-commands.ts'
+import type { ShardRouter } from './shard-router.ts'
+import { ShardTxns } from './shard-txns.ts'
+import { ShardedWatch } from './sharded-watch.ts'
+import { TimedCall } from './timed-call.ts'
+
+/** The keys of a lease go a little after the lease, shard by shard. */
+export const shardedCapabilities: StoreCapabilities = {
+  ...clusterCapabilities,
+  leaseExpiryResolutionMs: 300,
+  sharded: true,
+}
+
+/** {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
+export class ShardedStore implements Store {
+  readonly capabilities = shardedCapabilities
+  readonly renewal: RenewalSource | undefined
+  readonly #world: World
+  readonly #router: ShardRouter
+  readonly #home: ClusterStore
+  readonly #commands: ShardCommands
+  readonly #txns: ShardTxns
+  readonly #watches = new Set<ShardedWatch>()
+
+  constructor(world: World, router: ShardRouter, home: ClusterStore) {
+    this.#world = world
+    this.#router = router
+    this.#home = home
+    this.renewal = home.renewal
+    this.#commands = new ShardCommands(router.link, world.random)
+    this.#txns = new ShardTxns(router, this.#commands)
+  }
+
+  /** `host:port` of the nodes that are known. */
+  get addresses(): readonly string[] {
+    return this.#home.addresses
+  }
+
+  async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
+    validateRange(request)
+    const txn = reading(clientRange(request))
+    const call = this.#begin(options, true)
+    const { revision, replies } = await (request.revision === undefined
+      ? this.#txns.run(txn, options, call)
+      : this.#txns.readAt(txn, request.revision, call))
+    const { kvs, count, more } = replies[0] as Extract<OperationReply, { op: 'range' }>
+    return { revision, kvs, count, more }
+  }
+
+  async txn(request: TxnRequest, options: ReadOptions & WriteOptions = {}): Promise<TxnReply> {
+    if (options.fence !== undefined) return await writeTxn(this, request, options)
+    const { compare = [], then = [], else: otherwise = [] } = request
+    const given = { type: 'txn', compare, then, else: otherwise } as const
+    validateMutation(given)
+    const txn = ownCopy(clientMutation(given))
+    const call = this.#begin(options, isReadOnly(txn))
+    if (txn.then.some(readsThePast) || txn.else.some(readsThePast))
+      return await this.#withPastReads(txn, options, call)
+    return await this.#txns.run(txn, options, call)
+  }
+
+  grantLease(request: GrantLeaseRequest, options?: CallOptions): Promise<LeaseGrant> {
+    return this.#home.grantLease(request, options)
+  }
+
+  keepLeaseAlive(lease: LeaseId, options?: CallOptions): Promise<LeaseGrant> {
+    return this.#home.keepLeaseAlive(lease, options)
+  }
+
+  keepLeasesAlive(
+    leases: readonly LeaseId[],
+    options?: CallOptions,
+  ): Promise<readonly (LeaseGrant | AlthingError)[]> {
+    return this.#home.keepLeasesAlive(leases, options)
+  }
+
+  async revokeLease(lease: LeaseId, options: CallOptions = {}): Promise<{ readonly revision: number }> {
+    const call = this.#begin(options, false)
+    await this.#home.revokeLease(lease, call.options)
+    try {
+      const clocks = await this.#askAll({ type: 'endLeases', leases: [lease], after: this.#txns.seen }, call)
+      return { revision: this.#txns.saw(Math.max(...(clocks as number[]))) }
+    } catch (error) {
+      throw withOutcome(asAlthingError(error), 'unknown')
+    }
+  }
+
+  async leases(options: ReadOptions = {}): Promise<readonly LeaseStatus[]> {
+    const call = this.#begin(options, true)
+    const statuses = await this.#home.leases({ ...options, ...call.options })
+    const held = new Map<LeaseId, ByteString[]>()
+    for (const answer of await this.#askAll({ type: 'leaseKeys' }, call))
+      for (const [lease, keys] of answer as [LeaseId, ByteString[]][])
+        held.set(lease, [...(held.get(lease) ?? []), ...keys])
+    return statuses.map(({ lease, ttlMs, remainingMs }) => ({
+      lease,
+      ttlMs,
+      keys: held.get(lease)?.sort() ?? [],
+      ...(remainingMs !== undefined && { remainingMs }),
+    }))
+  }
+
+  async compact(revision: number, options: CallOptions = {}): Promise<{ readonly compactRevision: number }> {
+    validateMutation({ type: 'compact', revision })
+    const call = this.#begin(options, false)
+    await this.#txns.assertReached(revision, call)
+    const floors = await this.#askAll({ type: 'compact', revision }, call)
+    return { compactRevision: Math.max(...(floors as number[])) }
+  }
+
+  watch(request: WatchRequest): Watch {
+    let problem = this.#router.link.isClosed ? closedError() : problemOfWatch(request)
+    let visible = request
+    try {
+      if (problem === undefined) visible = clientRange(request)
+    } catch (error) {
+      problem = asAlthingError(error)
+    }
+    const watch: ShardedWatch = new ShardedWatch(
+      {
+        world: this.#world,
+        router: this.#router,
+        commands: this.#commands,
+        range: (range, signal) => this.range(range, { signal }),
+        saw: (revision) => this.#txns.saw(revision),
+        ended: () => this.#watches.delete(watch),
+      },
+      visible,
+    )
+    this.#watches.add(watch)
+    if (problem === undefined) watch.start()
+    else watch.stream.fail(problem)
+    return watch.stream
+  }
+
+  openLog(): Promise<Log> {
+    return this.#home.openLog()
+  }
+
+  openBlobs(): Promise<Blobs> {
+    return this.#home.openBlobs()
+  }
+
+  openShards(): Promise<ShardAdmin> {
+    return this.#home.openShards()
+  }
+
+  close(): Promise<void> {
+    for (const watch of this.#watches) watch.stream.fail(closedError())
+    return this.#home.close()
+  }
+
+  #begin(options: ReadOptions, onlyReads: boolean): TimedCall {
+    checkReadOptions(options, onlyReads)
+    if (options.quorum !== undefined)
+      throw invalidArgument(
+        'quorum',
+        options.quorum,
+        `left out: the store's replication is ${this.#router.settings.replication}`,
+      )
+    if (this.#router.link.isClosed) throw closedError(onlyReads ? undefined : 'none')
+    return new TimedCall(this.#world, options, this.#router.link.timeoutMs)
+  }
+
+  /** The past does not change, so it is read first, for both branches. */
+  async #withPastReads(txn: TxnMutation, options: ReadOptions, call: TimedCall): Promise<TxnReply> {
+    const past = new Map<Operation, OperationReply>()
+    for (const operation of [...txn.then, ...txn.else]) {
+      if (operation.op !== 'range' || operation.revision === undefined) continue
+      const { replies } = await this.#txns.readAt(reading(operation), operation.revision, call)
+      past.set(operation, replies[0] as OperationReply)
+    }
+    const present = (branch: readonly Operation[]): Operation[] => branch.filter((each) => !past.has(each))
+    const reply = await this.#txns.run(
+      { ...txn, then: present(txn.then), else: present(txn.else) },
+      options,
+      call,
+    )
+    const rest = reply.replies.values()
+    const branch = reply.succeeded ? txn.then : txn.else
+    return {
+      ...reply,
+      replies: branch.map((each) => past.get(each) ?? (rest.next().value as OperationReply)),
+    }
+  }
+
+  /** All shards of the newest map. */
+  async #askAll(request: ShardRequest, call: TimedCall): Promise<unknown[]> {
+    await call.join(this.#router.catchUp(call.options))
+    const ask = async (shard: number): Promise<unknown[]> => {
+      try {
+        return [await this.#commands.ask(shard, request, call.options)]
+      } catch (error) {
+        if (isAlthingError(error, 'not-found')) return []
+        if (hindranceOf(error) !== 'locked') throw error
+        await call.pause(error as AlthingError)
+        return await ask(shard)
+      }
+    }
+    return (await Promise.all(this.#router.map.shards.map(({ id }) => ask(id)))).flat()
+  }
+}
+
+function reading({ key, end, limit, order, keysOnly, countOnly, revision }: RangeRequest): TxnMutation {
+  return {
+    type: 'txn',
+    compare: [],
+    then: [{ op: 'range', key, end, limit, order, keysOnly, countOnly, revision }],
+    else: [],
+  }
+}
+
+/** What was checked is what is sent, whatever the caller does with its objects meanwhile. */
+function ownCopy({ compare, then, else: otherwise }: TxnMutation): TxnMutation {
+  const copy = <Item extends object>(item: Item): Item =>
+    'value' in item && item.value instanceof Uint8Array
+      ? { ...item, value: Buffer.from(item.value) }
+      : { ...item }
+  return { type: 'txn', compare: compare.map(copy), then: then.map(copy), else: otherwise.map(copy) }
+}

@@ -1,0 +1,54 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { defaultTimeoutMs, withDeadline } from '../../../cluster/store/deadline.ts'
+
+const backoff = { minMs: 2, maxMs: 100 }
+
+/** One call of a user, whose requests share its time limit and its signal. */
+export class TimedCall {
+  readonly #world: World
+  readonly #signal: AbortSignal | undefined
+  readonly #timeoutMs: number
+  readonly #endMs: number
+  #pauses = 0
+
+  constructor(world: World, { signal, timeoutMs }: CallOptions, defaultMs: number) {
+    if (Number.isNaN(timeoutMs)) throw invalidArgument('timeoutMs', timeoutMs, 'a number of milliseconds')
+    this.#world = world
+    this.#signal = signal
+    this.#timeoutMs = timeoutMs ?? defaultMs
+    this.#endMs = world.clock.monotonicMs() + this.#timeoutMs
+  }
+
+  /** For its next request. */
+  get options(): { readonly signal: AbortSignal | undefined; readonly timeoutMs: number } {
+    return { signal: this.#signal, timeoutMs: this.#endMs - this.#world.clock.monotonicMs() }
+  }
+
+  /** For work that should be done even if the caller has given up. */
+  detached(): TimedCall {
+    return new TimedCall(this.#world, {}, Math.max(defaultTimeoutMs, this.options.timeoutMs))
+  }
+
+  /** Waits for something that others wait for too, and that changes nothing. */
+  join<T>(shared: Promise<T>): Promise<T> {
+    const { options } = this
+    shared.catch(() => {})
+    return withDeadline(this.#world, options, { ...options, outcome: () => 'none' }, (settle) => {
+      shared.then(settle.resolve, settle.reject)
+    })
+  }
+
+  /** Before the next attempt, after one that changed nothing. Rejects with `timeout` when there is no time for it. */
+  async pause(cause: AlthingError): Promise<void> {
+    const delayMs = backoffMs(this.#world.random, backoff, this.#pauses++)
+    if (delayMs >= this.options.timeoutMs) {
+      const problem = `${cause.message} (tried for ${this.#timeoutMs} ms)`
+      throw new AlthingError('timeout', problem, { outcome: 'none', cause })
+    }
+    await pause(this.#world, delayMs, this.#signal, true)
+  }
+}

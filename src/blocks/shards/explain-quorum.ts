@@ -1,0 +1,63 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type PartitionPolicy, partitionPolicies } from '../../core/contracts/shards.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+
+export interface QuorumChoice {
+  /** Copies that a call goes to. */
+  readonly n: number
+  /** Copies that a read waits for. */
+  readonly r: number
+  /** Copies that a write waits for. */
+  readonly w: number
+  /** Default `read-only`, as of a store. */
+  readonly onPartition?: PartitionPolicy
+}
+
+export interface QuorumExplanation {
+  /** Every read returns the last acknowledged write, or a later one. */
+  readonly readsSeeWrites: boolean
+  /** Reads go on with so many of the `n` copies down. */
+  readonly readsSurvive: number
+  readonly writesSurvive: number
+  /** So many disks can be lost for good without losing an acknowledged write. */
+  readonly lostDisksSurvived: number
+  /** All of this in plain sentences. */
+  readonly text: string
+}
+
+const copiesMax = 9
+
+/** Says what a read may return with this choice, and which failures reads and writes survive. Throws `invalid-argument`. */
+export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoice): QuorumExplanation {
+  wholeNumber('n', n, 1, copiesMax)
+  wholeNumber('r', r, 1, n)
+  wholeNumber('w', w, 1, n)
+  if (!partitionPolicies.includes(onPartition))
+    throw invalidArgument('onPartition', onPartition, `one of ${partitionPolicies.join(', ')}`)
+  const isSloppy = onPartition === 'continue'
+  const majority = Math.floor(n / 2) + 1
+  const readsNeed = onPartition === 'read-only' && r === 1 ? 1 : Math.max(r, majority)
+  const readsSurvive = n - (isSloppy ? 1 : readsNeed)
+  const writesSurvive = n - (isSloppy ? 1 : Math.max(w, majority))
+  const lostDisksSurvived = isSloppy ? 0 : w - 1
+  const text = [
+    r + w > n
+      ? `R + W > N (${r} + ${w} > ${n}): ${isSloppy ? 'while all copies answer, ' : ''}a read returns the last acknowledged write, or a later one.`
+      : `R + W <= N (${r} + ${w} <= ${n}): a read may miss acknowledged writes. It may return an old value, a deleted key or nothing, and less than the read before.`,
+    isSloppy &&
+      'The quorum is sloppy: a call waits only for copies that answer. In a partition each side misses the writes of the other, and a write may be on one disk only.',
+    2 * w <= n && 'Two writes may miss each other. They are then a conflict, even if one followed the other.',
+    `Reads ${survive(readsSurvive)}. Writes ${survive(writesSurvive)}.`,
+    lostDisksSurvived === 0
+      ? 'One lost disk may lose an acknowledged write.'
+      : `An acknowledged write survives ${lostDisksSurvived} lost ${lostDisksSurvived === 1 ? 'disk' : 'disks'}.`,
+  ]
+    .filter((sentence) => sentence !== false)
+    .join(' ')
+  return { readsSeeWrites: r + w > n && !isSloppy, readsSurvive, writesSurvive, lostDisksSurvived, text }
+}
+
+function survive(copies: number): string {
+  if (copies === 0) return 'stop when a copy is down'
+  return `go on with ${copies} ${copies === 1 ? 'copy' : 'copies'} down`
+}

@@ -1,0 +1,125 @@
+import type { ByteString } from '../../../core/base/bytes.ts'
+import { eventKey } from '../../../core/model/key-space.ts'
+import { hindered } from './hindrance.ts'
+import type { ShardKeys } from './shard-keys.ts'
+import type { RequestOf } from './shard-requests.ts'
+import { union, without } from './spans.ts'
+
+/**
+ * A shard's end of the transfer that it took part in last.
+ *
+ *     target   receive, sweep what an earlier attempt left, stage the keys and their later changes
+ *     source   handOver: from here on it refuses the keys, and tells at which revision
+ *     target   stage the last changes, takeOver: it serves the keys, with greater revisions
+ *     source   sweep
+ *
+ * Two keepers may run at once, and any step may come twice or late. So each step names its transfer, and at the target its attempt and number.
+ */
+export interface TransferState {
+  readonly id: number
+  readonly attempt: number
+  readonly step: number
+  /** It waits for the prepared transactions to end, and prepares no more. */
+  readonly isClosing: boolean
+  /** At which the spans changed; 0: not yet. */
+  readonly revision: number
+}
+
+export const noTransfer: TransferState = { id: 0, attempt: 0, step: 0, isClosing: false, revision: 0 }
+
+/** Keys that one `sweep` looks at. */
+const sweepKeys = 4_096
+
+interface Shard {
+  readonly keys: ShardKeys
+  clock: number
+  transfer: TransferState
+  readonly prepared: { readonly size: number }
+}
+
+/** Answers with the number of the new attempt; or with 0, where the keys were taken over already. */
+export function receive(shard: Shard, { transfer }: RequestOf<'receive'>): number {
+  const { revision, attempt } = enter(shard, transfer)
+  if (revision > 0) return 0
+  shard.transfer = { ...noTransfer, id: transfer, attempt: attempt + 1 }
+  return attempt + 1
+}
+
+/** Removes keys that are not this shard's. Answers with the key to go on from, or `null` at the end. The source sweeps with attempt 0. */
+export function sweep(shard: Shard, { transfer, attempt, from }: RequestOf<'sweep'>): ByteString | null {
+  const { keys } = shard
+  if (inAttempt(shard, transfer, attempt).step > 0) throw hindered('superseded')
+  if (!keys.ownership.hasStrangers) return null
+  const seen: ByteString[] = []
+  keys.tree.scan(from, null, ({ key }) => seen.push(key) <= sweepKeys)
+  const next = seen.length > sweepKeys ? (seen.pop() as ByteString) : null
+  for (const key of seen) if (!keys.owns(key)) keys.remove(key)
+  if (next === null) keys.ownership = { ...keys.ownership, hasStrangers: false }
+  return next
+}
+
+export function stage(shard: Shard, { transfer, attempt, step, events }: RequestOf<'stage'>): null {
+  const { keys } = shard
+  const state = inAttempt(shard, transfer, attempt)
+  if (step <= state.step) return null
+  if (step !== state.step + 1 || state.revision > 0) throw hindered('superseded')
+  shard.transfer = { ...state, step }
+  keys.ownership = { ...keys.ownership, hasStrangers: true }
+  for (const event of events) {
+    if (event.type === 'put') keys.place(event.kv)
+    else keys.remove(eventKey(event))
+  }
+  return null
+}
+
+/** Answers with the revision of the handover; 0 while transactions are prepared. */
+export function handOver(shard: Shard, { transfer, spans }: RequestOf<'handOver'>): number {
+  enter(shard, transfer)
+  if (!close(shard, shard.clock)) return shard.transfer.revision
+  const { ownership } = shard.keys
+  shard.keys.ownership = {
+    ...ownership,
+    spans: without(ownership.spans, spans),
+    epoch: transfer,
+    hasStrangers: true,
+  }
+  return shard.transfer.revision
+}
+
+/** Answers as {@link handOver}. */
+export function takeOver(
+  shard: Shard,
+  { transfer, attempt, spans, revision }: RequestOf<'takeOver'>,
+): number {
+  inAttempt(shard, transfer, attempt)
+  if (!close(shard, Math.max(shard.clock, revision))) return shard.transfer.revision
+  const { by, spans: before, since } = shard.keys.ownership
+  shard.clock = shard.transfer.revision
+  shard.keys.ownership = {
+    by,
+    spans: union(before, spans),
+    epoch: transfer,
+    since: Math.max(since, revision),
+    hasStrangers: false,
+  }
+  return shard.transfer.revision
+}
+
+/** Whether the spans change now. A prepared transaction was divided by the old ones, so none may be left. */
+function close(shard: Shard, revision: number): boolean {
+  if (shard.transfer.revision > 0) return false
+  const isClosing = shard.prepared.size > 0
+  shard.transfer = { ...shard.transfer, isClosing, revision: isClosing ? 0 : revision }
+  return !isClosing
+}
+
+function enter(shard: Shard, id: number): TransferState {
+  if (id < shard.transfer.id) throw hindered('superseded')
+  if (id > shard.transfer.id) shard.transfer = { ...noTransfer, id }
+  return shard.transfer
+}
+
+function inAttempt({ transfer }: Shard, id: number, attempt: number): TransferState {
+  if (transfer.id !== id || transfer.attempt !== attempt) throw hindered('superseded')
+  return transfer
+}

@@ -1,0 +1,101 @@
+import type { KeyRange } from '../../../core/contracts/store.ts'
+import { rangeEnd } from '../../../core/model/key-space.ts'
+import type { TxnMutation } from '../../../core/model/txn.ts'
+import type { SessionStamp } from '../../../core/model/types.ts'
+import type { StampedTxn } from './shard-requests.ts'
+
+/** What a transaction may read and write, whichever branch it takes. */
+export interface Footprint {
+  readonly reads: readonly KeyRange[]
+  readonly writes: readonly KeyRange[]
+}
+
+/** This shard's part of a transaction across shards. It holds its footprint until it is finished or aborted. */
+export interface PreparedTxn {
+  readonly id: string
+  /** The shard that keeps the decision. */
+  readonly primary: number
+  /** What it writes gets a revision above this one. */
+  readonly revision: number
+  readonly txn: StampedTxn
+}
+
+/** Kept by the primary until the others have applied it. No decision means aborted. */
+export interface Decision {
+  readonly id: string
+  readonly revision: number
+  readonly succeeded: boolean
+  readonly others: readonly number[]
+}
+
+/** It begins with the stamp of the primary's `prepare`, so that an abort can refuse one that comes late. Only its client and the keeper know the rest. */
+export function txnId({ session, sequence }: SessionStamp, secret: string): string {
+  return `${session}.${sequence}.${secret}`
+}
+
+export function stampOfTxn(id: string): SessionStamp {
+  const [session = 0, sequence = 0] = id
+    .split('.')
+    .map((part) => (/^\d{1,15}$/.test(part) ? Number(part) : 0))
+  return { session, sequence, acknowledged: 0 }
+}
+
+export function footprintOf(txn: TxnMutation): Footprint {
+  const reads: KeyRange[] = txn.compare.map(({ key }) => ({ key }))
+  const writes: KeyRange[] = []
+  for (const operation of txn.else.length === 0 ? txn.then : [...txn.then, ...txn.else]) {
+    if (operation.op === 'range') reads.push(operation)
+    else writes.push(operation.op === 'put' ? { key: operation.key } : operation)
+  }
+  return { reads, writes }
+}
+
+/** The locks of a shard. */
+export class PreparedTxns {
+  readonly #all = new Map<string, { readonly prepared: PreparedTxn; readonly footprint: Footprint }>()
+
+  get size(): number {
+    return this.#all.size
+  }
+
+  get all(): PreparedTxn[] {
+    return [...this.#all.values()].map(({ prepared }) => prepared)
+  }
+
+  add(prepared: PreparedTxn): void {
+    this.#all.set(prepared.id, { prepared, footprint: footprintOf(prepared.txn) })
+  }
+
+  take(id: string): PreparedTxn | undefined {
+    const found = this.#all.get(id)
+    this.#all.delete(id)
+    return found?.prepared
+  }
+
+  block(wanted: Footprint): boolean {
+    for (const { footprint } of this.#all.values()) if (conflict(footprint, wanted)) return true
+    return false
+  }
+
+  /** No prepared transaction will change the range at this revision or before. */
+  settledRevision(range: KeyRange): number {
+    let revision = Number.POSITIVE_INFINITY
+    for (const { prepared, footprint } of this.#all.values())
+      if (overlap(footprint.writes, [range])) revision = Math.min(revision, prepared.revision)
+    return revision
+  }
+}
+
+/** One writes what the other reads or writes. */
+export function conflict(a: Footprint, b: Footprint): boolean {
+  return overlap(a.writes, b.reads) || overlap(a.writes, b.writes) || overlap(a.reads, b.writes)
+}
+
+function overlap(some: readonly KeyRange[], others: readonly KeyRange[]): boolean {
+  return some.some((a) => others.some((b) => beginsBeforeEnd(a, b) && beginsBeforeEnd(b, a)))
+}
+
+function beginsBeforeEnd({ key }: KeyRange, other: KeyRange): boolean {
+  const end = rangeEnd(other)
+  return end === null || key < end
+}

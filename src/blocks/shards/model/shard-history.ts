@@ -1,0 +1,59 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import type { KeyRange, WatchEvent } from '../../../core/contracts/store.ts'
+import { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from '../../../core/model/key-space.ts'
+
+const bytesMaxDefault = 32 * 1024 * 1024
+
+/** The latest changes of a shard, by revision. It is in no snapshot, so copies differ in it, and no command may depend on it. */
+export class ShardHistory {
+  readonly #bytesMax: number
+  #events: WatchEvent[] = []
+  #bytes = 0
+  #floor: number
+
+  constructor(floor: number, bytesMax = bytesMaxDefault) {
+    this.#floor = floor
+    this.#bytesMax = bytesMax
+  }
+
+  /** All changes after this revision are here. */
+  get floor(): number {
+    return this.#floor
+  }
+
+  /** A transaction across shards may commit below the newest revision; its keys were locked, so each key's own changes stay in order. */
+  add(event: WatchEvent): void {
+    const revision = eventRevision(event)
+    if (revision <= this.#floor) return
+    const last = this.#events.at(-1)
+    if (last === undefined || eventRevision(last) <= revision) this.#events.push(event)
+    else this.#events.splice(this.#indexAfter(revision), 0, event)
+    this.#bytes += bytesOfEvent(event)
+    if (this.#bytes > this.#bytesMax)
+      this.forget(eventRevision(this.#events[this.#events.length >> 2] as WatchEvent))
+  }
+
+  forget(revision: number): void {
+    if (revision <= this.#floor) return
+    this.#floor = revision
+    for (const event of this.#events.splice(0, this.#indexAfter(revision))) this.#bytes -= bytesOfEvent(event)
+  }
+
+  /** Of the keys of `range`, oldest first. */
+  *after(revision: number, range: KeyRange): Generator<WatchEvent, void, undefined> {
+    const end = rangeEnd(range)
+    for (let i = this.#indexAfter(revision); i < this.#events.length; i++) {
+      const event = this.#events[i] as WatchEvent
+      if (isInRange(eventKey(event), range.key, end)) yield event
+    }
+  }
+
+  #indexAfter(revision: number): number {
+    return firstWhere(this.#events.length, (i) => eventRevision(this.#events[i] as WatchEvent) > revision)
+  }
+}
+
+export function bytesOfEvent(event: WatchEvent): number {
+  const previous = event.previous === undefined ? 0 : keyValueBytes(event.previous)
+  return previous + (event.type === 'put' ? keyValueBytes(event.kv) : event.key.length + 32)
+}

@@ -1,0 +1,90 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import type { Replication, ShardSettings, ShardTransfer } from '../../../core/contracts/shards.ts'
+import type { KeyRange } from '../../../core/contracts/store.ts'
+import { onePositionOf, positionOf } from './division.ts'
+import { intervalsOf, type Position, type Spans, union, without } from './spans.ts'
+
+export interface MappedShard {
+  /** Of its group. */
+  readonly id: number
+  readonly replication: Replication
+  /** Empty while it waits for its first keys, and after a merge. */
+  readonly spans: Spans
+  /** The id of the last transfer that changed `spans`; 0: none. The shard knows it too, and refuses a range that was divided by another map. */
+  readonly epoch: number
+  /** No key has come to it from another shard after this revision. */
+  readonly since: number
+}
+
+export interface Transfer extends ShardTransfer {
+  /** Counted from 1. */
+  readonly id: number
+  readonly spans: Spans
+}
+
+/** A sharded store. Kept as JSON under `\0shards/NAME` of group 1. Every position is in the spans of exactly one shard. */
+export interface ShardMap {
+  readonly settings: ShardSettings
+  /** The id of its first shard: a later store of the same name has another. */
+  readonly id: number
+  readonly version: number
+  readonly shards: readonly MappedShard[]
+  /** In their order. One stays until its source has let go of the keys. */
+  readonly transfers: readonly Transfer[]
+  /** How many transfers have changed the spans. */
+  readonly handovers: number
+  /** Changes up to here may have been made in a shard that is no more. */
+  readonly forgottenRevision: number
+}
+
+export function shardIn(map: ShardMap, id: number): MappedShard | undefined {
+  return map.shards.find((shard) => shard.id === id)
+}
+
+/** The map once the target of a transfer serves its spans, from `revision` on. */
+export function handedOver(map: ShardMap, { id, from, to, spans }: Transfer, revision: number): ShardMap {
+  const shards = map.shards.map((shard) => {
+    if (shard.id === from) return { ...shard, spans: without(shard.spans, spans), epoch: id }
+    if (shard.id === to)
+      return { ...shard, spans: union(shard.spans, spans), epoch: id, since: Math.max(shard.since, revision) }
+    return shard
+  })
+  return { ...map, shards, handovers: map.handovers + 1 }
+}
+
+/** Finds the shards of keys in one version of a map. */
+export class ShardFinder {
+  readonly map: ShardMap
+  readonly #starts: readonly Position[]
+  readonly #owners: readonly MappedShard[]
+
+  constructor(map: ShardMap) {
+    this.map = map
+    const pieces = map.shards
+      .flatMap((shard) => intervalsOf(shard.spans).map(({ from }) => ({ from, shard })))
+      .sort((a, b) => (a.from < b.from ? -1 : 1))
+    this.#starts = pieces.map(({ from }) => from)
+    this.#owners = pieces.map(({ shard }) => shard)
+  }
+
+  at(position: Position): MappedShard {
+    return this.#owners[this.#indexOf(position)] as MappedShard
+  }
+
+  /** All that may hold a key of the range, in the order of their ids. */
+  of(range: KeyRange): readonly MappedShard[] {
+    const { by } = this.map.settings
+    const position = onePositionOf(by, range)
+    if (position !== undefined) return [this.at(position)]
+    if (by !== 'range') return this.map.shards.filter(({ spans }) => spans.length > 0)
+    const first = this.#indexOf(positionOf(by, range.key))
+    const { end } = range
+    const starts = this.#starts
+    const last = firstWhere(starts.length, (i) => typeof end === 'string' && (starts[i] as Position) >= end)
+    return [...new Set(this.#owners.slice(first, last))].sort((a, b) => a.id - b.id)
+  }
+
+  #indexOf(position: Position): number {
+    return firstWhere(this.#starts.length, (i) => (this.#starts[i] as Position) > position) - 1
+  }
+}

@@ -1,0 +1,218 @@
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { type KeyRange, type Operation, storeLimits, type TxnReply } from '../../../core/contracts/store.ts'
+import { storeModelLimits } from '../../../core/model/limits.ts'
+import { type FrozenSessions, SessionTable } from '../../../core/model/sessions.ts'
+import {
+  applyBranch,
+  checkBranch,
+  evaluateCompares,
+  type TxnLeases,
+  type TxnMutation,
+} from '../../../core/model/txn.ts'
+import type { SessionStamp, StoreReply } from '../../../core/model/types.ts'
+import { encodeStoreReply } from '../../../core/model/wire.ts'
+import { onePositionOf } from './division.ts'
+import { handOver, noTransfer, receive, stage, sweep, takeOver } from './handover.ts'
+import { hindered } from './hindrance.ts'
+import { type Decision, type Footprint, footprintOf, PreparedTxns, stampOfTxn } from './prepared-txns.ts'
+import { ShardKeys } from './shard-keys.ts'
+import type { RequestOf, ShardCommand } from './shard-requests.ts'
+import { holds } from './spans.ts'
+
+/** Transactions that are prepared, or decided and not yet forgotten. Beyond it `prepare` is refused with `overloaded`. */
+const openTxnsMax = 4_096
+
+/** Leases live in group 1; the leader has looked there before it proposed. */
+const leasesBut = (ended: readonly number[]): TxnLeases => ({
+  has: (id) => !ended.includes(id),
+  move: () => {},
+})
+const anyLease = leasesBut([])
+
+/**
+ * One shard of an ordered store, as a deterministic state machine. Its revisions are the times of a Lamport clock: a change gets one above all that its caller has seen,
+ * and above all of this shard. A transaction across shards gets one above the clocks of all its shards, and locks its keys until then.
+ */
+export class ShardModel {
+  keys = new ShardKeys({ by: 'hash', spans: [], epoch: 0, since: 0, hasStrangers: false }, 0)
+  /** 0 until `begin`. */
+  clock = 0
+  transfer = noTransfer
+  readonly prepared = new PreparedTxns()
+  readonly decisions = new Map<string, Decision>()
+  readonly sessions: SessionTable
+
+  constructor(sessions?: FrozenSessions) {
+    this.sessions = new SessionTable(storeModelLimits, sessions)
+  }
+
+  /** Answers with plain values for the wire, or with the `AlthingError` for which nothing was changed. */
+  apply(command: ShardCommand): unknown {
+    try {
+      return this.#apply(command)
+    } catch (error) {
+      if (isAlthingError(error)) return error
+      throw error
+    }
+  }
+
+  /** Every change of the range up to this revision has been applied. */
+  settledRevision(range: KeyRange): number {
+    return Math.min(this.clock, this.prepared.settledRevision(range))
+  }
+
+  /** Whether the keys are this shard's, and a wider range was divided by the map that holds now. */
+  serves({ reads, writes }: Footprint, epoch: number): boolean {
+    const { ownership } = this.keys
+    const isServed = (range: KeyRange): boolean => {
+      const position = onePositionOf(ownership.by, range)
+      return position === undefined ? epoch === ownership.epoch : holds(ownership.spans, position)
+    }
+    return reads.every(isServed) && writes.every(isServed)
+  }
+
+  /** A transaction that only reads, whatever is locked. */
+  read(txn: TxnMutation, revision: number): TxnReply {
+    const succeeded = evaluateCompares(this.keys, txn.compare)
+    const branch = succeeded ? txn.then : txn.else
+    const replies = applyBranch(this.keys, anyLease, branch, checkBranch(this.keys, anyLease, branch))
+    return { revision, succeeded, replies }
+  }
+
+  #apply(command: ShardCommand): unknown {
+    switch (command.type) {
+      case 'begin':
+        return this.#begin(command)
+      case 'open':
+        return this.sessions.open(command.owner)
+      case 'txn':
+        return this.#once(command.txn, () => this.#txn(command))
+      case 'prepare':
+        return this.#once(command.txn, () => this.#prepare(command))
+      case 'finish':
+        return this.#once(command, () => this.#finish(command))
+      case 'abort':
+        return this.#abort(command)
+      case 'forget':
+        return this.decisions.delete(command.id)
+      case 'advance':
+        return (this.clock = Math.max(this.clock, command.revision))
+      case 'endLeases':
+        return this.#endLeases(command)
+      case 'compact':
+        return this.#compact(command.revision)
+      case 'receive':
+        return receive(this, command)
+      case 'sweep':
+        return sweep(this, command)
+      case 'stage':
+        return stage(this, command)
+      case 'handOver':
+        return handOver(this, command)
+      case 'takeOver':
+        return takeOver(this, command)
+    }
+  }
+
+  #begin({ by, spans }: RequestOf<'begin'>): null {
+    if (this.clock > 0) return null
+    this.clock = 1
+    this.keys.ownership = { ...this.keys.ownership, by, spans }
+    return null
+  }
+
+  /** A refusal is kept like any reply: a copy of the command that comes late, when the keys are back or free, must not be applied then. */
+  #once(stamp: SessionStamp, work: () => TxnReply): unknown {
+    const answered = stamp.session === 0 ? undefined : this.sessions.admit(stamp)
+    if (answered !== undefined) return encodeStoreReply(answered)
+    let reply: StoreReply
+    try {
+      reply = { ok: true, type: 'txn', reply: work() }
+    } catch (error) {
+      if (!isAlthingError(error)) throw error
+      reply = { ok: false, error: error.toJSON() }
+    }
+    this.sessions.keep(stamp, reply)
+    return encodeStoreReply(reply)
+  }
+
+  #admit(txn: TxnMutation, epoch: number): void {
+    // History differs between copies.
+    if (txn.then.some(readsThePast) || txn.else.some(readsThePast))
+      throw invalidArgument('revision', 'given', 'left out in a command to a shard')
+    const footprint = footprintOf(txn)
+    if (!this.serves(footprint, epoch)) throw hindered('moved')
+    if (this.prepared.block(footprint)) throw hindered('locked')
+  }
+
+  #txn({ txn, after, epoch, ended }: RequestOf<'txn'>): TxnReply {
+    this.#admit(txn, epoch)
+    const succeeded = evaluateCompares(this.keys, txn.compare)
+    const branch = succeeded ? txn.then : txn.else
+    const budget = checkBranch(this.keys, leasesBut(ended), branch)
+    this.clock = Math.max(this.clock, after)
+    this.keys.revision = this.clock + 1
+    const replies = applyBranch(this.keys, anyLease, branch, budget)
+    if (replies.some((reply) => reply.op === 'put' || (reply.op === 'delete' && reply.deleted > 0)))
+      this.clock++
+    return { revision: this.clock, succeeded, replies }
+  }
+
+  #prepare({ txn, after, epoch, ended, id, primary }: RequestOf<'prepare'>): TxnReply {
+    this.#admit(txn, epoch)
+    if (this.transfer.isClosing) throw hindered('locked')
+    if (this.prepared.size + this.decisions.size >= openTxnsMax)
+      throw refusal('overloaded', `${openTxnsMax} transactions across shards are under way at one shard`)
+    // Now, because `finish` must not fail.
+    checkBranch(this.keys, leasesBut(ended), txn.then)
+    checkBranch(this.keys, leasesBut(ended), txn.else)
+    const revision = Math.max(this.clock, after)
+    this.prepared.add({ id, primary, revision, txn })
+    return { revision, succeeded: evaluateCompares(this.keys, txn.compare), replies: [] }
+  }
+
+  #finish({ id, revision, succeeded, others }: RequestOf<'finish'>): TxnReply {
+    const prepared = this.prepared.take(id)
+    if (prepared === undefined) throw hindered('gone')
+    if (others.length > 0) this.decisions.set(id, { id, revision, succeeded, others })
+    this.clock = Math.max(this.clock, revision)
+    this.keys.revision = revision
+    const branch = succeeded ? prepared.txn.then : prepared.txn.else
+    const replies = applyBranch(this.keys, anyLease, branch, { bytes: storeLimits.rangeReplyBytesMax })
+    return { revision, succeeded, replies }
+  }
+
+  #abort({ id, isPrimary }: RequestOf<'abort'>): Decision | null {
+    const decision = this.decisions.get(id)
+    if (decision !== undefined) return decision
+    this.prepared.take(id)
+    if (!isPrimary) return null
+    // Its `prepare` may be under way still. If that were applied, its client could commit what the others have been told is aborted.
+    const stamp = stampOfTxn(id)
+    const answered = this.sessions.admit(stamp)
+    if (answered === undefined) this.sessions.keep(stamp, { ok: false, error: hindered('gone').toJSON() })
+    else if (!answered.ok && answered.error.code === 'overloaded' && !this.sessions.hasReply(stamp))
+      throw hindered('locked')
+    return null
+  }
+
+  /** Answers with the clock. */
+  #endLeases({ leases, after }: RequestOf<'endLeases'>): number {
+    const keys = leases.flatMap((lease) => this.keys.keysOf(lease))
+    if (this.prepared.block({ reads: [], writes: keys.map((key) => ({ key })) })) throw hindered('locked')
+    if (keys.length === 0) return this.clock
+    this.keys.revision = this.clock = Math.max(this.clock, after) + 1
+    for (const key of keys) this.keys.delete(key)
+    return this.clock
+  }
+
+  #compact(revision: number): number {
+    this.clock = Math.max(this.clock, revision)
+    this.keys.history.forget(revision)
+    return this.keys.history.floor
+  }
+}
+
+export function readsThePast(operation: Operation): boolean {
+  return operation.op === 'range' && operation.revision !== undefined
+}

@@ -1,0 +1,142 @@
+import { byteStringFromText } from '../../../core/base/bytes.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { checkRegion, writersRegion } from '../../../core/contracts/location.ts'
+import {
+  conflictPolicies,
+  divisions,
+  fixedSettings,
+  isConvergent,
+  newShardsFields,
+  tunableSettings,
+  type NewShards,
+  partitionPolicies,
+  type Replication,
+  replications,
+  type ShardSettings,
+  type ShardTuning,
+} from '../../../core/contracts/shards.ts'
+import { storeLimits } from '../../../core/contracts/store.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { positionOf } from './division.ts'
+import type { Position } from './spans.ts'
+
+/** A store begins with at most so many shards: they are made in one transaction. */
+const firstShardsMax = 120
+export const shardsMax = 256
+
+/** Throws `invalid-argument`. */
+export function checkShardsName(name: unknown): string {
+  if (typeof name === 'string' && /^[a-z0-9][a-z0-9._-]{0,39}$/.test(name)) return name
+  throw invalidArgument('name', name, "1 to 40 of a-z, 0-9, '.', '_' and '-', the first a letter or digit")
+}
+
+/** With the defaults filled in. Throws `invalid-argument`. */
+export function checkNewShards(given: NewShards): {
+  readonly settings: ShardSettings
+  readonly count: number
+  readonly boundaries: readonly Position[]
+} {
+  onlyFields(given, ['name', ...newShardsFields])
+  const by = oneOf('by', given.by ?? 'hash', divisions)
+  const replication = oneOf('replication', given.replication ?? 'raft', replications)
+  const replicas = wholeNumber('replicas', given.replicas ?? 3, 1, 9)
+  const isFixed = isConvergent(replication)
+  const defaults: ShardSettings = {
+    name: checkShardsName(given.name),
+    by,
+    replication,
+    replicas,
+    onPartition: replication === 'multi-primary' ? 'continue' : 'read-only',
+    splitCallsPerSecond: isFixed ? 0 : 20_000,
+    splitBytes: isFixed ? 0 : 256 * 1024 * 1024,
+    ...styleSettings(given, replication, replicas),
+  }
+  const settings = tuned(defaults, Object.fromEntries(tunableSettings.map((name) => [name, given[name]])))
+  const boundaries = boundariesOf(given)
+  const count = wholeNumber(
+    'count',
+    given.count ?? (by === 'range' ? boundaries.length + 1 : 4),
+    1,
+    firstShardsMax,
+  )
+  if (by === 'range' && count !== boundaries.length + 1)
+    throw invalidArgument('count', count, `${boundaries.length + 1}: one more than there are boundaries`)
+  return { settings, count, boundaries }
+}
+
+/** Throws `invalid-argument`. */
+export function tuned(settings: ShardSettings, tuning: ShardTuning): ShardSettings {
+  onlyFields(tuning, tunableSettings)
+  const { leaderRegion: regionBefore, ...before } = settings
+  const isFixed = isConvergent(settings.replication)
+  const policies = partitionPolicies.filter((policy) => isFixed || policy !== 'continue')
+  const bound = (name: 'splitCallsPerSecond' | 'splitBytes'): number => {
+    const value = wholeNumber(name, tuning[name] ?? before[name], 0)
+    if (isFixed && value > 0)
+      throw invalidArgument(name, value, `0: ${before.replication} shards are not split`)
+    return value
+  }
+  const leaderRegion = tuning.leaderRegion ?? regionBefore ?? ''
+  if (leaderRegion !== '' && leaderRegion !== writersRegion) checkRegion('leaderRegion', leaderRegion)
+  return {
+    ...before,
+    onPartition: oneOf('onPartition', tuning.onPartition ?? before.onPartition, policies),
+    splitCallsPerSecond: bound('splitCallsPerSecond'),
+    splitBytes: bound('splitBytes'),
+    ...(leaderRegion === '' ? {} : { leaderRegion }),
+  }
+}
+
+/** Throws `conflict` where a setting is given that the store does not have and cannot get. Shards are split and settings tuned, so those are not compared. */
+export function assertSameShards(existing: ShardSettings, given: NewShards): void {
+  const name = fixedSettings.find((each) => given[each] !== undefined && given[each] !== existing[each])
+  if (name === undefined) return
+  const problem = `the sharded store ${existing.name} exists with ${name} ${existing[name] ?? 'not set'}, not ${given[name]}`
+  throw refusal('conflict', problem)
+}
+
+/** Where a division by range can be cut for this key. Throws `invalid-argument`. */
+export function boundaryAt(field: string, key: unknown): Position {
+  const bytes = typeof key === 'string' ? byteStringFromText(key) : ''
+  if (bytes !== '' && bytes.length <= storeLimits.keyBytesMax) return positionOf('range', bytes)
+  throw invalidArgument(field, key, `a key of 1 to ${storeLimits.keyBytesMax} bytes`)
+}
+
+export function oneOf<Value extends string>(field: string, value: unknown, allowed: readonly Value[]): Value {
+  if (allowed.includes(value as Value)) return value as Value
+  throw invalidArgument(field, value, `one of ${allowed.join(', ')}`)
+}
+
+function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {
+  const majority = Math.floor(replicas / 2) + 1
+  const copies = (name: 'minInSync' | 'r' | 'w', otherwise: number): number =>
+    wholeNumber(name, given[name] ?? otherwise, 1, replicas)
+  const settings = {
+    ...(isConvergent(replication) && {
+      conflicts: oneOf('conflicts', given.conflicts ?? 'last-writer-wins', conflictPolicies),
+    }),
+    ...(replication === 'quorum' && { r: copies('r', majority), w: copies('w', majority) }),
+    ...((replication === 'primary-backup' || replication === 'chain') && {
+      minInSync: copies('minInSync', Math.min(2, replicas)),
+    }),
+  }
+  for (const name of ['conflicts', 'minInSync', 'r', 'w'] as const)
+    if (given[name] !== undefined && !(name in settings))
+      throw invalidArgument(name, given[name], `left out with replication ${replication}`)
+  return settings
+}
+
+function boundariesOf({ by, boundaries }: NewShards): Position[] {
+  if (boundaries === undefined) return []
+  if (by !== 'range') throw invalidArgument('boundaries', boundaries, "left out unless by is 'range'")
+  if (!Array.isArray(boundaries)) throw invalidArgument('boundaries', boundaries, 'a list of keys')
+  const positions = boundaries.map((key, i) => boundaryAt(`boundaries[${i}]`, key))
+  if (new Set(positions).size < positions.length)
+    throw invalidArgument('boundaries', boundaries, 'different keys')
+  return positions.sort()
+}
+
+function onlyFields(given: object, names: readonly string[]): void {
+  if (typeof given !== 'object' || given === null) throw invalidArgument('settings', given, 'an object')
+  for (const [name, value] of Object.entries(given)) if (value !== undefined) oneOf('setting', name, names)
+}

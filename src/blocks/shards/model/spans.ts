@@ -1,0 +1,36 @@
+import type { ByteString } from '../../../core/base/bytes.ts'
+import { firstWhere } from '../../../core/base/first-where.ts'
+
+/** Where a key lies among the shards: see `division.ts`. */
+export type Position = ByteString
+
+/** A set of positions, as the rising list of where it begins and ends: `['a', 'c', 'x']` is from `a` up to `c`, and from `x` on. */
+export type Spans = readonly Position[]
+
+export function holds(spans: Spans, position: Position): boolean {
+  return firstWhere(spans.length, (i) => (spans[i] as Position) > position) % 2 === 1
+}
+
+export function union(a: Spans, b: Spans): Spans {
+  return combine(a, b, (inA, inB) => inA || inB)
+}
+
+export function without(a: Spans, b: Spans): Spans {
+  return combine(a, b, (inA, inB) => inA && !inB)
+}
+
+export function common(a: Spans, b: Spans): Spans {
+  return combine(a, b, (inA, inB) => inA && inB)
+}
+
+/** `to` is `null` for the one without an end. */
+export function intervalsOf(spans: Spans): { readonly from: Position; readonly to: Position | null }[] {
+  return spans.flatMap((from, i) => (i % 2 === 0 ? [{ from, to: spans[i + 1] ?? null }] : []))
+}
+
+function combine(a: Spans, b: Spans, isKept: (inA: boolean, inB: boolean) => boolean): Spans {
+  const edges: Position[] = []
+  for (const edge of [...new Set([...a, ...b])].sort())
+    if (isKept(holds(a, edge), holds(b, edge)) !== (edges.length % 2 === 1)) edges.push(edge)
+  return edges
+}

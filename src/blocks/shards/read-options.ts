@@ -1,0 +1,20 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { consistencies, type ReadOptions } from '../../core/contracts/store.ts'
+import { oneOf } from './model/shard-settings.ts'
+
+/** Throws `invalid-argument`. */
+export function checkReadOptions(
+  { consistency, maxStalenessMs, session }: ReadOptions,
+  onlyReads: boolean,
+): void {
+  if (consistency !== undefined) oneOf('consistency', consistency, consistencies)
+  if (!onlyReads && consistency !== undefined && consistency !== 'linearizable')
+    throw invalidArgument('consistency', consistency, `'linearizable' for a transaction that writes`)
+  if (
+    maxStalenessMs !== undefined &&
+    !(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0 && maxStalenessMs < 2 ** 48)
+  )
+    throw invalidArgument('maxStalenessMs', maxStalenessMs, 'milliseconds, 0 or more')
+  if (session !== undefined && typeof session?.raise !== 'function')
+    throw invalidArgument('session', session, 'what althing.shards.session(token) returns')
+}

@@ -1,0 +1,116 @@
+import { textFromBytes } from '../../../core/base/bytes.ts'
+import { isConvergent } from '../../../core/contracts/shards.ts'
+import type { KeyValue, RangeReply, Store } from '../../../core/contracts/store.ts'
+import type { ShardMap } from '../model/shard-map.ts'
+import { shardPackr } from '../model/shard-snapshot.ts'
+import { keyValueBytes } from '../../../core/model/key-space.ts'
+import type { StoreState } from '../../../core/model/snapshot.ts'
+import { decodeRangeReply, encodeRangeReply } from '../../../core/model/wire.ts'
+import { shardsPrefix } from './shard-catalog.ts'
+import type { BackupShards } from '../../../cluster/backup/backup-format.ts'
+import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
+import { type FileMarks, withMarksOf } from '../../../cluster/backup/restored-files.ts'
+
+/** A sharded store as the cluster's own group lists it. */
+export interface ListedShards {
+  readonly store: string
+  /** Of the shards that serve keys. */
+  readonly groups: readonly number[]
+  readonly isConvergent: boolean
+  readonly keepsSiblings: boolean
+}
+
+export interface SavedShards extends BackupShards {
+  /** The greatest at which keys were read. */
+  readonly revision: number
+  /** Siblings count one each. */
+  readonly keys: number
+}
+
+/** With one more value of the greatest size, a block is still within its bound. */
+const blockBytes = 256 * 1024
+const pageKeys = 2_000
+const siblingCallsAtOnce = 64
+
+/** The sharded stores that a state of the cluster's own group lists. */
+export function shardMapsIn({ keys: { current } }: StoreState): ShardMap[] {
+  return keysWithPrefix(current, shardsPrefix).map(
+    (key) => JSON.parse(textFromBytes((current.get(key) as KeyValue).value)) as ShardMap,
+  )
+}
+
+export function listShards({ settings, shards }: ShardMap): ListedShards {
+  const groups = shards.filter(({ spans }) => spans.length > 0).map(({ id }) => id)
+  return {
+    store: settings.name,
+    groups,
+    isConvergent: isConvergent(settings.replication),
+    keepsSiblings: settings.conflicts === 'keep-siblings',
+  }
+}
+
+/** Keys of a sharded store, read at `revision`, as the data of one or more blocks. */
+export function* keyBlocks(kvs: Iterable<KeyValue>, revision: number): Generator<Uint8Array> {
+  const encode = (some: KeyValue[]) =>
+    shardPackr.pack(encodeRangeReply({ revision, kvs: some, count: some.length, more: false }))
+  let some: KeyValue[] = []
+  let bytes = 0
+  for (const kv of kvs) {
+    some.push(kv)
+    bytes += keyValueBytes(kv)
+    if (bytes < blockBytes) continue
+    yield encode(some)
+    some = []
+    bytes = 0
+  }
+  yield encode(some)
+}
+
+/** All keys of a store: of an ordered one as they were at one revision, of a convergent one as each page finds them. */
+export async function* storeBlocks(store: Store, listed: ListedShards): AsyncGenerator<Uint8Array> {
+  let revision: number | undefined
+  for (let key = '\0'; ; ) {
+    const page = await store.range({ key, end: null, limit: pageKeys, revision })
+    if (!listed.isConvergent) revision ??= page.revision
+    const kvs = listed.keepsSiblings ? await withSiblings(store, page.kvs) : page.kvs
+    yield* keyBlocks(kvs, revision ?? page.revision)
+    const last = page.kvs.at(-1)
+    if (!page.more || last === undefined) return
+    key = `${last.key}\0`
+  }
+}
+
+/** Each key once for each of its values, newest first. */
+async function withSiblings(store: Store, kvs: readonly KeyValue[]): Promise<KeyValue[]> {
+  const all: KeyValue[] = []
+  for (let first = 0; first < kvs.length; first += siblingCallsAtOnce) {
+    const asked = kvs.slice(first, first + siblingCallsAtOnce).map(async (kv) => {
+      const { values = [] } = (await store.siblings?.(kv.key)) ?? {}
+      return values.map((value) => ({ ...kv, value }))
+    })
+    all.push(...(await Promise.all(asked)).flat())
+  }
+  return all
+}
+
+/** Throws for what {@link keyBlocks} has not made. */
+export function keysInBlock(data: Uint8Array): Pick<RangeReply, 'revision' | 'kvs'> {
+  return decodeRangeReply(shardPackr.unpack(data))
+}
+
+/** Sums up the blocks of one sharded store. */
+export class ShardsTally {
+  saved: SavedShards
+  files: FileMarks = { hasBytes: false }
+
+  constructor(shards: BackupShards) {
+    this.saved = { ...shards, revision: 0, keys: 0 }
+  }
+
+  add(data: Uint8Array): void {
+    const { revision, kvs } = keysInBlock(data)
+    const { saved } = this
+    this.files = withMarksOf(kvs, this.files)
+    this.saved = { ...saved, revision: Math.max(saved.revision, revision), keys: saved.keys + kvs.length }
+  }
+}

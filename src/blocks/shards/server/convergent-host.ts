@@ -1,0 +1,192 @@
+import { assert } from '../../../core/base/assert.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { CopyReport, ShardSettings } from '../../../core/contracts/shards.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { rangeEnd } from '../../../core/model/key-space.ts'
+import { validateMutation } from '../../../core/model/validate.ts'
+import * as wire from '../../../core/model/wire.ts'
+import { ConvergentMachine } from '../../../protocols/convergent/convergent-machine.ts'
+import { CopyState } from '../../../protocols/convergent/copy-state.ts'
+import { newest } from '../../../protocols/convergent/entry.ts'
+import type { Answer, Outcome, Request } from '../../../protocols/convergent/requests.ts'
+import { latest } from '../../../protocols/convergent/stamps.ts'
+import type { MakeStyle } from '../../../protocols/convergent/style.ts'
+import { MultiPrimaryStyle } from '../../../protocols/multi-primary/multi-primary-style.ts'
+import { QuorumStyle } from '../../../protocols/quorum/quorum-style.ts'
+import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
+import type { Callback } from '../../../cluster/store/group-copy.ts'
+import { CallMeter } from './call-meter.ts'
+import {
+  type ConvergentAnswer,
+  type ConvergentCall,
+  decodeCall,
+  encodeAnswer,
+  quorumOf,
+  txnOf,
+} from './convergent-calls.ts'
+import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
+import { ShardQuota } from './shard-quota.ts'
+
+const noBytes = new Uint8Array(0)
+
+/** A copy of a shard that takes writes itself, by quorum or multi-primary. The machine holds the data; this checks calls, and puts them into its terms. */
+export class ConvergentHost implements ShardCopy {
+  readonly group: ReplicatedGroup
+  readonly #options: ShardCopyOptions
+  readonly #state: CopyState
+  readonly #machine: ConvergentMachine
+  readonly #meter: CallMeter
+  readonly #quota = new ShardQuota({
+    quotaBytes: () => this.#options.home().space.quotaBytes,
+    size: () => this.#state,
+    // A call has one operation, so none both puts and deletes.
+    get: () => undefined,
+  })
+
+  static async open(start: CopyStart, options: ShardCopyOptions): Promise<ConvergentHost> {
+    const state = new CopyState()
+    for await (const chunk of start.snapshot ?? []) state.restore(chunk)
+    return new ConvergentHost(start, options, state)
+  }
+
+  private constructor(start: CopyStart, options: ShardCopyOptions, state: CopyState) {
+    const style: MakeStyle = (parts) =>
+      start.protocol === 'quorum' ? new QuorumStyle(parts) : new MultiPrimaryStyle(parts)
+    let machine: ConvergentMachine | undefined
+    this.#options = options
+    this.#state = state
+    this.#meter = new CallMeter(options.world.clock)
+    this.group = start.replicate(
+      {
+        // The machine has changed the state before it wrote the entry.
+        apply: () => undefined,
+        snapshot: () => state.snapshot(),
+        restore: () => assert(false, 'a convergent copy is sent no snapshot'),
+      },
+      {},
+      (...rest) => (machine = new ConvergentMachine({ state, style }, ...rest)),
+    )
+    assert(machine !== undefined, 'a group makes its machine at once')
+    this.#machine = machine
+  }
+
+  ask(request: unknown, caller: ShardCaller, done: Callback<unknown>): void {
+    const call = decodeCall(wire.bytes(request, 'a call'))
+    const txn = txnOf(call.operation)
+    validateMutation(txn)
+    caller.authorize(txn)
+    const settings = this.#options.settings()
+    if (settings === undefined) throw refusal('unavailable', 'the shard has not begun to serve yet')
+    const asked = requestOf(call, settings, this.#options.world.clock.wallMs())
+    const admitted = this.#quota.admit(txn)
+    this.#meter.count()
+    this.group.ask(asked, (error, given) => {
+      this.#quota.release(admitted)
+      const answer = given as Answer
+      if (error !== undefined) done(error, undefined)
+      else if ('error' in answer) done(answer.error, undefined)
+      else done(undefined, encodeAnswer(answerOf(call, answer)))
+    })
+  }
+
+  report(): CopyReport {
+    const { role, hasQuorum } = this.group.standing()
+    const { keys, bytes, conflicts, tombstones } = this.#state
+    const { staleness, hints, isServing } = this.#machine
+    const { perSecond: callsPerSecond, total: calls } = this.#meter
+    const cutOff = ({ refuse: 'nothing', 'read-only': 'reads', continue: 'everything' } as const)[
+      this.#options.settings()?.onPartition ?? 'refuse'
+    ]
+    const serves = !isServing ? 'nothing' : hasQuorum ? 'everything' : cutOff
+    return {
+      role,
+      serves,
+      hasQuorum,
+      keys,
+      bytes,
+      callsPerSecond,
+      calls,
+      staleness,
+      conflicts,
+      tombstones,
+      hints,
+    }
+  }
+
+  /** A key with siblings comes once for each, newest first. */
+  freeze(): FrozenKeys {
+    const kvs: KeyValue[] = []
+    this.#state.slots.scan('', null, ({ entry }, key) => {
+      for (const { value, stamp } of newest(entry).value === undefined ? [] : entry.versions)
+        if (value !== undefined)
+          kvs.push({ key, value, createRevision: stamp, modRevision: stamp, version: 1, lease: 0 })
+      return true
+    })
+    return { revision: latest(this.#state.top), kvs }
+  }
+
+  refuseGrowth(reason: string | undefined): void {
+    this.#quota.refuseGrowth(reason)
+  }
+
+  close(): void {
+    this.group.close()
+  }
+}
+
+function requestOf(call: ConvergentCall, settings: ShardSettings, wallMs: number): Request {
+  const { operation, floor, after, replaces, maxStalenessMs } = call
+  const { key } = operation
+  const end = rangeEnd(operation.op === 'put' ? { key } : operation)
+  const terms = {
+    key,
+    end,
+    floor,
+    wallMs,
+    onPartition: settings.onPartition,
+    ...quorumOf(settings, call.quorum),
+  }
+  const writing = { ...terms, after, keepsSiblings: settings.conflicts === 'keep-siblings' }
+  if (operation.op === 'put') {
+    if ((operation.lease ?? 0) !== 0) throw invalidArgument('lease', operation.lease, '0')
+    return { ...writing, op: 'write', value: operation.value, replaces }
+  }
+  if (operation.op === 'delete')
+    return operation.end === undefined
+      ? { ...writing, op: 'write', value: undefined, replaces }
+      : { ...writing, op: 'clear' }
+  if (operation.revision !== undefined) throw invalidArgument('revision', operation.revision, 'left out')
+  if (call.wantsSiblings && operation.end !== undefined) throw invalidArgument('end', end, 'left out')
+  const limit = operation.countOnly === true ? 0 : operation.limit || Number.POSITIVE_INFINITY
+  const keysOnly = operation.keysOnly === true
+  return {
+    ...terms,
+    op: 'read',
+    limit,
+    isDescending: operation.order === 'descending',
+    keysOnly,
+    maxStalenessMs,
+  }
+}
+
+/** A write shows what was there only if it asked for that, for only then were the rights to read checked. */
+function answerOf({ operation, wantsSiblings }: ConvergentCall, outcome: Outcome): ConvergentAnswer {
+  const live = outcome.items.filter(([, entry]) => newest(entry).value !== undefined)
+  const shown = live.map(([key, entry]) => ({ ...newest(entry), key }))
+  if (operation.op !== 'range')
+    return {
+      ...outcome,
+      count: live.length,
+      next: outcome.more ? live.at(-1)?.[0] : undefined,
+      found: operation.previous === true ? shown : [],
+    }
+  const found = wantsSiblings
+    ? outcome.items.flatMap(([key, { versions }]) => versions.map((version) => ({ ...version, key })))
+    : shown
+  return {
+    ...outcome,
+    found: operation.keysOnly === true ? found.map((version) => ({ ...version, value: noBytes })) : found,
+    next: undefined,
+    more: outcome.more && operation.countOnly !== true,
+  }
+}

@@ -1,0 +1,281 @@
+import { invalidArgument, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import type { CopyReport } from '../../../core/contracts/shards.ts'
+import type { LeaseId, Operation } from '../../../core/contracts/store.ts'
+import { ShardModel } from '../model/shard-model.ts'
+import {
+  decodeShardRequest,
+  encodeShardRequest,
+  isCommand,
+  type RequestOf,
+  type ShardCommand,
+  type ShardRequest,
+} from '../model/shard-requests.ts'
+import { restoreShard, shardPackr, shardSnapshot } from '../model/shard-snapshot.ts'
+import type { Spans } from '../model/spans.ts'
+import type { TxnMutation } from '../../../core/model/txn.ts'
+import { runInSlices } from '../../../cluster/replication/in-slices.ts'
+import type { CopyStart, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
+import type { Callback } from '../../../cluster/store/group-copy.ts'
+import { LeaseReaper } from './lease-reaper.ts'
+import { LockLine } from './lock-line.ts'
+import { allKeys, changesAfter, scanPage } from './shard-changes.ts'
+import type { FrozenKeys, ShardCaller, ShardCopy, ShardCopyOptions } from './shard-copy.ts'
+import { ShardQuota } from './shard-quota.ts'
+import { guarded, ShardReads } from './shard-reads.ts'
+import { middleOfKeys, ShardSurvey } from './shard-survey.ts'
+import { WaitingCalls } from './waiting-calls.ts'
+
+export interface OrderedHostOptions extends ShardCopyOptions {
+  /** What the map gives this shard. */
+  spans(): Spans | undefined
+}
+
+/** Any client may ask these. The others name a transaction by an id that only its client knows, or move the clock, or are for operators. */
+const ofClients: ReadonlySet<ShardRequest['type']> = new Set([
+  'open',
+  'finish',
+  'abort',
+  'forget',
+  'endLeases',
+  'leaseKeys',
+] as const)
+
+/** A copy of a shard whose writes are in one order, by raft, primary-backup or chain. */
+export class OrderedHost implements ShardCopy {
+  readonly group: ReplicatedGroup
+  readonly #options: OrderedHostOptions
+  readonly #waiting: WaitingCalls
+  readonly #line: LockLine
+  readonly #reads: ShardReads
+  readonly #survey: ShardSurvey
+  readonly #reaper: LeaseReaper
+  #model: ShardModel
+  readonly #quota = new ShardQuota({
+    quotaBytes: () => this.#options.home().space.quotaBytes,
+    size: () => ({ keys: this.#model.keys.tree.size, bytes: this.#model.keys.bytes }),
+    get: (key) => this.#model.keys.get(key),
+  })
+  #advancing: { readonly revision: number; readonly done: Callback<unknown>[] } | undefined
+
+  static async open(start: CopyStart, options: OrderedHostOptions): Promise<OrderedHost> {
+    const chunks: Uint8Array[] = []
+    for await (const chunk of start.snapshot ?? []) chunks.push(Buffer.from(chunk))
+    let model = new ShardModel()
+    const restoring = function* (): Generator<void> {
+      model = yield* restoreShard(chunks)
+    }
+    if (start.snapshot !== undefined) await runInSlices(options.world, restoring(), () => true)
+    return new OrderedHost(start, options, model)
+  }
+
+  private constructor(start: CopyStart, options: OrderedHostOptions, model: ShardModel) {
+    const { world, home } = options
+    this.#options = options
+    this.#model = model
+    this.#waiting = new WaitingCalls(world.timers)
+    this.#line = new LockLine(this.#waiting, () => this.#model.prepared)
+    this.#survey = new ShardSurvey(world.clock)
+    this.#reaper = new LeaseReaper({
+      timers: world.timers,
+      home,
+      keys: () => this.#model.keys,
+      isLeading: () => this.group.isLeaderReady,
+      end: (leases, done) => this.#propose({ type: 'endLeases', leases, after: 0 }, done),
+    })
+    const changed = (): void => {
+      this.#waiting.look()
+      this.#reaper.wake()
+    }
+    this.group = start.replicate(
+      {
+        apply: ({ data }, hint) =>
+          this.#model.apply((hint ?? decodeShardRequest(shardPackr.unpack(data))) as ShardCommand),
+        snapshot: () => shardSnapshot(this.#model),
+        restore: (chunks) => this.#restore(chunks),
+      },
+      {
+        leaderReady: () => {
+          this.#begin()
+          changed()
+        },
+        notLeading: () => this.#reaper.stop(),
+        applied: changed,
+        replaced: changed,
+      },
+    )
+    this.#reads = new ShardReads({
+      ...options,
+      group: this.group,
+      waiting: this.#waiting,
+      model: () => this.#model,
+      advance: (revision, done) => this.#advance(revision, done),
+    })
+  }
+
+  get model(): ShardModel {
+    return this.#model
+  }
+
+  ask(wire: unknown, caller: ShardCaller, done: Callback<unknown>): void {
+    const request = decodeShardRequest(wire)
+    this.#authorize(request, caller)
+    if (this.#model.clock === 0 && !this.#begin() && isCommand(request))
+      throw refusal('unavailable', 'the shard has not begun to serve yet')
+    if ('txn' in request) this.#survey.called(request.txn.then[0] ?? request.txn.compare[0])
+    if (request.type === 'read') return this.#reads.read(request, done)
+    if (request.type === 'events') return this.#reads.events(request, done)
+    if (request.type === 'txn' || request.type === 'prepare') {
+      this.#survey.written(caller.region)
+      return this.#transact(request, wire, done)
+    }
+    if (request.type === 'endLeases') return this.#endLeases(request, done)
+    if (isCommand(request)) return this.#propose(request, done, wire)
+    this.group.readBarrier(guarded(done, () => done(undefined, this.#query(request, caller))))
+  }
+
+  report(): CopyReport {
+    const { role, hasQuorum } = this.group.standing()
+    const cutOff = this.#options.settings()?.onPartition === 'refuse' ? 'nothing' : 'reads'
+    const { tree, bytes } = this.#model.keys
+    const { perSecond: callsPerSecond, total: calls } = this.#survey.meter
+    const { staleness } = this.#reads.freshness
+    const serves = hasQuorum ? 'everything' : cutOff
+    return { role, serves, hasQuorum, keys: tree.size, bytes, callsPerSecond, calls, staleness }
+  }
+
+  freeze(): FrozenKeys {
+    const { clock, keys } = this.#model
+    return { revision: clock, kvs: keys.keysIn(allKeys) }
+  }
+
+  refuseGrowth(reason: string | undefined): void {
+    this.#quota.refuseGrowth(reason)
+  }
+
+  close(): void {
+    this.#reaper.stop()
+    this.group.close()
+    this.#waiting.endAll()
+  }
+
+  *#restore(chunks: Iterable<Uint8Array>): Generator<void> {
+    this.#model = yield* restoreShard(chunks)
+  }
+
+  /** Whether what is proposed now comes after `begin`. No transfer can have reached a shard that has not begun, so the map still has its first spans. */
+  #begin(): boolean {
+    const by = this.#options.settings()?.by
+    const spans = this.#options.spans()
+    if (by === undefined || spans === undefined || !this.group.isLeaderReady) return false
+    if (this.#model.clock === 0) this.#propose({ type: 'begin', by, spans }, () => {})
+    return true
+  }
+
+  #authorize(request: ShardRequest, caller: ShardCaller): void {
+    if ('txn' in request) caller.authorize(request.txn)
+    else if (request.type === 'events') caller.authorize(reading(request.range))
+    else if (!ofClients.has(request.type)) caller.authorizeOperator(`shard.${request.type}`)
+    // No honest clock counts a million changes a second since 1970. Without a bound one caller could use all revisions up.
+    const revisionMax = Math.max(2 ** 40, this.#options.world.clock.wallMs() * 1_000)
+    const { after = 0, floor = 0, until = 0, revision = 0 } = request as Partial<Record<string, number>>
+    const greatest = Math.max(request.type === 'events' ? 0 : after, floor, until, revision)
+    if (greatest > revisionMax)
+      throw invalidArgument('revision', greatest, 'one that the store has given out')
+  }
+
+  #transact(request: RequestOf<'txn' | 'prepare'>, wire: unknown, answered: Callback<unknown>): void {
+    const { txn } = request
+    const puts = [...txn.then, ...txn.else].filter((operation) => operation.op === 'put')
+    // It is answered as before, and may hold the very lock that is in its way.
+    if (this.#model.sessions.hasReply(txn)) return this.#propose(request, answered, wire)
+    // A replica that does not lead may be behind. It sends the client on.
+    const admitted = this.group.isLeaderReady ? this.#quota.admit(txn) : 0
+    const done: Callback<unknown> = (error, reply) => {
+      this.#quota.release(admitted)
+      answered(error, reply)
+    }
+    const propose = (ended: readonly LeaseId[]): void =>
+      this.#line.enter(request, (left) => {
+        const answer: Callback<unknown> = (error, reply) => {
+          left()
+          done(error, reply)
+        }
+        if (ended.length === 0) this.#propose(request, answer, wire)
+        else this.#propose({ ...request, ended }, answer)
+      })
+    const leases = puts.flatMap(({ lease }) => (typeof lease === 'number' && lease > 0 ? [lease] : []))
+    if (leases.length === 0) guarded(done, () => propose([]))(undefined)
+    else this.#findEnded(leases, done, propose)
+  }
+
+  /** Only leases that have ended in group 1 lose their keys, whoever asks. */
+  #endLeases(request: RequestOf<'endLeases'>, done: Callback<unknown>): void {
+    const end = (ended: readonly LeaseId[]): void => {
+      const leases = ended.filter((lease) => this.#model.keys.leases.has(lease))
+      if (leases.length === 0) done(undefined, this.#model.clock)
+      else this.#propose({ ...request, leases }, done)
+    }
+    this.group.readBarrier(guarded(done, () => this.#findEnded(request.leases, done, end)))
+  }
+
+  #findEnded(leases: readonly LeaseId[], done: Callback<unknown>, go: (ended: LeaseId[]) => void): void {
+    const { group, model } = this.#options.home()
+    const next = guarded(done, () => go(leases.filter((lease) => !model.hasLease(lease))))
+    group.readBarrier((error) => next(error && withOutcome(error, 'none')))
+  }
+
+  #query(
+    request: Exclude<ShardRequest, ShardCommand | { type: 'read' | 'events' }>,
+    caller: ShardCaller,
+  ): unknown {
+    const model = this.#model
+    switch (request.type) {
+      case 'scan':
+        return scanPage(model, request.spans, request.from)
+      case 'changes':
+        return changesAfter(model, { range: allKeys, after: request.after, previous: false }, request.spans)
+      case 'survey':
+        return this.#survey.take(model)
+      case 'middle':
+        return [this.#survey.middleOfLoad(model), middleOfKeys(model)]
+      case 'leaseKeys': {
+        const isReadable = (key: string): boolean => caller.may(reading({ key }))
+        return [...model.keys.leases.keys()].map((lease) => [
+          lease,
+          model.keys.keysOf(lease).filter(isReadable),
+        ])
+      }
+    }
+  }
+
+  /** Many watchers want the same revision. */
+  #advance(revision: number, done: Callback<unknown>): void {
+    if (this.#advancing !== undefined && this.#advancing.revision >= revision) {
+      this.#advancing.done.push(done)
+      return
+    }
+    const advancing = (this.#advancing = { revision, done: [done] })
+    this.#propose({ type: 'advance', revision }, (error, clock) => {
+      if (this.#advancing === advancing) this.#advancing = undefined
+      for (const each of advancing.done) each(error, clock)
+    })
+  }
+
+  #propose(
+    command: ShardCommand,
+    done: Callback<unknown>,
+    wire: unknown = encodeShardRequest(command),
+  ): void {
+    // A staged value would hold on to the whole frame that it came in.
+    const hint = command.type === 'stage' ? undefined : command
+    this.group.propose(shardPackr.pack(wire), hint, (result) => {
+      if (!result.ok) done(result.error, undefined)
+      else if (isAlthingError(result.reply)) done(result.reply, undefined)
+      else done(undefined, result.reply)
+    })
+  }
+}
+
+function reading(range: Omit<Extract<Operation, { op: 'range' }>, 'op'>): TxnMutation {
+  return { type: 'txn', compare: [], then: [{ op: 'range', ...range }], else: [] }
+}

@@ -1,0 +1,81 @@
+import type { ByteString } from '../../../core/base/bytes.ts'
+import type { KeyRange, WatchEvent } from '../../../core/contracts/store.ts'
+import { positionOf } from '../model/division.ts'
+import { bytesOfEvent } from '../model/shard-history.ts'
+import type { ShardModel } from '../model/shard-model.ts'
+import { holds, type Spans } from '../model/spans.ts'
+import { compacted, eventKey, eventRevision, keyValueBytes } from '../../../core/model/key-space.ts'
+import { decodeWatchEvent, encodeWatchEvent, list, uint } from '../../../core/model/wire.ts'
+
+/** An answer ends with the revision that takes it past this ... */
+const pageBytes = 512 * 1024
+/** ... and a revision that takes it past this is as good as compacted: the reader lists the keys instead. */
+const answerBytesMax = 8 * 1024 * 1024
+/** Keys that one page of a scan looks at. */
+const scannedMax = 8_192
+
+export const allKeys: KeyRange = { key: '', end: null }
+
+/** All changes of a shard in a range after some revision, up to `revision`. */
+export interface ShardChanges {
+  readonly epoch: number
+  readonly revision: number
+  /** The answer was full before it reached the newest revision. */
+  readonly more: boolean
+  readonly events: readonly WatchEvent[]
+}
+
+/** For the wire. Throws `compacted`. */
+export function changesAfter(
+  model: ShardModel,
+  { range, after, previous }: { range: KeyRange; after: number; previous: boolean },
+  spans?: Spans,
+): unknown {
+  const { history, ownership } = model.keys
+  if (after < history.floor) throw compacted(after, history.floor)
+  const settled = model.settledRevision(range)
+  const events: unknown[] = []
+  let bytes = 0
+  let last = after
+  for (const found of history.after(after, range)) {
+    const revision = eventRevision(found)
+    if (revision > settled) break
+    if (spans !== undefined && !holds(spans, positionOf(ownership.by, eventKey(found)))) continue
+    if (bytes > pageBytes && revision > last) return [ownership.epoch, last, true, events]
+    const event = previous ? found : { ...found, previous: undefined }
+    bytes += bytesOfEvent(event)
+    if (bytes > answerBytesMax) throw compacted(after, revision)
+    events.push(encodeWatchEvent(event))
+    last = revision
+  }
+  return [ownership.epoch, Math.max(after, settled), false, events]
+}
+
+/** Throws `corrupt`. */
+export function decodeChanges(wire: unknown): ShardChanges {
+  const [epoch, revision, more, events] = list(wire, 'changes of a shard')
+  return {
+    epoch: uint(epoch, 'epoch'),
+    revision: uint(revision, 'revision'),
+    more: more === true,
+    events: list(events, 'events').map(decodeWatchEvent),
+  }
+}
+
+/** For the wire: a page of the keys in `spans` as they are now, in the form of changes that hold all up to its revision; and the key to go on from, or `null`. */
+export function scanPage(model: ShardModel, spans: Spans, from: ByteString): unknown {
+  const { tree, ownership } = model.keys
+  const events: unknown[] = []
+  let bytes = 0
+  let scanned = 0
+  let next: ByteString | null = null
+  tree.scan(from, null, (kv) => {
+    if (bytes > pageBytes || scanned++ === scannedMax) next = kv.key
+    else if (holds(spans, positionOf(ownership.by, kv.key))) {
+      events.push(encodeWatchEvent({ type: 'put', kv }))
+      bytes += keyValueBytes(kv)
+    }
+    return next === null
+  })
+  return [[ownership.epoch, model.settledRevision(allKeys), next !== null, events], next]
+}

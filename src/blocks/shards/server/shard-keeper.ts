@@ -1,0 +1,196 @@
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { isConvergent } from '../../../core/contracts/shards.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Decision } from '../model/prepared-txns.ts'
+import { handedOver, type MappedShard, shardIn, type ShardMap, type Transfer } from '../model/shard-map.ts'
+import { encodeShardRequest, isCommand, type ShardRequest } from '../model/shard-requests.ts'
+import type { Position } from '../model/spans.ts'
+import { Jobs } from '../../../cluster/node/jobs.ts'
+import type { ShardCatalog } from './shard-catalog.ts'
+import type { ShardPlace } from './shard-calls.ts'
+import type { ShardLink } from '../adapters/shard-link.ts'
+import type { ShardRegistry } from './shard-registry.ts'
+import type { Survey } from './shard-survey.ts'
+import { sweepShard, transferKeys } from './transfer-keys.ts'
+
+export interface ShardKeeperOptions {
+  readonly world: World
+  readonly catalog: ShardCatalog
+  readonly registry: ShardRegistry
+  /** This node leads group 1. */
+  isLeading(): boolean
+  openLink(): ShardLink
+  placesOf(store: string): readonly ShardPlace[]
+  leadFrom(shards: readonly number[], region: string | undefined): Promise<void>
+  /** Members that can hold copies. */
+  nodes(): number
+}
+
+const surveyEveryMs = 1_000
+/** A shard is split for its load when it has been over the bound in so many surveys in a row ... */
+const hotSurveys = 5
+/** ... unless the store has so many for each node: more would not serve more. */
+const shardsPerNodeMax = 8
+/** A merged shard stays so long: retries find their replies there, and watches its last changes. */
+const retiredMs = 30_000
+
+interface Watched {
+  surveyedAtMs: number
+  hotInARow: number
+  emptySinceMs?: number | undefined
+}
+
+/**
+ * On the leader of group 1: carries out transfers, splits shards that are too busy or too large, and ends transactions whose client has died. It keeps nothing of its own,
+ * and a keeper that leads no more can do no harm.
+ */
+export class ShardKeeper {
+  readonly #options: ShardKeeperOptions
+  readonly #jobs: Jobs
+  readonly #watched = new Map<number, Watched>()
+  #link: ShardLink | undefined
+
+  constructor(options: ShardKeeperOptions) {
+    this.#options = options
+    this.#jobs = new Jobs(options.world.logger, 'the upkeep of shards will be tried again')
+  }
+
+  tick(): void {
+    const { catalog, isLeading, world } = this.#options
+    if (!isLeading()) return this.close()
+    for (const id of this.#watched.keys()) if (catalog.withShard(id) === undefined) this.#watched.delete(id)
+    const nowMs = world.clock.monotonicMs()
+    for (const map of catalog.all) {
+      const { name, replication, leaderRegion } = map.settings
+      if (isConvergent(replication)) continue
+      const [transfer] = map.transfers
+      if (transfer !== undefined)
+        this.#jobs.run(
+          `transfer ${name}`,
+          () => this.#transfer(map, transfer),
+          () => this.tick(),
+        )
+      const ids = map.shards.map(({ id }) => id)
+      if (leaderRegion !== 'writers')
+        this.#jobs.run(`lead ${name}`, () => this.#options.leadFrom(ids, leaderRegion))
+      for (const { id } of map.shards) {
+        const watched = this.#watched.get(id) ?? { surveyedAtMs: nowMs, hotInARow: 0 }
+        this.#watched.set(id, watched)
+        if (nowMs - watched.surveyedAtMs < surveyEveryMs) continue
+        watched.surveyedAtMs = nowMs
+        this.#jobs.run(`survey ${id}`, () => this.#survey(map, id, watched))
+      }
+    }
+  }
+
+  /** Where the shard's load is halved, or else its keys; `null`: it cannot be cut. */
+  async middleOf(map: ShardMap, shard: number, of?: 'load' | 'keys'): Promise<Position | null> {
+    const [load, keys] = (await this.#ask(map, shard, { type: 'middle' })) as [
+      Position | null,
+      Position | null,
+    ]
+    return of === undefined ? (load ?? keys) : { load, keys }[of]
+  }
+
+  /** Stops what is under way; the next tick as leader begins anew. */
+  close(): void {
+    this.#link?.close()
+    this.#link = undefined
+    this.#watched.clear()
+  }
+
+  async #transfer(map: ShardMap, transfer: Transfer): Promise<void> {
+    const { world, registry } = this.#options
+    const { name } = map.settings
+    const ask = (shard: number, request: ShardRequest): Promise<unknown> => this.#ask(map, shard, request)
+    const isFirst = (now: ShardMap): boolean => now.id === map.id && now.transfers[0]?.id === transfer.id
+    if (map.handovers < transfer.id) {
+      const revision = await transferKeys(world, ask, transfer)
+      await registry.rewrite(name, (now) =>
+        isFirst(now) && now.handovers < transfer.id ? handedOver(now, transfer, revision) : now,
+      )
+    }
+    await sweepShard(ask, transfer.from, transfer.id)
+    await registry.rewrite(name, (now) =>
+      isFirst(now) ? { ...now, transfers: now.transfers.slice(1) } : now,
+    )
+    const { reason, from, to } = transfer
+    world.logger.log('info', 'keys went to another shard', { store: name, reason, from, to })
+  }
+
+  async #survey(map: ShardMap, id: number, watched: Watched): Promise<void> {
+    const survey = (await this.#ask(map, id, { type: 'survey' })) as Survey
+    await Promise.all([
+      ...survey.prepared.map((prepared) => this.#settle(map, id, prepared)),
+      ...survey.decided.map((decision) => this.#spread(map, id, decision)),
+    ])
+    const { name, leaderRegion, splitCallsPerSecond, splitBytes } = map.settings
+    const { registry, leadFrom, nodes } = this.#options
+    if (leaderRegion === 'writers' && survey.writersRegion !== null)
+      await leadFrom([id], survey.writersRegion)
+    const isHot = splitCallsPerSecond > 0 && survey.callsPerSecond > splitCallsPerSecond
+    watched.hotInARow = isHot && map.transfers.length === 0 ? watched.hotInARow + 1 : 0
+    if (map.transfers.length > 0) return
+    const shard = shardIn(map, id) as MappedShard
+    if (shard.spans.length === 0) return await this.#retire(map, shard, survey, watched)
+    const isLarge = splitBytes > 0 && survey.bytes > splitBytes
+    if (!isLarge && (watched.hotInARow < hotSurveys || map.shards.length >= shardsPerNodeMax * nodes()))
+      return
+    watched.hotInARow = 0
+    const cut = await this.middleOf(map, id, isLarge ? 'keys' : 'load')
+    if (cut !== null) await registry.splitAt(name, id, cut)
+  }
+
+  /** Asks the primary, which aborts the transaction unless it has decided. */
+  async #settle(map: ShardMap, shard: number, { id, primary }: Survey['prepared'][number]): Promise<void> {
+    const decision = await this.#ask(map, primary, { type: 'abort', id, isPrimary: true }).catch(
+      unlessRemoved,
+    )
+    if (decision !== null) await this.#spread(map, primary, decision as Decision)
+    else if (shard !== primary) await this.#ask(map, shard, { type: 'abort', id, isPrimary: false })
+  }
+
+  async #spread(
+    map: ShardMap,
+    primary: number,
+    { id, revision, succeeded, others }: Decision,
+  ): Promise<void> {
+    const stamp = { session: 0, sequence: 0, acknowledged: 0 }
+    const finish = { type: 'finish', ...stamp, id, revision, succeeded, others: [] } as const
+    // It is applied now, or was before.
+    await Promise.all(others.map((other) => this.#ask(map, other, finish).catch(unlessRemoved)))
+    await this.#ask(map, primary, { type: 'forget', id })
+  }
+
+  async #retire(map: ShardMap, shard: MappedShard, { decisions }: Survey, watched: Watched): Promise<void> {
+    const nowMs = this.#options.world.clock.monotonicMs()
+    watched.emptySinceMs ??= nowMs
+    if (decisions > 0 || nowMs - watched.emptySinceMs < retiredMs) return
+    // Asked again, it tells the revision of its handover.
+    const revision = (await this.#ask(map, shard.id, {
+      type: 'handOver',
+      transfer: shard.epoch,
+      spans: [],
+    })) as number
+    await this.#options.registry.rewrite(map.settings.name, (now) => ({
+      ...now,
+      shards: now.shards.filter(({ id }) => id !== shard.id),
+      forgottenRevision: Math.max(now.forgottenRevision, revision),
+    }))
+  }
+
+  async #ask(map: ShardMap, shard: number, request: ShardRequest): Promise<unknown> {
+    const { isLeading, openLink, placesOf } = this.#options
+    if (!isLeading()) throw refusal('unavailable', 'this node does not lead')
+    const link = (this.#link ??= openLink())
+    if (!link.knows(shard)) link.learn(placesOf(map.settings.name))
+    const kind = isCommand(request) ? 'change' : 'read'
+    return await link.ask(shard, encodeShardRequest(request), { kind, to: 'leader' })
+  }
+}
+
+/** A shard is removed only without prepared transactions and decisions. */
+function unlessRemoved(error: unknown): null {
+  if (isAlthingError(error, 'not-found')) return null
+  throw error
+}

@@ -1,0 +1,71 @@
+import type { CopyReport, ShardsStatus, ShardStatus } from '../../../core/contracts/shards.ts'
+import { type MetricTable, seconds, type Series } from '../../../core/metrics/metric-table.ts'
+
+interface ShardGauges {
+  readonly shards?: readonly ShardsStatus[] | undefined
+}
+
+export const shardMetrics: MetricTable<ShardGauges> = {
+  'shard_keys{shard,store}': ['Keys of a shard', byShard(({ keys }) => [[keys]])],
+  'shard_bytes{shard,store}': ['Size of one copy of a shard', byShard(({ bytes }) => [[bytes]])],
+  'shard_hot{shard,store}': ['1: the shard is hot', byShard(({ isHot }) => [[isHot]])],
+  'shard_moving{shard,store}': [
+    '1: its copies are on their way to other nodes',
+    byShard(({ isMoving }) => [[isMoving]]),
+  ],
+  'shard_copies{shard,store,serves}': [
+    'Copies of a shard, by what they serve: everything, reads, nothing; unknown if they do not answer',
+    byShard(({ copies }) =>
+      ['everything', 'reads', 'nothing', 'unknown'].map((serves) => [
+        serves,
+        copies.filter(({ report }) => (report?.serves ?? 'unknown') === serves).length,
+      ]),
+    ),
+  ],
+  'shard_transfer_timestamp_seconds{shard,store,to,reason}': [
+    'Since when keys of a shard are on their way to another',
+    ({ shards = [] }) =>
+      shards.flatMap(({ settings: { name }, transfers }) =>
+        transfers.map(
+          ({ from, to, reason, sinceMs }): Series => [`${from}`, name, `${to}`, reason, seconds(sinceMs)],
+        ),
+      ),
+  ],
+  'shard_calls_total{shard,store,member}': ['Calls that a copy has served', byCopy(({ calls }) => calls)],
+  'shard_conflicts_total{shard,store,member}': [
+    'Times that a convergent copy met versions that were written without knowledge of each other',
+    byCopy(({ conflicts }) => conflicts),
+  ],
+  'shard_tombstones{shard,store,member}': [
+    'Deleted keys that not every copy is known to have deleted',
+    byCopy(({ tombstones }) => tombstones),
+  ],
+  'shard_hints{shard,store,member}': [
+    'Keys that wait for a copy that was away',
+    byCopy(({ hints }) => hints),
+  ],
+  'shard_checked_reads_total{shard,store,member}': [
+    'Weak reads that a copy has checked against the others',
+    byCopy(({ staleness }) => staleness.checked),
+  ],
+  'shard_stale_reads_total{shard,store,member}': [
+    'Checked reads that missed a write',
+    byCopy(({ staleness }) => staleness.stale),
+  ],
+  'shard_staleness_max_seconds{shard,store,member}': [
+    'The longest that a checked read was behind',
+    byCopy(({ staleness }) => seconds(staleness.behindMsMax)),
+  ],
+}
+
+function byShard(seriesOf: (shard: ShardStatus) => readonly Series[]) {
+  return ({ shards: stores = [] }: ShardGauges): Series[] =>
+    stores.flatMap(({ settings: { name }, shards }) =>
+      shards.flatMap((shard) => seriesOf(shard).map((series): Series => [`${shard.id}`, name, ...series])),
+    )
+}
+
+/** Each copy counts from its own start, so a sum over them would fall when one is silent or moves. */
+function byCopy(valueOf: (report: CopyReport) => number | undefined) {
+  return byShard(({ copies }) => copies.map(({ node, report }) => [`${node}`, report && valueOf(report)]))
+}

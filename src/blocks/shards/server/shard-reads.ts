@@ -1,0 +1,115 @@
+import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { KeyRange } from '../../../core/contracts/store.ts'
+import { hindered } from '../model/hindrance.ts'
+import { type Footprint, footprintOf } from '../model/prepared-txns.ts'
+import type { ShardModel } from '../model/shard-model.ts'
+import type { RequestOf } from '../model/shard-requests.ts'
+import { eventRevision } from '../../../core/model/key-space.ts'
+import { encodeStoreReply } from '../../../core/model/wire.ts'
+import type { ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
+import type { Callback } from '../../../cluster/store/group-copy.ts'
+import { CopyFreshness } from './copy-freshness.ts'
+import { changesAfter } from './shard-changes.ts'
+import type { ShardCopyOptions } from './shard-copy.ts'
+import type { WaitingCalls } from './waiting-calls.ts'
+
+export interface ShardReadsOptions extends ShardCopyOptions {
+  readonly group: ReplicatedGroup
+  readonly waiting: WaitingCalls
+  model(): ShardModel
+  /** On the leader: moves the shard's clock through the log. */
+  advance(revision: number, done: Callback<unknown>): void
+}
+
+/** A call waits this long for a lock or an event, well within the time that a client gives one attempt. */
+export const waitMsMax = 1_000
+
+/** Answers the reads and the watches of one copy, each as fresh as it asks. */
+export class ShardReads {
+  readonly freshness: CopyFreshness
+  readonly #options: ShardReadsOptions
+
+  constructor(options: ShardReadsOptions) {
+    this.#options = options
+    this.freshness = new CopyFreshness(options.world.clock, options.group)
+  }
+
+  read(request: RequestOf<'read'>, done: Callback<unknown>): void {
+    const { group, model, advance } = this.#options
+    const { freshness, floor } = request
+    const footprint = footprintOf(request.txn)
+    const answer = (): void => this.#whenUnlocked(request, footprint, done)
+    if (this.#isFreshEnough(request, footprint)) {
+      const { clock } = model()
+      this.freshness.served(() => footprint.reads.some((range) => this.#hasChanged(range, clock)))
+      return answer()
+    }
+    this.freshness.catchUp(
+      guarded(done, () => {
+        if (model().clock === 0) throw refusal('unavailable', 'the shard has not begun to serve yet')
+        if (freshness !== 'reach-floor' || model().clock >= floor) return answer()
+        if (group.role !== 'leader') throw hindered('behind')
+        advance(floor, guarded(done, answer))
+      }),
+    )
+  }
+
+  events(request: RequestOf<'events'>, done: Callback<unknown>): void {
+    const { model, waiting, advance } = this.#options
+    const { range, until, epoch, previous } = request
+    let { after } = request
+    const isReady = (): boolean => {
+      const { history, ownership } = model().keys
+      if (ownership.epoch !== epoch || after < history.floor) return true
+      const settled = model().settledRevision(range)
+      const [first] = history.after(after, range)
+      if (first !== undefined && eventRevision(first) <= settled) return true
+      after = Math.max(after, settled)
+      return until > 0 && settled >= until
+    }
+    if (until > model().clock) advance(until, () => {})
+    const answer = (): void => done(undefined, changesAfter(model(), { range, after, previous }))
+    waiting.add(isReady, Math.min(request.waitMs, waitMsMax), guarded(done, answer))
+  }
+
+  #isFreshEnough(request: RequestOf<'read'>, footprint: Footprint): boolean {
+    const { freshness, floor, maxStalenessMs, epoch } = request
+    const { group, model, settings } = this.#options
+    if (freshness === 'linearizable' || model().clock < floor || !model().serves(footprint, epoch))
+      return false
+    if (group.failure !== undefined) return false
+    if (settings()?.onPartition === 'refuse' && !group.standing().hasQuorum) return false
+    return maxStalenessMs === 0 || this.freshness.isWithin(maxStalenessMs - 1)
+  }
+
+  /** A prepared transaction may have been decided, and seen on another shard. Only an eventual read goes past it. */
+  #whenUnlocked(request: RequestOf<'read'>, footprint: Footprint, done: Callback<unknown>): void {
+    const { model, waiting } = this.#options
+    const isFree = (): boolean => request.freshness === 'any' || !model().prepared.block(footprint)
+    const answer = (): void => {
+      if (!model().serves(footprint, request.epoch)) throw hindered('moved')
+      if (!isFree()) throw hindered('locked')
+      let revision = model().clock
+      for (const range of footprint.reads) revision = Math.min(revision, model().settledRevision(range))
+      done(undefined, encodeStoreReply({ ok: true, type: 'txn', reply: model().read(request.txn, revision) }))
+    }
+    waiting.add(isFree, waitMsMax, guarded(done, answer))
+  }
+
+  #hasChanged(range: KeyRange, after: number): boolean {
+    const [first] = this.#options.model().keys.history.after(after, range)
+    return first !== undefined
+  }
+}
+
+/** A callback that goes on with `work`, and tells `done` of its own failure or of what `work` throws. */
+export function guarded(done: Callback<unknown>, work: () => void): (error?: unknown) => void {
+  return (error) => {
+    if (error !== undefined) return done(asAlthingError(error), undefined)
+    try {
+      work()
+    } catch (cause) {
+      done(asAlthingError(cause), undefined)
+    }
+  }
+}

@@ -1,0 +1,126 @@
+import {
+  type AlthingError,
+  asAlthingError,
+  isAlthingError,
+  refusal,
+  withOutcome,
+} from '../../../core/contracts/errors.ts'
+import type { NodeLocation } from '../../../core/contracts/location.ts'
+import type { TxnMutation } from '../../../core/model/txn.ts'
+import type { GroupId } from '../../../cluster/replication/group-id.ts'
+import type { NodeId, ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
+import type { Callback, GroupCopy } from '../../../cluster/store/group-copy.ts'
+import { isSettled } from '../../../cluster/groups/group-descriptor.ts'
+import type { KnownGroups } from '../../../cluster/groups/known-groups.ts'
+import type { AddressBook } from '../../../cluster/members/address-book.ts'
+import { isWhole, malformed } from '../../../cluster/client/protocol.ts'
+import { whenCurrent } from '../../../cluster/node/when-current.ts'
+import { type PlacedMap, type ShardPlace, shardVerbs } from './shard-calls.ts'
+import type { ShardCatalog } from './shard-catalog.ts'
+import { isShardCopy } from './shard-copy.ts'
+
+export interface ShardServerOptions {
+  /** This node's copy of group 1. */
+  readonly group: ReplicatedGroup
+  readonly catalog: ShardCatalog
+  readonly groups: KnownGroups
+  readonly copies: ReadonlyMap<GroupId, GroupCopy>
+  readonly book: AddressBook
+  placeOf(member: NodeId): NodeLocation
+}
+
+/** The connection that a request came on. */
+export interface ShardConnection {
+  readonly region: string | undefined
+  authorize(store: string, txn: TxnMutation): void
+  authorizeOperator(what: string): void
+  /** What `work` throws, without a line in the audit log for a refusal. */
+  rehearse(work: () => void): unknown
+  readonly done: Callback<unknown>
+}
+
+/** Serves the method `shards` of one node. Nothing is handed on: the client is told where to go. */
+export class ShardServer {
+  readonly #options: ShardServerOptions
+
+  constructor(options: ShardServerOptions) {
+    this.#options = options
+  }
+
+  /** Throws, or calls `connection.done`. */
+  serve(body: unknown, connection: ShardConnection): void {
+    const [verb, first, second, request] = Array.isArray(body) ? (body as unknown[]) : []
+    const { catalog, copies, group } = this.#options
+    const answer = (value: unknown): void => connection.done(undefined, value)
+    if (verb === shardVerbs.ask && isWhole(first)) {
+      const ask = (): void => this.#ask(first, second === true, request, connection)
+      const error = connection.rehearse(ask)
+      // This node may only not have heard yet of the shard, or of a right.
+      if (isAlthingError(error, 'not-found') || isAlthingError(error, 'permission-denied'))
+        whenCurrent(group, connection.done, ask)
+      else if (error !== undefined) throw asAlthingError(error)
+    } else if (verb === shardVerbs.map && typeof first === 'string' && isWhole(second)) {
+      const tell = (): void => answer(JSON.stringify(this.placed(first)))
+      if ((catalog.find(first)?.version ?? -1) >= second) tell()
+      else whenCurrent(group, connection.done, tell)
+    } else if (verb === shardVerbs.list) {
+      whenCurrent(group, connection.done, () =>
+        answer(JSON.stringify(catalog.all.map(({ settings }) => settings))),
+      )
+    } else if (verb === shardVerbs.report && isWhole(first)) {
+      const copy = copies.get(first)
+      answer(isShardCopy(copy) ? copy.report() : null)
+    } else throw malformed('call about shards')
+  }
+
+  /** Throws `not-found`. */
+  placed(name: string): PlacedMap {
+    const map = this.#options.catalog.named(name)
+    return { map, places: map.shards.map(({ id }) => this.#placeOf(id)) }
+  }
+
+  #placeOf(id: GroupId): ShardPlace {
+    const { groups, book, placeOf } = this.#options
+    const group = groups.all.get(id)
+    const copies = (group?.members ?? []).flatMap((node) => {
+      const address = book.addressOf(node)
+      return address === undefined ? [] : [{ node, address, ...placeOf(node) }]
+    })
+    return { id, copies, isMoving: group !== undefined && group.placed.length > 0 && !isSettled(group) }
+  }
+
+  #ask(shard: GroupId, isForLeader: boolean, request: unknown, connection: ShardConnection): void {
+    const store = this.#options.catalog.withShard(shard)?.settings.name
+    if (store === undefined) throw refusal('not-found', `there is no shard ${shard}`)
+    const copy = this.#options.copies.get(shard)
+    if (!isShardCopy(copy) || (isForLeader && copy.group.role !== 'leader'))
+      throw this.#elsewhere(shard, copy)
+    const { region, authorizeOperator, done } = connection
+    const authorize = (txn: TxnMutation): void => connection.authorize(store, txn)
+    const may = (txn: TxnMutation): boolean => connection.rehearse(() => authorize(txn)) === undefined
+    copy.ask(request, { region, authorize, may, authorizeOperator }, (error, answer) => {
+      // A copy that has moved away says that it is closed, but this node serves on.
+      const isGone = error?.code === 'closed'
+      if (isGone) done(withOutcome(this.#elsewhere(shard, undefined), 'unknown'), undefined)
+      else done(error?.details?.['holders'] === undefined ? error : this.#withHolders(error), answer)
+    })
+  }
+
+  /** A convergent copy that is catching up names those that serve meanwhile. They may all be leaving, and so be unknown to the client. */
+  #withHolders({ code, message, details }: AlthingError): AlthingError {
+    const ids = details?.['holders'] as readonly NodeId[]
+    return refusal(code, message, { copies: ids.flatMap((id) => this.#options.book.addressOf(id) ?? []) })
+  }
+
+  #elsewhere(shard: GroupId, copy: GroupCopy | undefined): AlthingError {
+    const leader = copy?.group.leader
+    const problem =
+      copy === undefined
+        ? `this node has no copy of shard ${shard}`
+        : leader === 0
+          ? `shard ${shard} has no leader: too few of its copies answer`
+          : `this node does not lead shard ${shard}`
+    const copies = this.#placeOf(shard).copies.map(({ address }) => address)
+    return refusal('unavailable', problem, { leader, ask: this.#options.book.addressOf(leader ?? 0), copies })
+  }
+}

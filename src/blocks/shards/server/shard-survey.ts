@@ -1,0 +1,105 @@
+import type { KeyRange } from '../../../core/contracts/store.ts'
+import type { Clock } from '../../../core/contracts/world.ts'
+import { positionOf } from '../model/division.ts'
+import { middleOf } from '../model/layout.ts'
+import type { Decision } from '../model/prepared-txns.ts'
+import type { ShardModel } from '../model/shard-model.ts'
+import { holds, type Position } from '../model/spans.ts'
+import { CallMeter } from './call-meter.ts'
+
+/** What the leader of a shard tells the keeper. */
+export interface Survey {
+  /** Prepared, or decided and not forgotten, for too long: their clients may have died. */
+  readonly prepared: readonly { readonly id: string; readonly primary: number }[]
+  readonly decided: readonly Decision[]
+  /** Of any age. */
+  readonly decisions: number
+  readonly callsPerSecond: number
+  readonly bytes: number
+  /** From where two thirds of the latest writes came. */
+  readonly writersRegion: string | null
+}
+
+/** A client has so long to finish a transaction across shards. */
+const abandonedAfterMs = 2_000
+const samplesMax = 256
+
+/** Keeps what the leader of a shard knows of its callers: how many, of which keys, from where. */
+export class ShardSurvey {
+  readonly meter: CallMeter
+  readonly #clock: Clock
+  readonly #keys: string[] = []
+  readonly #regions: (string | undefined)[] = []
+  #writes = 0
+  #firstSeenMs = new Map<string, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.meter = new CallMeter(clock)
+  }
+
+  called(range: KeyRange | undefined): void {
+    if (range !== undefined) this.#keys[this.meter.total % samplesMax] = range.key
+    this.meter.count()
+  }
+
+  written(region: string | undefined): void {
+    this.#regions[this.#writes++ % (samplesMax / 8)] = region
+  }
+
+  take(model: ShardModel): Survey {
+    const nowMs = this.#clock.monotonicMs()
+    const seen = new Map<string, number>()
+    const isOld = ({ id }: { readonly id: string }): boolean => {
+      const sinceMs = this.#firstSeenMs.get(id) ?? nowMs
+      seen.set(id, sinceMs)
+      return nowMs - sinceMs >= abandonedAfterMs
+    }
+    const prepared = model.prepared.all.filter(isOld).map(({ id, primary }) => ({ id, primary }))
+    const decided = [...model.decisions.values()].filter(isOld)
+    this.#firstSeenMs = seen
+    const isMost = (region: string | undefined): boolean =>
+      this.#regions.filter((each) => each === region).length * 3 >= (samplesMax / 8) * 2
+    return {
+      prepared,
+      decided,
+      decisions: model.decisions.size,
+      callsPerSecond: this.meter.perSecond,
+      bytes: model.keys.bytes,
+      writersRegion: [...new Set(this.#regions)].find(isMost) ?? null,
+    }
+  }
+
+  /** The position that halves the latest calls; `null` where nearly all of them are about one position. */
+  middleOfLoad({ keys: { ownership } }: ShardModel): Position | null {
+    const positions = this.#keys
+      .map((key) => positionOf(ownership.by, key))
+      .filter((position) => holds(ownership.spans, position))
+    return this.meter.perSecond === 0 ? null : cutOf(positions.sort(), samplesMax / 4)
+  }
+}
+
+/** The position that halves the keys; `null` where there is none. */
+export function middleOfKeys({ keys }: ShardModel): Position | null {
+  const { by, spans } = keys.ownership
+  const step = Math.ceil(keys.tree.size / 1_024)
+  const positions: Position[] = []
+  let seen = 0
+  keys.tree.scan('', null, ({ key }) => {
+    if (seen++ % step === 0 && keys.owns(key)) positions.push(positionOf(by, key))
+    return true
+  })
+  return (
+    cutOf(positions.sort(), 2) ?? (by === 'range' || seen > samplesMax ? null : (middleOf(spans) ?? null))
+  )
+}
+
+/** Of rising positions, the one that parts them most evenly, with at least a tenth on each side. */
+function cutOf(positions: readonly Position[], countMin: number): Position | null {
+  const { length } = positions
+  if (length < countMin) return null
+  for (let distance = 0; distance <= length * 0.4; distance++)
+    for (const i of [(length >> 1) - distance, (length >> 1) + distance])
+      if (i > 0 && i < length && positions[i - 1] !== positions[i]) return positions[i] as Position
+  return null
+}

@@ -1,0 +1,49 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { StoreSession } from '../../core/contracts/store.ts'
+
+/** Counters are `NAME-VALUE`, the value in base 36, joined by `~`, behind the number of the form. */
+const tokenForm = /^1(?:~[\w.:]{1,40}-[0-9a-z]{1,11})*$/
+const tokenCharsMax = 16_384
+
+/** What one user has written and seen. Pass it with each call, and carry its {@link Session.token} from one request to the next. */
+export class Session implements StoreSession {
+  readonly #counters = new Map<string, number>()
+
+  /** Without a token, or with an empty one, it has seen nothing. Throws `invalid-argument` for a text that is no token. */
+  constructor(token?: string | null) {
+    if (token !== undefined && token !== null && token !== '') this.add(token)
+  }
+
+  /** Needs no escaping in a cookie, a header or a URL. It holds no keys and no values. */
+  get token(): string {
+    return ['1', ...[...this.#counters].map(([name, value]) => `${name}-${value.toString(36)}`)].join('~')
+  }
+
+  /** From now on it has seen all that the session with this token had seen. */
+  add(token: string): void {
+    const isToken = typeof token === 'string' && token.length <= tokenCharsMax && tokenForm.test(token)
+    const counters = (isToken ? token.split('~').slice(1) : []).map((counter) => {
+      const [name = '', value = ''] = counter.split('-')
+      return [name, Number.parseInt(value, 36)] as const
+    })
+    if (!isToken || counters.some(([, value]) => !Number.isSafeInteger(value)))
+      throw invalidArgument('token', token, 'the token of a session')
+    for (const [name, value] of counters) this.raise(name, value)
+  }
+
+  get(name: string): number {
+    return this.#counters.get(name) ?? 0
+  }
+
+  raise(name: string, value: number): void {
+    if (value > this.get(name)) this.#counters.set(name, value)
+  }
+
+  forget(name: string): void {
+    this.#counters.delete(name)
+  }
+
+  names(): Iterable<string> {
+    return this.#counters.keys()
+  }
+}

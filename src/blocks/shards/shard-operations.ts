@@ -1,0 +1,212 @@
+import { z } from 'zod'
+import { textLines } from '../../core/base/text-lines.ts'
+import { byteCount } from '../../core/contracts/byte-size.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import {
+  conflictPolicies,
+  divisions,
+  orderedReplications,
+  partitionPolicies,
+  replications,
+} from '../../core/contracts/shards.ts'
+import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { explainQuorum, type QuorumExplanation } from './explain-quorum.ts'
+import { describeStores } from './operating/describe-stores.ts'
+import { formatSettings, formatStore, formatStores } from './operating/format-shards.ts'
+import { shardSettings, shardsStatus } from './operating/shard-answers.ts'
+import { ShardService } from './shard-service.ts'
+
+export const about = 'create sharded stores; see where their shards are; split, merge and move them'
+
+const oneOf = <const Values extends readonly string[]>(values: Values, about: string) =>
+  z
+    .enum(values)
+    .optional()
+    .describe(`${about}: ${values.join(', ')}`)
+
+const name = text(40).describe('of the sharded store')
+const shard = wholeFrom(1).describe('the id of a shard')
+const copies = (about: string) => wholeFrom(1).optional().describe(about)
+const tuning = {
+  onPartition: oneOf(partitionPolicies, 'what a copy does while it is cut off'),
+  splitCallsPerSecond: wholeFrom(0).optional().describe('split a shard that serves more; 0: never'),
+  splitSize: text(32).optional().describe('split a shard that holds more, such as 256MiB; 0: never'),
+  leaderRegion: z
+    .string()
+    .max(64)
+    .optional()
+    .describe("lead shards from this region; writers: from where most writes come; '': spread the leaders"),
+}
+const newShard = z.object({ shard: whole.describe('the id of the new shard') })
+const begun = z.object({ begun: z.literal(true).describe('the cluster carries it out while it serves') })
+
+function tuningOf<Given extends { readonly splitSize: string | undefined }>({ splitSize, ...given }: Given) {
+  if (splitSize === undefined) return given
+  return { ...given, splitBytes: splitSize === '0' ? 0 : byteCount('splitSize', splitSize) }
+}
+
+/** A service for each call: a node serves many callers at one desk, each with its own rights. */
+async function serve<T>({ store, world }: Desk, work: (shards: ShardService) => Promise<T>): Promise<T> {
+  const shards = new ShardService({ store, world })
+  try {
+    return await work(shards)
+  } finally {
+    await shards.close()
+  }
+}
+
+async function begin(desk: Desk, work: (shards: ShardService) => Promise<void>) {
+  await serve(desk, work)
+  return { begun: true } as const
+}
+
+const underWay = (what: string, store: string): string =>
+  textLines([what, `to wait until that is done: althing shards wait ${store}`])
+
+const { read, change } = operationsOn((desk) => desk)
+
+export const operations = {
+  list: read({
+    summary: 'show each sharded store with its size and load',
+    answer: z.array(shardsStatus),
+    run: (desk, _, call) => serve(desk, (shards) => describeStores(shards, call)),
+    show: formatStores,
+  }),
+  show: read({
+    http: 'GET /shards/{name}',
+    summary: 'show the shards of a store: what each holds, where its copies are, and what they serve',
+    input: { name },
+    answer: shardsStatus,
+    run: (desk, { name }, call) => serve(desk, (shards) => shards.describe(name, call)),
+    show: (status, _, nowMs) => formatStore(status, nowMs),
+  }),
+  create: change({
+    http: 'PUT /shards/{name}',
+    summary: 'create a sharded store; programs open it as althing://HOST:PORT?shards=NAME',
+    input: {
+      name,
+      by: oneOf(divisions, 'how keys are divided'),
+      count: wholeFrom(1).optional().describe('shards to begin with (default: 4)'),
+      boundary: z.array(text(4_096)).optional().describe('by range: the keys at which later shards begin'),
+      replication: oneOf(replications, 'how copies are kept equal'),
+      replicas: copies('copies of each shard'),
+      minInSync: copies('primary-backup and chain: refuse writes with fewer copies in sync'),
+      r: copies('quorum: the copies that a read waits for'),
+      w: copies('quorum: the copies that a write waits for'),
+      conflicts: oneOf(conflictPolicies, 'quorum and multi-primary'),
+      ...tuning,
+    },
+    bytesMax: 256 * 1_024,
+    answer: z.object({ isNew: z.boolean().describe('false: it exists with these settings') }),
+    run: (desk, { boundary, ...given }, call) =>
+      serve(desk, async (shards) => ({
+        isNew: await shards.create({ ...tuningOf(given), boundaries: boundary }, call),
+      })),
+    show: ({ isNew }, { name }) =>
+      textLines([isNew ? `created sharded store ${name}` : `sharded store ${name} exists already`]),
+  }),
+  configure: change({
+    summary: 'change the partition policy, the limits for splits or the region of leaders; the rest stays',
+    input: { name, ...tuning },
+    answer: shardSettings,
+    run: (desk, { name, ...given }, call) =>
+      serve(desk, async (shards) => {
+        await shards.configure(name, tuningOf(given), call)
+        return (await shards.describe(name, call)).settings
+      }),
+    show: formatSettings,
+  }),
+  split: change({
+    summary: 'give half of a shard to a new one',
+    input: {
+      name,
+      shard,
+      at: text(4_096).optional().describe('by range: the first key of the new shard'),
+      replication: oneOf(orderedReplications, 'of the new shard'),
+    },
+    answer: newShard,
+    run: (desk, { name, shard, ...choice }, call) =>
+      serve(desk, async (shards) => ({ shard: await shards.split(name, shard, { ...call, ...choice }) })),
+    show: (made, { name, shard }) =>
+      underWay(`the new shard ${made.shard} takes keys of shard ${shard}`, name),
+  }),
+  merge: change({
+    summary: 'give all keys of a shard to another, and remove it',
+    input: { name, shard, into: shard.describe('the shard that takes its keys') },
+    answer: begun,
+    run: (desk, { name, shard, into }, call) =>
+      begin(desk, (shards) => shards.merge(name, shard, into, call)),
+    show: (_, { name, shard, into }) => underWay(`shard ${into} takes all keys of shard ${shard}`, name),
+  }),
+  grow: change({
+    summary: 'add a shard that takes keys from all others (by consistent-hash)',
+    input: { name },
+    answer: newShard,
+    run: (desk, { name }, call) => serve(desk, async (shards) => ({ shard: await shards.grow(name, call) })),
+    show: ({ shard }, { name }) => underWay(`the new shard ${shard} takes keys of all others`, name),
+  }),
+  assign: change({
+    summary: 'give a directory to a shard (by directory)',
+    input: { name, directory: text(4_096).describe('the first segment of its keys'), shard },
+    answer: begun,
+    run: (desk, { name, directory, shard }, call) =>
+      begin(desk, (shards) => shards.assign(name, directory, shard, call)),
+    show: (_, { name, directory, shard }) => underWay(`shard ${shard} takes the keys of ${directory}`, name),
+  }),
+  move: change({
+    summary: 'move the copies of a shard to other nodes',
+    input: {
+      name,
+      shard,
+      nodes: text(256)
+        .regex(/^\d+(,\d+)*$/, 'ids of nodes, such as 4,5,6')
+        .describe('their ids, such as 4,5,6; the first is to lead'),
+    },
+    answer: begun,
+    run: (desk, { name, shard, nodes }, call) =>
+      begin(desk, (shards) => shards.move(name, shard, nodes.split(',').map(Number), call)),
+    show: (_, { name, shard, nodes }) => underWay(`shard ${shard} moves to nodes ${nodes}`, name),
+  }),
+  wait: read({
+    summary: 'wait until no keys and no copies of a store are on their way',
+    input: { name, timeout: text(32).default('5m').describe('give up after this time; the cluster goes on') },
+    answer: shardsStatus,
+    run: (desk, { name, timeout }, { signal }) =>
+      serve(desk, (shards) =>
+        shards.wait(name, { signal, timeoutMs: durationArgument('timeout', timeout, 1) }),
+      ),
+    show: (status, _, nowMs) => formatStore(status, nowMs),
+  }),
+  remove: change({
+    http: 'DELETE /shards/{name}',
+    summary: 'delete a sharded store with all its keys',
+    input: { name },
+    answer: z.object({ removed: z.boolean() }),
+    run: async (desk, { name }, call) => {
+      await serve(desk, (shards) => shards.remove(name, call))
+      return { removed: true }
+    },
+    show: (_, { name }) => textLines([`sharded store ${name} is removed`]),
+  }),
+  explain: read({
+    // Not below /shards, where it would hide a store of that name.
+    http: 'GET /quorum',
+    summary: 'say what a read may return with N copies, if reads wait for R of them and writes for W',
+    input: {
+      n: wholeFrom(1).describe('copies'),
+      r: wholeFrom(1).describe('the copies that a read waits for'),
+      w: wholeFrom(1).describe('the copies that a write waits for'),
+      onPartition: tuning.onPartition,
+    },
+    answer: z.object({
+      readsSeeWrites: z.boolean().describe('every read returns the last acknowledged write, or a later one'),
+      readsSurvive: whole.describe('reads go on with so many copies down'),
+      writesSurvive: whole,
+      lostDisksSurvived: whole.describe('so many disks can be lost without losing an acknowledged write'),
+      text: z.string(),
+    }) satisfies Describes<QuorumExplanation>,
+    run: async (_, quorum) => explainQuorum(quorum),
+    show: ({ text }) => textLines(text.split(/(?<=\.) /)),
+  }),
+}

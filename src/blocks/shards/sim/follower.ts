@@ -1,0 +1,100 @@
+import type { JsonValue } from '../../../core/base/json-value.ts'
+import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
+import { eventKey, eventRevision } from '../../../testing/checkers/event-log.ts'
+import type { Operation } from '../../../testing/history/operation.ts'
+import { attempt } from '../../../testing/store-simulation/client-process.ts'
+import { type ShardUser, textOf } from './shard-user.ts'
+
+/**
+ * Follows all keys with one watch, from an empty store on, and keeps a copy of them. Each event must continue its key where the last one left it, so an event that is lost, repeated or
+ * out of order shows at the next event of its key, or in the last comparison.
+ */
+export class Follower {
+  readonly counts = { watchEvents: 0, watchResyncs: 0 }
+  isWatching = false
+  readonly #copy = new Map<string, KeyValue>()
+  /** For each value that was put, its event: the number of its batch, and its revision. */
+  readonly #seen = new Map<JsonValue, string>()
+  #revision = 0
+  #batches = 0
+
+  async follow(user: ShardUser): Promise<void> {
+    const watch = user.store.watch({ key: 'a', end: 'z', previous: true, progressMs: 500 })
+    await attempt(user, async () => {
+      for await (const batch of watch) {
+        const problem = this.#take(batch)
+        if (problem !== undefined) user.observations.violated('watch-delivery', problem)
+      }
+    })
+    user.observations.violated('watch-delivery', 'the watch ended by itself')
+  }
+
+  holds(kvs: readonly KeyValue[]): boolean {
+    return (
+      kvs.length === this.#copy.size && kvs.every((kv) => describe(this.#copy.get(kv.key)) === describe(kv))
+    )
+  }
+
+  /** What is wrong with the events of these transactions: the puts of one must come together, and those that were acknowledged must come. */
+  judge(operations: readonly Operation[]): string | undefined {
+    for (const { input, output, outcome } of operations) {
+      const steps = input as readonly (readonly JsonValue[])[]
+      const events = steps
+        .filter(([verb]) => verb === 'put')
+        .map(([, , value]) => this.#seen.get(value ?? null))
+      if (new Set(events).size > 1)
+        return `the puts of ${JSON.stringify(input)} came apart: ${events.join(', ')}`
+      if (events.length === 0 || outcome === 'unknown') continue
+      const isMade =
+        outcome === 'ok' &&
+        steps.every(([verb, , value], i) => verb !== 'if' || value === (output as JsonValue[])[i])
+      if (!isMade && events[0] !== undefined) return `${JSON.stringify(input)} had no effect, but an event`
+      if (isMade && events[0] === undefined && this.counts.watchResyncs === 0)
+        return `${JSON.stringify(input)} had no event`
+    }
+    return undefined
+  }
+
+  #take(batch: WatchBatch): string | undefined {
+    if (batch.revision < this.#revision)
+      return `${batch.kind} at revision ${batch.revision} came after ${this.#revision}`
+    const told = this.#revision
+    this.#batches++
+    this.isWatching = true
+    if (batch.kind === 'resync') {
+      this.counts.watchResyncs++
+      this.#copy.clear()
+      for (const kv of batch.kvs) this.#copy.set(kv.key, kv)
+    }
+    for (const event of batch.kind === 'events' ? batch.events : []) {
+      const revision = eventRevision(event)
+      if (revision <= told || revision < this.#revision || revision > batch.revision)
+        return `an event of ${eventKey(event)} at revision ${revision} came after ${this.#revision}, in a batch up to ${batch.revision}`
+      this.#revision = revision
+      const problem = this.#apply(event)
+      if (problem !== undefined) return problem
+    }
+    this.#revision = batch.revision
+    return undefined
+  }
+
+  #apply(event: WatchEvent): string | undefined {
+    const key = eventKey(event)
+    const before = this.#copy.get(key)
+    this.counts.watchEvents++
+    if (describe(event.previous) !== describe(before))
+      return `the ${event.type} of ${key} at revision ${eventRevision(event)} follows ${describe(event.previous)}, but the watch last told of ${describe(before)}`
+    if (event.type === 'delete') return this.#copy.delete(key) ? undefined : `${key} was deleted twice`
+    const value = textOf(event.kv)
+    if (event.kv.version !== (before?.version ?? 0) + 1)
+      return `${key} went from ${describe(before)} to ${describe(event.kv)}`
+    if (event.kv.lease === 0 && this.#seen.has(value)) return `${value} was put twice`
+    this.#copy.set(key, event.kv)
+    this.#seen.set(value, `batch ${this.#batches} revision ${event.kv.modRevision}`)
+    return undefined
+  }
+}
+
+function describe(kv: KeyValue | undefined): string {
+  return kv === undefined ? 'nothing' : `${textOf(kv)} (version ${kv.version}, revision ${kv.modRevision})`
+}

@@ -1,0 +1,153 @@
+import { isConvergent } from '../../../core/contracts/shards.ts'
+import type { ReadOptions } from '../../../core/contracts/store.ts'
+import { Session } from '../session.ts'
+import type { WriteOrderOptions } from '../../../testing/checkers/consistency/staleness.ts'
+import { Calls } from './calls.ts'
+import { registers } from './keys.ts'
+import { type Level, levelsOf, optionsOf } from './levels.ts'
+import type { ShardConfiguration } from './shard-configuration.ts'
+import { putting, type ShardUser, textOf } from './shard-user.ts'
+
+/** A browser: it keeps the token, and has one request under way. */
+interface Visitor {
+  readonly name: string
+  token?: string
+  servedBy?: ShardUser
+}
+
+/** Sessions put unique values, and read them at every level that the store offers. Between two requests a session is only its token. */
+export class Registers {
+  readonly calls = new Calls<Level | 'write'>()
+  readonly counts = { tokensPassed: 0 }
+  readonly #configuration: ShardConfiguration
+  readonly #visitors: readonly Visitor[]
+  readonly #stamps = new Map<unknown, number>()
+  #values = 0
+  #newcomers = 0
+
+  constructor(configuration: ShardConfiguration) {
+    this.#configuration = configuration
+    this.#visitors = Array.from({ length: configuration.sessions }, (_, i) => ({ name: `session${i + 1}` }))
+  }
+
+  /** Convergent styles order writes by their stamps, which follow clocks that faults have set wrong. */
+  get writeOrder(): WriteOrderOptions {
+    if (!isConvergent(this.#configuration.settings.replication)) return {}
+    return { versionOf: ({ input }) => this.#stamps.get((input as string[][])[0]?.[2]) as number }
+  }
+
+  async once(user: ShardUser): Promise<void> {
+    const turn = user.random.float()
+    if (turn < 0.2) await this.#chase(user)
+    else if (turn < 0.3 && !isConvergent(this.#configuration.settings.replication)) await this.#race(user)
+    else await this.#serve(user)
+  }
+
+  /** Puts without a pause, so that some fall into each step of a transfer that has just begun. */
+  async burst(user: ShardUser): Promise<void> {
+    await Promise.all(
+      user.random
+        .shuffle(registers)
+        .slice(0, 3)
+        .map(async (key) => {
+          const { name, session } = this.#newcomer()
+          for (let left = 12; left > 0 && (await this.put(user, name, [key], { session })); ) left--
+        }),
+    )
+  }
+
+  /** False when it failed. */
+  async get(
+    user: ShardUser,
+    process: string,
+    key: string,
+    level: Level,
+    more?: ReadOptions,
+  ): Promise<boolean> {
+    const options = { ...optionsOf(level, this.#configuration), ...more }
+    const asked = { process, tag: level, steps: [['get', key]] }
+    const reply = await this.calls.perform(
+      user,
+      asked,
+      () => user.store.range({ key }, options),
+      ({ kvs }) => [textOf(kvs[0])],
+    )
+    for (const kv of reply?.kvs ?? []) this.#stamps.set(textOf(kv), kv.modRevision)
+    return reply !== undefined
+  }
+
+  /** False when it failed. */
+  async put(
+    user: ShardUser,
+    process: string,
+    keys: readonly string[],
+    options?: ReadOptions,
+  ): Promise<boolean> {
+    const steps = keys.map((key) => ['put', key, `v${++this.#values}`] as const)
+    const then = steps.map(([, key, value]) => putting(key, value))
+    const asked = { process, tag: 'write', steps } as const
+    const reply = await this.calls.perform(
+      user,
+      asked,
+      () => user.store.txn({ then }, options),
+      () => steps.map(() => null),
+    )
+    if (reply !== undefined) this.#stamps.set(steps[0]?.[2], reply.revision)
+    return reply !== undefined
+  }
+
+  /** One request of a visitor: few keys and one level, so that a read often follows a write that it could miss. */
+  async #serve(user: ShardUser): Promise<void> {
+    const { random } = user
+    const visitor = random.shuffle(this.#visitors).find(({ servedBy }) => servedBy?.isAlive() !== true)
+    if (visitor === undefined) return
+    visitor.servedBy = user
+    if (visitor.token !== undefined) this.counts.tokensPassed++
+    const session = new Session(visitor.token)
+    const keys = random.shuffle(registers).slice(0, 2)
+    const { settings } = this.#configuration
+    const level = random.pick(levelsOf(settings))
+    for (let left = random.integer(1, 6); left > 0; left--) {
+      const isBoth = !isConvergent(settings.replication) && random.chance(0.1)
+      if (isBoth) user.mayBeStruck()
+      if (isBoth || random.chance(0.3))
+        await this.put(user, visitor.name, isBoth ? keys : [random.pick(keys)], { session })
+      else await this.get(user, visitor.name, random.pick(keys), level, level === 'quorum' ? {} : { session })
+      visitor.token = session.token
+    }
+    visitor.servedBy = undefined
+  }
+
+  /** One new session puts a cause and its effect. At once others, which have seen nothing, read the effect and then the cause. */
+  async #chase(user: ShardUser): Promise<void> {
+    const keys = user.random.shuffle(registers).slice(0, 2)
+    const writer = this.#newcomer()
+    for (const key of keys) await this.put(user, writer.name, [key], { session: writer.session })
+    const levels = user.random.shuffle(levelsOf(this.#configuration.settings)).slice(0, 3)
+    await Promise.all(
+      levels.map(async (level) => {
+        const { name, session } = this.#newcomer()
+        for (const key of keys.toReversed())
+          await this.get(user, name, key, level, level === 'quorum' ? {} : { session })
+      }),
+    )
+  }
+
+  /** Sessions read two keys in turn while one transaction puts both. */
+  async #race(user: ShardUser): Promise<void> {
+    const keys = user.random.shuffle(registers).slice(0, 2)
+    let isDone = false
+    const read = async (level: Level): Promise<void> => {
+      const { name, session } = this.#newcomer()
+      for (let turn = 0; !isDone && turn < 8; turn++)
+        await this.get(user, name, keys[turn % 2] as string, level, { session })
+    }
+    user.mayBeStruck()
+    const put = this.put(user, this.#newcomer().name, keys).then(() => (isDone = true))
+    await Promise.all([put, read('linearizable'), read(user.random.pick(['sequential', 'causal'] as const))])
+  }
+
+  #newcomer(): { readonly name: string; readonly session: Session } {
+    return { name: `newcomer${++this.#newcomers}`, session: new Session() }
+  }
+}

@@ -1,0 +1,157 @@
+import { isConvergent, type ShardAdmin } from '../../../core/contracts/shards.ts'
+import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { think } from '../../../testing/store-simulation/client-process.ts'
+import {
+  judged,
+  type Judgement,
+  reportOf,
+  type RunReport,
+} from '../../../testing/store-simulation/run-report.ts'
+import { mustComeIn } from '../../../testing/store-simulation/within.ts'
+import { Simulation } from '../../../testing/world/simulation.ts'
+import { Follower } from './follower.ts'
+import { countWeakness, judgeLevels, judgeTransactions } from './judge-shards.ts'
+import { Ledger } from './ledger.ts'
+import { cutOffOneCopy } from './minority.ts'
+import { Operator } from './operator.ts'
+import { Registers } from './registers.ts'
+import { type Program, ShardBed } from './shard-bed.ts'
+import { drawShardConfiguration, type ShardSimulationOptions } from './shard-configuration.ts'
+import { healingLimitMs, mustConverge, mustSettle } from './shard-healing.ts'
+import type { ShardUser } from './shard-user.ts'
+import { Tenants } from './tenants.ts'
+
+/**
+ * Runs one seed of a sharded store: users and an operator at work under faults, a phase without faults in which all must settle, and one partition that shows what the minority does.
+ * Never rejects for what the store does.
+ */
+export async function simulateShards(options: ShardSimulationOptions): Promise<RunReport> {
+  const run = new ShardRun(options)
+  const { simulation, configuration, cluster } = run.bed
+  const judgement = await judged(() => run.play())
+  const groups = [...cluster.groups.values()]
+  return {
+    ...reportOf(simulation, judgement),
+    configuration: {
+      nodes: configuration.cluster.nodes,
+      faults: [...configuration.cluster.faultPlan.keys()],
+    },
+    steps: groups.reduce((sum, { view }) => sum + view.steps, 0),
+    entries: cluster.own.log.index,
+    calls: run.registers.calls.all.length + run.ledger.calls.all.length,
+    faults: run.bed.faults(),
+    reached: run.reached,
+  }
+}
+
+/** Everything that takes part in one run. */
+export class ShardRun {
+  readonly bed: ShardBed
+  readonly registers: Registers
+  readonly ledger = new Ledger()
+  readonly follower = new Follower()
+  readonly isOrdered: boolean
+  readonly counts: Record<string, number> = {}
+  readonly #tenants = new Tenants()
+  readonly #operator: Operator
+
+  constructor(options: ShardSimulationOptions) {
+    const simulation = new Simulation({ seed: options.seed, logCapacity: 0 })
+    const configuration = drawShardConfiguration(simulation.random('shards'), options)
+    const { replication, by } = configuration.settings
+    this.bed = new ShardBed(simulation, configuration)
+    this.registers = new Registers(configuration)
+    this.isOrdered = !isConvergent(replication)
+    this.#operator = new Operator(this.bed.cluster, this.bed.survival)
+    Object.assign(this.counts, { [replication]: 1, [`by ${by}`]: 1 })
+  }
+
+  get reached(): Record<string, number> {
+    const parts = [this, this.registers, this.ledger, this.#tenants, this.follower, this.#operator]
+    return Object.assign({}, ...parts.map(({ counts }) => counts)) as Record<string, number>
+  }
+
+  async play(): Promise<Judgement> {
+    const { bed } = this
+    const { simulation, configuration } = bed
+    const mustCome = mustComeIn(simulation)
+    const first = bed.spawn('follower', async (user) =>
+      this.isOrdered ? this.follower.follow(user) : undefined,
+    )
+    await mustCome(
+      'makes-progress',
+      'the store is made',
+      healingLimitMs,
+      () => first.isDone || this.follower.isWatching,
+    )
+    const users = Array.from({ length: configuration.users }, (_, i) =>
+      bed.spawn(`user${i + 1}`, (user) => this.#use(user)),
+    )
+    const operator = this.administer('operator', (user, admin) =>
+      this.#operator.work(user, admin, () => this.registers.burst(user)),
+    )
+    bed.startFaults(users)
+    await simulation.runUntil(simulation.nowMs + configuration.cluster.seconds * 1_000)
+    bed.heal()
+    bed.stopUsers()
+    await mustCome('calls-end', 'every user has ended', healingLimitMs, () =>
+      [...users, operator].every(({ isDone }) => isDone),
+    )
+    await mustSettle(this)
+    await mustConverge(this, 'healed')
+    // With a disk lost, the others would be no majority.
+    if (bed.isWhole) {
+      await cutOffOneCopy(this)
+      await mustConverge(this, 'rejoined')
+    }
+    return this.#judge()
+  }
+
+  administer(name: string, program: (user: ShardUser, admin: ShardAdmin) => Promise<void>): Program {
+    return this.bed.spawn(name, async (user) => {
+      const { endpoints } = this.bed.cluster
+      const home = openClusterStore(user.world, {
+        endpoints,
+        timeoutMs: user.configuration.cluster.callTimeoutMs,
+      })
+      const admin = await home.openShards()
+      await program(user, admin)
+      await admin.close()
+      await home.close()
+    })
+  }
+
+  async #use(user: ShardUser): Promise<void> {
+    const { thinkMsMean } = user.configuration
+    const repeat = async (
+      work: { once(user: ShardUser): Promise<void> },
+      restMsMean: number,
+    ): Promise<void> => {
+      for (; !user.isStopping(); await think(user, restMsMean)) await work.once(user)
+    }
+    await Promise.all([
+      repeat(this.registers, thinkMsMean / 2),
+      ...(this.isOrdered ? [repeat(this.ledger, thinkMsMean), repeat(this.#tenants, 3_000)] : []),
+    ])
+  }
+
+  #judge(): Judgement {
+    const { configuration } = this.bed
+    const [registers, ledger] = [this.registers.calls.all, this.ledger.calls.all]
+    const judgements = [
+      ...judgeLevels(this.registers, configuration),
+      judgeTransactions('strictly-serializable', ledger),
+    ]
+    const problem = this.isOrdered ? this.follower.judge([...registers, ...ledger]) : undefined
+    if (problem !== undefined)
+      judgements.push({ violation: new InvariantViolation('watch-delivery', problem) })
+    Object.assign(this.counts, countWeakness(registers, configuration), {
+      unknownOutcomes: [...registers, ...ledger].filter(({ outcome }) => outcome === 'unknown').length,
+    })
+    const worst =
+      judgements.find(({ violation }) => violation !== undefined) ??
+      judgements.find(({ isUnknown }) => isUnknown)
+    return worst ?? { violation: undefined }
+  }
+}

@@ -1,0 +1,137 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { writtenAt } from '../../../core/block/key-operations.ts'
+import { storedNames } from '../../../core/messages/stored-names.ts'
+import { backlogBytesMax } from '../running/outputs.ts'
+import { timeOf } from '../state/state-keys.ts'
+import { endOfTime } from '../stream-event.ts'
+import type { InstanceDescription, JobDescription, JobSummary, StageDescription } from '../stream-types.ts'
+import { type JobParts, shelvesOf } from './job-parts.ts'
+import { type InstanceId, instancesOf, jobsPrefix, JobView, type StageRecord } from './job-records.ts'
+import { shufflesOf } from './open-job.ts'
+import { clearUnsavedCopies } from './savepoints.ts'
+import { slowestPartitions } from './slowest-partition.ts'
+import { totalsOf } from './stage-totals.ts'
+
+/** An instance commits whenever it has taken events: without a commit for so long, its last rate is over. */
+const staleMs = 10_000
+
+export function statusOf(view: JobView): JobSummary['status'] {
+  const { job } = view
+  const isDone = (id: InstanceId): boolean => timeOf(view.checkpointOf(id)?.frontier ?? '') === endOfTime
+  if (job.isStopped === true) return 'stopped'
+  if (job.ends !== undefined && instancesOf(job.stages).every(isDone)) return 'finished'
+  if (view.members.length === 0) return view.failure === undefined ? 'waiting' : 'failed'
+  return view.isPaused ? 'paused' : 'running'
+}
+
+export async function listJobs({ store }: JobParts, call: CallOptions): Promise<JobSummary[]> {
+  const views = await Promise.all(
+    (await storedNames(store, jobsPrefix, call)).map((name) => JobView.read(store, name, call)),
+  )
+  return views.filter(({ kvs, keys }) => kvs.has(keys.job)).map(summaryOf)
+}
+
+export async function describeJob(parts: JobParts, name: string, call: CallOptions): Promise<JobDescription> {
+  const view = await JobView.read(parts.store, name, call)
+  const { stages, checkpoints } = view.job
+  const seen = { view, log: await parts.topics.catalog.log(), wallMs: parts.world.clock.wallMs(), call }
+  const ids = instancesOf(stages)
+  const slowest = slowestPartitions(view)
+  const described = stages.map(async (stage): Promise<StageDescription> => {
+    const instances = await Promise.all(
+      ids.filter((id) => id.stage === stage).map((id) => describeInstance(seen, id)),
+    )
+    return {
+      name: stage.name,
+      kind: stage.shape.kind,
+      inputs: stage.inputs,
+      sinks: stage.sinks,
+      pressure: pressureOf(view, stage),
+      slowest: slowest.get(stage.name),
+      totals: totalsOf(instances),
+      instances,
+    }
+  })
+  return { ...summaryOf(view), checkpoints, stages: await Promise.all(described) }
+}
+
+/** Its record goes last, so that a removal that was cut short can be repeated. */
+export async function removeJob(parts: JobParts, name: string, call: CallOptions): Promise<void> {
+  const { store, topics } = parts
+  const view = await JobView.read(store, name, call)
+  const { job, keys } = view
+  if (view.members.length > 0)
+    throw refusal(
+      'conflict',
+      `the stream job '${name}' is running in ${summaryOf(view).members.join('; ')}: close it there first`,
+    )
+  const shelves = shelvesOf(parts, job)
+  const stop = {
+    op: 'put',
+    key: keys.job,
+    value: Buffer.from(JSON.stringify({ ...job, isStopped: true })),
+  } as const
+  await store.txn({ compare: [writtenAt(keys.job, view.revisionOf(keys.job))], then: [stop] }, call)
+  const log = await topics.catalog.log()
+  const existing = new Set((await log.topics(call)).map((topic) => topic.name))
+  for (const { topic } of shufflesOf(view)) if (existing.has(topic)) await log.remove(topic, call)
+  for (const shelf of shelves) await shelf.clear()
+  await clearUnsavedCopies(parts, await JobView.read(store, name, call))
+  await store.txn({ then: [{ op: 'delete', ...keys.all }] }, call)
+}
+
+function summaryOf(view: JobView): JobSummary {
+  const members = view.members.map(({ key }) => programAt(view, key) ?? '')
+  return { name: view.keys.name, status: statusOf(view), members, failure: view.failure }
+}
+
+function programAt(view: JobView, key: string): string | undefined {
+  return view.record<{ readonly program: string }>(key)?.program
+}
+
+/** A sender goes on as soon as there is room, so a backlog that holds it up stays near the limit, and not at it. */
+function pressureOf(view: JobView, stage: StageRecord): StageDescription['pressure'] {
+  const isJammed = (to: StageRecord, input: number): boolean =>
+    instancesOf([to]).some((id) => view.backlogs(id, input).some((bytes) => 4 * bytes >= 3 * backlogBytesMax))
+  const waitsFor = (to: StageRecord): boolean =>
+    to.inputs.some((from, i) => 'stage' in from && from.stage === stage.name && isJammed(to, i))
+  if (view.job.stages.some(waitsFor)) return 'held'
+  return stage.inputs.some((_, i) => isJammed(stage, i)) ? 'origin' : 'none'
+}
+
+async function describeInstance(
+  { view, log, wallMs, call }: { view: JobView; log: Log; wallMs: number; call: CallOptions },
+  id: InstanceId,
+): Promise<InstanceDescription> {
+  const { stage, partition } = id
+  const { figures, inputs = [], watermarkMs = 0, runs = [] } = view.checkpointOf(id) ?? {}
+  const owner = programAt(view, view.keys.owner(id))
+  const lately =
+    owner !== undefined && figures !== undefined && wallMs - figures.atMs < staleMs ? figures : undefined
+  const lags = stage.inputs.map(async (from, i) => {
+    if (!('topic' in from)) return 0
+    const { start, highWatermark } = await log.state({ topic: from.topic, partition }, call)
+    const end = view.job.ends?.find(([topic]) => topic === from.topic)?.[1][partition] ?? highWatermark
+    return Math.max(0, end - Math.max(start, inputs[i]?.offset ?? 0))
+  })
+  return {
+    partition,
+    owner,
+    eventsIn: figures?.eventsIn ?? 0,
+    eventsOut: figures?.eventsOut ?? 0,
+    eventsLate: figures?.eventsLate ?? 0,
+    eventsPerSecond: lately?.eventsPerSecond ?? 0,
+    busy: lately?.busy ?? 0,
+    watermarkMs: watermarkMs === 0 || watermarkMs === endOfTime ? undefined : watermarkMs,
+    lag: sum(await Promise.all(lags)),
+    backlogBytes: sum(stage.inputs.flatMap((_, i) => view.backlogs(id, i))),
+    stateBytes: sum(runs.map(({ bytes }) => bytes)),
+    committedAtMs: figures?.atMs,
+  }
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}

@@ -1,0 +1,46 @@
+import type { Store } from '../../../core/contracts/store.ts'
+import type { Disk, World } from '../../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
+import type { TopicInternals } from '../../topics/topic-service.ts'
+import { FolderShelf } from '../state/folder-shelf.ts'
+import type { Shelf } from '../state/shelf.ts'
+import { StoreShelf } from '../state/store-shelf.ts'
+import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
+
+/** What the service gives to all that works on jobs. */
+export interface JobParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly topics: TopicInternals
+  readonly program: string
+  /** Default: the folder is one of the world's disk. */
+  readonly openDisk: ((folder: string) => Disk) | undefined
+}
+
+/** Of an instance of a job, or of a savepoint: each has an id of its own. */
+export function shelfOf(
+  { store, world, openDisk }: JobParts,
+  { id, checkpoints, stages }: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
+  { stage, partition }: InstanceId,
+): Shelf {
+  const name = `${id}-${stages.findIndex((each) => each.name === stage.name)}-${partition}`
+  if (checkpoints === 'store') return new StoreShelf(store, `/althing/streams/state/${name}/`)
+  const folder = checkpoints.slice('file:'.length)
+  return openDisk === undefined
+    ? new FolderShelf(world.disk, `${folder}/${name}`)
+    : new FolderShelf(openDisk(folder), name)
+}
+
+/** Throws where this process may not open their folder, so call it before you change anything. */
+export function shelvesOf(parts: JobParts, place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>): Shelf[] {
+  return instancesOf(place.stages).map((id) => shelfOf(parts, place, id))
+}
+
+export async function withShelf<T>(shelf: Shelf, work: (shelf: Shelf) => Promise<T>): Promise<T> {
+  try {
+    return await work(shelf)
+  } finally {
+    await shelf.close()
+  }
+}

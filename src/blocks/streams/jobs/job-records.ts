@@ -1,0 +1,196 @@
+/**
+ * What a job keeps in the store, as JSON under `/althing/streams/jobs/NAME/`. Its processes follow all of it.
+ *
+ *     job                 its stages; every commit compares it, so a change of it fences all instances
+ *     members/ID          a process that runs it, on that one's lease
+ *     owners/INSTANCE     on the lease of the member that runs the instance; its revision is the fencing token
+ *     checkpoints/INSTANCE
+ *     pause               while a savepoint is taken
+ *     copies/ID           state that was copied for a savepoint, until the savepoint is stored
+ *     failure
+ */
+import { type ByteString, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../../core/block/range-pages.ts'
+import type { OperatorShape } from '../graph.ts'
+import type { RunInfo } from '../state/run-format.ts'
+import { instancesMax } from '../stream-options.ts'
+import type { JobSummary } from '../stream-types.ts'
+
+export const jobsPrefix = '/althing/streams/jobs/'
+
+/** An operator with the steps behind it, or a source with those behind it. It runs as one instance for each partition. */
+export interface StageRecord {
+  readonly name: string
+  readonly shape: OperatorShape | { readonly kind: 'source' }
+  readonly partitions: number
+  /** A topic of the user, or the stage that sends events through the topic {@link shuffleTopic}. */
+  readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
+  readonly sinks: readonly string[]
+}
+
+export interface JobRecord {
+  /** Tells it from an earlier job of its name. */
+  readonly id: string
+  readonly checkpoints: string
+  readonly stages: readonly StageRecord[]
+  /** Of a batch run: where each partition of each topic ends. */
+  readonly ends?: readonly (readonly [topic: string, offsets: readonly number[]])[]
+  /** That its instances begin from. */
+  readonly savepoint?: string
+  readonly isStopped?: true
+}
+
+export interface InputCheckpoint {
+  readonly offset: number
+  /** One for a topic of the user; otherwise one for each instance that sends. */
+  readonly watermarksMs: readonly number[]
+  /** From each instance that sends. */
+  readonly receivedBytes: readonly number[]
+}
+
+/** All that an instance needs to go on. It is committed together with what the instance has published. */
+export interface Checkpoint {
+  readonly inputs: readonly InputCheckpoint[]
+  readonly watermarkMs: number
+  readonly latestMs: number
+  /** See `KeyedState`. */
+  readonly frontier: string
+  readonly runs: readonly RunInfo[]
+  /** By the topic between the stages, for each of its partitions. */
+  readonly sentBytes: Readonly<Record<string, readonly number[]>>
+  readonly figures: InstanceFigures
+}
+
+export interface InstanceFigures {
+  readonly eventsIn: number
+  readonly eventsOut: number
+  readonly eventsLate: number
+  readonly eventsPerSecond: number
+  readonly busy: number
+  readonly atMs: number
+}
+
+export interface InstanceId {
+  readonly stage: StageRecord
+  readonly partition: number
+}
+
+export function instanceName({ stage, partition }: InstanceId): string {
+  return `${stage.name}/${partition}`
+}
+
+/** Nodes read records that others wrote, so their size is checked. */
+export function instancesOf(stages: readonly StageRecord[]): InstanceId[] {
+  const count = stages.reduce((sum, { partitions }) => sum + Math.max(1, partitions), 0)
+  if (!(count <= instancesMax))
+    throw refusal('invalid-argument', `the record has ${count} partitions, but a job at most ${instancesMax}`)
+  return stages.flatMap((stage) =>
+    Array.from({ length: stage.partitions }, (_, partition) => ({ stage, partition })),
+  )
+}
+
+export class JobKeys {
+  readonly name: string
+  readonly all: KeySpan
+  readonly job: ByteString
+  readonly pause: ByteString
+  readonly failure: ByteString
+  readonly members: ByteString
+  readonly copies: ByteString
+  readonly #prefix: ByteString
+
+  constructor(name: string) {
+    this.name = name
+    this.#prefix = `${jobsPrefix}${name}/`
+    this.all = prefixRange(this.#prefix)
+    this.job = `${this.#prefix}job`
+    this.pause = `${this.#prefix}pause`
+    this.failure = `${this.#prefix}failure`
+    this.members = `${this.#prefix}members/`
+    this.copies = `${this.#prefix}copies/`
+  }
+
+  owner(instance: InstanceId): ByteString {
+    return `${this.#prefix}owners/${instanceName(instance)}`
+  }
+
+  checkpoint(instance: InstanceId): ByteString {
+    return `${this.#prefix}checkpoints/${instanceName(instance)}`
+  }
+}
+
+export function shuffleTopic(name: string, { id }: JobRecord, stage: StageRecord, input: number): string {
+  return `stream.${name}.${id}.${stage.name}.${input}`
+}
+
+const parsed = new WeakMap<KeyValue, unknown>()
+
+/** A job's keys at one revision. */
+export class JobView {
+  readonly keys: JobKeys
+  readonly kvs: ReadonlyMap<ByteString, KeyValue>
+
+  static async read(store: Store, name: string, call: CallOptions): Promise<JobView> {
+    const keys = new JobKeys(name)
+    const { kvs } = await readWholeRange(store, keys.all, call)
+    return new JobView(keys, new Map(kvs.map((kv) => [kv.key, kv])))
+  }
+
+  constructor(keys: JobKeys, kvs: ReadonlyMap<ByteString, KeyValue>) {
+    this.keys = keys
+    this.kvs = kvs
+  }
+
+  /** Throws `not-found`. */
+  get job(): JobRecord {
+    const job = this.record<JobRecord>(this.keys.job)
+    if (job === undefined) throw refusal('not-found', `there is no stream job '${this.keys.name}'`)
+    return job
+  }
+
+  /** The oldest first. */
+  get members(): KeyValue[] {
+    return byCreation([...this.kvs.values()].filter(({ key }) => key.startsWith(this.keys.members)))
+  }
+
+  get isPaused(): boolean {
+    return this.kvs.has(this.keys.pause)
+  }
+
+  get failure(): JobSummary['failure'] {
+    return this.record(this.keys.failure)
+  }
+
+  revisionOf(key: ByteString): number {
+    return this.kvs.get(key)?.modRevision ?? 0
+  }
+
+  checkpointOf(instance: InstanceId): Checkpoint | undefined {
+    return this.record(this.keys.checkpoint(instance))
+  }
+
+  /** Bytes that each sender of an input has sent to the instance, and that it has not taken. */
+  backlogs(to: InstanceId, input: number): number[] {
+    const from = to.stage.inputs[input]
+    const { job } = this
+    const senders = job.stages.filter(
+      ({ name }) => from !== undefined && 'stage' in from && name === from.stage,
+    )
+    const topic = shuffleTopic(this.keys.name, job, to.stage, input)
+    const received = this.checkpointOf(to)?.inputs[input]?.receivedBytes
+    return instancesOf(senders).map((sender, i) => {
+      const sent = this.checkpointOf(sender)?.sentBytes[topic]?.[to.partition] ?? 0
+      // At least once, more may arrive than was committed as sent.
+      return Math.max(0, sent - (received?.[i] ?? 0))
+    })
+  }
+
+  record<Record>(key: ByteString): Record | undefined {
+    const kv = this.kvs.get(key)
+    if (kv !== undefined && !parsed.has(kv)) parsed.set(kv, recordIn(kv))
+    return kv === undefined ? undefined : (parsed.get(kv) as Record)
+  }
+}

@@ -1,0 +1,120 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { allPartitions } from '../../topics/positions.ts'
+import type { Graph } from '../graph.ts'
+import type { MemberParts } from '../running/job-member.ts'
+import type { FoundTopic } from '../running/outputs.ts'
+import type { JobSettings } from '../stream-options.ts'
+import type { JobParts } from './job-parts.ts'
+import { type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
+import { planStages, sourcesOf } from './plan.ts'
+import { checkFits } from './savepoints.ts'
+
+export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages' | 'found' | 'jobRevision'>
+
+/** Makes the job and its topics, or checks that it is the one that exists. Rejects with `conflict`, `invalid-argument`, `missing-guarantee` or `not-found`. */
+export async function openJob(
+  parts: JobParts,
+  name: string,
+  graph: Graph,
+  settings: JobSettings,
+  call: CallOptions,
+): Promise<OpenedJob> {
+  const { store, topics, world } = parts
+  const log = await topics.catalog.log()
+  const sources = [...sourcesOf(graph)].map(({ topic }) => topic)
+  const targets = [...sources, ...graph.sinks.map(({ topic }) => topic)].map(
+    (topic) => [topic, topics.targetOf(topic)] as const,
+  )
+  const found = new Map<object, FoundTopic>()
+  for (const [topic, target] of targets)
+    found.set(topic, { ...target, settings: await topics.catalog.find(target.name, target.wanted, call) })
+  const stages = planStages(
+    graph,
+    ({ topic }) => found.get(topic)?.settings.partitions ?? 0,
+    settings.partitions,
+  )
+  const publishes = stages.some(({ outlets }) => outlets.length > 0)
+  if (publishes && log.capabilities.transactions !== 'markers' && !settings.mayRepeat)
+    throw refusal(
+      'missing-guarantee',
+      "stream jobs publish in transactions with the store, which only the built-in logs have; if events may count twice after a crash, pass delivery: 'at-least-once'",
+    )
+  const wanted = { checkpoints: settings.checkpoints, stages: stages.map(({ record }) => record) }
+  let view = await JobView.read(store, name, call)
+  if (!view.kvs.has(view.keys.job)) {
+    const { savepoint } = settings
+    if (savepoint !== undefined) await checkFits(parts, savepoint, wanted.stages, call)
+    const ends = settings.isBatch
+      ? await endsOf(
+          log,
+          sources.map((topic) => found.get(topic) as FoundTopic),
+          call,
+        )
+      : undefined
+    const record: JobRecord = { id: randomId(world, 6), ...wanted, ends, savepoint }
+    await store.txn({ compare: [isAbsent(view.keys.job)], then: [putJson(view.keys.job, record)] }, call)
+    view = await JobView.read(store, name, call)
+  }
+  checkSame(view, wanted.stages, settings)
+  await Promise.all(
+    shufflesOf(view).map(({ topic, partitions }) => topics.catalog.find(topic, { partitions }, call)),
+  )
+  return { log, keys: view.keys, settings, stages, found, jobRevision: view.revisionOf(view.keys.job) }
+}
+
+/** The topics between the stages of a job. */
+export function shufflesOf({
+  job,
+  keys,
+}: JobView): { readonly topic: string; readonly partitions: number }[] {
+  return job.stages.flatMap((stage) =>
+    stage.inputs.flatMap((from, i) =>
+      'stage' in from
+        ? [{ topic: shuffleTopic(keys.name, job, stage, i), partitions: stage.partitions }]
+        : [],
+    ),
+  )
+}
+
+function endsOf(
+  log: Log,
+  topics: readonly FoundTopic[],
+  call: CallOptions,
+): Promise<NonNullable<JobRecord['ends']>> {
+  return Promise.all(
+    topics.map(async ({ name: topic, settings }) => {
+      const states = await Promise.all(
+        allPartitions(settings).map((partition) => log.state({ topic, partition }, call)),
+      )
+      return [topic, states.map(({ highWatermark }) => highWatermark)] as const
+    }),
+  )
+}
+
+function checkSame({ job, keys }: JobView, stages: readonly StageRecord[], settings: JobSettings): void {
+  const textOf = (all: readonly StageRecord[], name: string): string =>
+    JSON.stringify(all.find((stage) => stage.name === name))
+  const other = [...job.stages, ...stages].find(
+    ({ name }) => textOf(job.stages, name) !== textOf(stages, name),
+  )
+  const difference =
+    other !== undefined
+      ? `another stage '${other.name}'`
+      : job.checkpoints !== settings.checkpoints
+        ? `checkpoints in '${job.checkpoints}'`
+        : (job.ends !== undefined) !== settings.isBatch
+          ? 'another option until'
+          : undefined
+  if (job.isStopped === true)
+    throw refusal(
+      'conflict',
+      `the stream job '${keys.name}' was stopped by a savepoint; start a new job from that`,
+    )
+  if (difference === undefined) return
+  const advice = 'take a savepoint and start a new job from it, or remove the job'
+  throw refusal('conflict', `the stream job '${keys.name}' exists with ${difference}; ${advice}`)
+}

@@ -1,0 +1,99 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Graph, OperatorNode, Path, SourceNode, Step } from '../graph.ts'
+import { instancesMax } from '../stream-options.ts'
+import type { StageRecord } from './job-records.ts'
+
+/** A stage, with the user's functions. */
+export interface Stage {
+  readonly record: StageRecord & { readonly sinks: string[] }
+  readonly operator: OperatorNode | undefined
+  /** `undefined`: an earlier stage sends the events. */
+  readonly inputs: readonly ({ readonly source: SourceNode; readonly steps: readonly Step[] } | undefined)[]
+  readonly outlets: Outlet[]
+}
+
+/** Where events leave a stage. */
+export interface Outlet {
+  readonly port: 'results' | 'late'
+  readonly steps: readonly Step[]
+  readonly to:
+    | { readonly sink: { readonly name: string } }
+    | { readonly stage: StageRecord; readonly input: number }
+}
+
+/**
+ * Cuts the graph into stages, each after those that it reads from. Events pass from one to the next through a topic, by their keys. An operator reads a user's topic by itself
+ * where that is partitioned as it needs. Throws `invalid-argument`.
+ */
+export function planStages(
+  graph: Graph,
+  partitionsOf: (source: SourceNode) => number,
+  partitions: number,
+): Stage[] {
+  const stages = new Map<SourceNode | OperatorNode, Stage>()
+  const stageOf = ({ origin }: Path): Stage => {
+    if ('operator' in origin) return stages.get(origin.operator) as Stage
+    if (!stages.has(origin))
+      stages.set(origin, sourceStage(origin, partitionsOf(origin), [...stages.values()]))
+    return stages.get(origin) as Stage
+  }
+  const connect = (path: Path, to: Outlet['to']): void => {
+    stageOf(path).outlets.push({
+      port: 'port' in path.origin ? path.origin.port : 'results',
+      steps: path.steps,
+      to,
+    })
+  }
+  for (const operator of graph.operators) {
+    const sources = operator.inputs.map(({ origin, isPartitioned }) =>
+      isPartitioned && 'topic' in origin ? origin : undefined,
+    )
+    const first = sources.find((source) => source !== undefined)
+    const count = first === undefined ? partitions : partitionsOf(first)
+    const inputs = operator.inputs.map(({ steps }, i) => {
+      const source = sources[i]
+      return source !== undefined && partitionsOf(source) === count ? { source, steps } : undefined
+    })
+    const from = operator.inputs.map((path, i) => {
+      const topic = inputs[i]?.source.topic.name
+      return topic === undefined ? { stage: stageOf(path).record.name } : { topic }
+    })
+    const record = { name: operator.name, shape: operator.shape, partitions: count, inputs: from, sinks: [] }
+    for (const [input, path] of operator.inputs.entries())
+      if (inputs[input] === undefined) connect(path, { stage: record, input })
+    stages.set(operator, { record, operator, inputs, outlets: [] })
+  }
+  for (const { path, topic } of graph.sinks) {
+    connect(path, { sink: topic })
+    stageOf(path).record.sinks.push(topic.name)
+  }
+  return checked([...stages.values()])
+}
+
+export function sourcesOf({ operators, sinks }: Graph): Set<SourceNode> {
+  const paths = [...operators.flatMap(({ inputs }) => inputs), ...sinks.map(({ path }) => path)]
+  return new Set(paths.flatMap(({ origin }) => ('topic' in origin ? [origin] : [])))
+}
+
+function sourceStage(source: SourceNode, partitions: number, earlier: readonly Stage[]): Stage {
+  const topic = source.topic.name
+  const name = `from:${topic}`
+  if (earlier.some(({ record }) => record.name === name))
+    throw refusal(
+      'invalid-argument',
+      `from() is called twice for '${topic}'; call it once, and use that stream twice`,
+    )
+  const record = { name, shape: { kind: 'source' } as const, partitions, inputs: [{ topic }], sinks: [] }
+  return { record, operator: undefined, inputs: [{ source, steps: [] }], outlets: [] }
+}
+
+function checked(stages: Stage[]): Stage[] {
+  const count = stages.reduce((sum, { record }) => sum + record.partitions, 0)
+  if (count === 0)
+    throw refusal('invalid-argument', 'the pipeline does nothing: it needs an operator with state, or to()')
+  if (count <= instancesMax) return stages
+  throw refusal(
+    'invalid-argument',
+    `the stages have ${count} partitions together, but a job at most ${instancesMax}`,
+  )
+}

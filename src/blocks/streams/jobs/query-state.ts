@@ -1,0 +1,77 @@
+import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { partitionOfKey } from '../../topics/murmur2.ts'
+import type { Dated } from '../operators/joins.ts'
+import type { Session } from '../operators/windows.ts'
+import { type Cell, KeyedState, valueAt } from '../state/keyed-state.ts'
+import { RunStack } from '../state/run-stack.ts'
+import { plainKey, timedKey } from '../state/state-keys.ts'
+import type { WindowResult } from '../stream-types.ts'
+import { type JobParts, shelfOf, withShelf } from './job-parts.ts'
+import { type Checkpoint, JobView, type StageRecord } from './job-records.ts'
+
+/** The newest open windows of a key that are looked for. */
+const windowsMax = 2_000
+const attemptsMax = 5
+
+/** What an operator has for a key, as of its last checkpoint. It reads the shelf, so no process of the job has to answer. */
+export async function queryState(
+  parts: JobParts,
+  { job: name, operator, key }: { readonly job: string; readonly operator: string; readonly key: string },
+  call: CallOptions,
+): Promise<unknown> {
+  for (let attempt = 1; ; attempt++) {
+    const view = await JobView.read(parts.store, name, call)
+    const known = view.job.stages.filter(({ shape }) => shape.kind !== 'source' && shape.kind !== 'join')
+    const stage = known.find((each) => each.name === operator)
+    if (stage === undefined)
+      throw invalidArgument(
+        'operator',
+        operator,
+        `one whose state can be read: ${known.map((each) => each.name).join(', ')}`,
+      )
+    const id = { stage, partition: partitionOfKey(Buffer.from(key), stage.partitions) }
+    const checkpoint = view.checkpointOf(id) ?? { runs: [], frontier: timedKey(0, ''), latestMs: 0 }
+    try {
+      return await withShelf(shelfOf(parts, view.job, id), async (shelf) => {
+        const state = new KeyedState(await RunStack.open(shelf, checkpoint.runs, 0), checkpoint.frontier, 0)
+        return await valueOf(state, stage, checkpoint, key)
+      })
+    } catch (error) {
+      // A merge has replaced the runs meanwhile.
+      if (!isAlthingError(error, 'not-found') || attempt === attemptsMax) throw error
+    }
+  }
+}
+
+async function valueOf(
+  state: KeyedState,
+  { shape }: StageRecord,
+  { latestMs }: Pick<Checkpoint, 'latestMs'>,
+  key: string,
+): Promise<unknown> {
+  if (shape.kind === 'window') {
+    const { sizeMs = 1, everyMs = 1 } = shape
+    const lastMs = latestMs - (latestMs % everyMs) + sizeMs - 1
+    const times = Array.from({ length: windowsMax }, (_, i) => lastMs - i * everyMs)
+    const open = times.filter((timeMs) => timeMs >= 0 && timedKey(timeMs, key) >= state.frontier).reverse()
+    const cells = await state.cells(open.map((timeMs) => timedKey(timeMs, key)))
+    const windows = open.map((timeMs, i) => ({
+      key,
+      startMs: timeMs + 1 - sizeMs,
+      endMs: timeMs + 1,
+      value: cells[i]?.value,
+    }))
+    return windows.filter(({ value }) => value !== undefined) satisfies WindowResult<unknown>[]
+  }
+  const [cell] = await state.cells([plainKey(key)])
+  const value = valueAt(cell as Cell, state.passedMs)
+  if (shape.kind === 'lookup') return (value as Dated[] | undefined)?.at(-1)?.[1]
+  if (shape.kind !== 'session') return value
+  return ((value ?? []) as Session<unknown>[]).map(([startMs, endMs, total]) => ({
+    key,
+    startMs,
+    endMs,
+    value: total,
+  }))
+}

@@ -1,0 +1,226 @@
+// A savepoint is the checkpoints of all instances of a job at a moment when nothing is on its way between them, with a copy of their state.
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { abortedError, pause } from '../../../core/contracts/waiting.ts'
+import {
+  deleteKey,
+  isAbsent,
+  putJson,
+  readKeys,
+  recordIn,
+  writtenAt,
+} from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import type { RunInfo } from '../state/run-format.ts'
+import { copyRun } from '../state/run-stack.ts'
+import { timeOf } from '../state/state-keys.ts'
+import type { SavepointDescription } from '../stream-types.ts'
+import { type JobParts, shelfOf, shelvesOf, withShelf } from './job-parts.ts'
+import {
+  type Checkpoint,
+  type InstanceId,
+  instanceName,
+  instancesOf,
+  type JobRecord,
+  JobView,
+  type StageRecord,
+} from './job-records.ts'
+
+interface SavepointRecord extends SavepointDescription, Pick<JobRecord, 'id' | 'checkpoints' | 'stages'> {
+  readonly instances: readonly (readonly [name: string, checkpoint: Checkpoint])[]
+}
+
+export interface SavepointRequest {
+  readonly job: string
+  readonly name: string
+  readonly stop: boolean
+  /** For the job to come to rest. */
+  readonly timeoutMs: number
+}
+
+const prefix = '/althing/streams/savepoints/'
+const pauseTtlMs = 10_000
+const lookEveryMs = 100
+
+/** The job's sources pause meanwhile. The pause is on a lease, so it ends with this process. */
+export async function takeSavepoint(
+  parts: JobParts,
+  request: SavepointRequest,
+  signal: AbortSignal,
+): Promise<SavepointDescription> {
+  const { store, world, keeper } = parts
+  const { keys, job } = await JobView.read(store, request.job, { signal })
+  if (job.ends !== undefined)
+    throw refusal('conflict', `'${request.job}' is a batch run, which has no savepoints`)
+  const hasShuffles = job.stages.some(({ inputs }) => inputs.some((from) => 'stage' in from))
+  // Repeated events are taken without having been counted as sent, so nobody can tell when none is on its way.
+  if (hasShuffles && (await parts.topics.catalog.log()).capabilities.transactions !== 'markers')
+    throw refusal('missing-guarantee', `'${request.job}' delivers at least once, so it has no savepoints`)
+  // A process that may not open the state must not pause the job.
+  shelvesOf(parts, job)
+  const lease = await keeper.keep(pauseTtlMs, { signal })
+  try {
+    const compare = [isAbsent(prefix + request.name), isAbsent(keys.pause)]
+    const paused = await store.txn({ compare, then: [putJson(keys.pause, {}, lease.id)] }, { signal })
+    if (!paused.succeeded)
+      throw refusal(
+        'conflict',
+        `there is a savepoint '${request.name}' already, or another one is being taken`,
+      )
+    const endMs = world.clock.monotonicMs() + request.timeoutMs
+    for (let before = ''; world.clock.monotonicMs() < endMs; await pause(world, lookEveryMs, signal, true)) {
+      if (signal.aborted) throw abortedError(signal)
+      const view = await JobView.read(store, request.job, { signal })
+      if (view.revisionOf(keys.pause) !== paused.revision)
+        throw refusal('lost', `the stream job '${request.job}' has gone on, because this process was cut off`)
+      await clearUnsavedCopies(parts, view)
+      const now = instancesOf(job.stages)
+        .map((id) => view.revisionOf(keys.checkpoint(id)))
+        .join()
+      const saved = now === before && isAtRest(view) ? await trySave(parts, request, view, signal) : undefined
+      if (saved !== undefined) return described(saved)
+      before = now
+    }
+    const problem = `the stream job '${request.job}' did not come to rest within ${request.timeoutMs} ms; is it running?`
+    throw refusal('timeout', problem)
+  } finally {
+    await lease.release({ timeoutMs: 1_000 }).catch(() => {})
+  }
+}
+
+export async function listSavepoints(
+  { store }: JobParts,
+  call: CallOptions,
+): Promise<SavepointDescription[]> {
+  const { kvs } = await readWholeRange(store, prefixRange(prefix), call)
+  return kvs.map((kv) => described(recordIn<SavepointRecord>(kv)))
+}
+
+export async function removeSavepoint(parts: JobParts, name: string, call: CallOptions): Promise<void> {
+  const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
+  for (const shelf of shelves) await shelf.clear()
+  // Last, so that a removal that was cut short can be repeated.
+  await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)
+}
+
+/** Of savepoints that were cut short. The caller has paused or stopped the job, so none of them can be stored any more. */
+export async function clearUnsavedCopies(parts: JobParts, { kvs, keys, job }: JobView): Promise<void> {
+  for (const key of kvs.keys()) {
+    if (!key.startsWith(keys.copies)) continue
+    await clearCopies(parts, { ...job, id: key.slice(keys.copies.length) })
+    await parts.store.txn({ then: [deleteKey(key)] })
+  }
+}
+
+/** Stages may be new, and old ones may be gone. One with an old name takes over its state, so it must mean the same by it. Rejects with `conflict` or `not-found`. */
+export async function checkFits(
+  parts: JobParts,
+  name: string,
+  stages: readonly StageRecord[],
+  call: CallOptions,
+): Promise<void> {
+  const meaningOf = ({ shape, partitions, inputs }: StageRecord): string =>
+    JSON.stringify({
+      ...shape,
+      partitions,
+      reads: inputs.map((from) => ('topic' in from ? from.topic : 'a keyBy')),
+    })
+  for (const before of (await readSavepoint(parts, name, call)).stages) {
+    const stage = stages.find((each) => each.name === before.name)
+    if (stage === undefined || meaningOf(stage) === meaningOf(before)) continue
+    const problem = `'${stage.name}' is ${meaningOf(stage)}, but was ${meaningOf(before)} in the savepoint '${name}'`
+    throw refusal('conflict', `${problem}; under another name it begins without state`)
+  }
+}
+
+/** `undefined`: its stage is new. */
+export async function savedInstance(
+  parts: JobParts,
+  name: string,
+  id: InstanceId,
+): Promise<{ readonly savepoint: SavepointRecord; readonly checkpoint: Checkpoint } | undefined> {
+  const savepoint = await readSavepoint(parts, name, {})
+  const checkpoint = savepoint.instances.find(([saved]) => saved === instanceName(id))?.[1]
+  return checkpoint === undefined ? undefined : { savepoint, checkpoint }
+}
+
+function isAtRest(view: JobView): boolean {
+  return instancesOf(view.job.stages).every((id) => {
+    const checkpoint = view.checkpointOf(id)
+    if (checkpoint === undefined || timeOf(checkpoint.frontier) < checkpoint.watermarkMs) return false
+    return id.stage.inputs.every((_, i) => view.backlogs(id, i).every((bytes) => bytes === 0))
+  })
+}
+
+/** `undefined`: an instance has committed meanwhile. */
+async function trySave(
+  parts: JobParts,
+  { job: jobName, name, stop }: SavepointRequest,
+  view: JobView,
+  signal: AbortSignal,
+): Promise<SavepointRecord | undefined> {
+  const { store, world } = parts
+  const { job, keys } = view
+  const place = { id: randomId(world, 6), checkpoints: job.checkpoints, stages: job.stages }
+  const instances: [string, Checkpoint][] = []
+  const note = keys.copies + place.id
+  // Once the pause has ended or the job is being removed, another process may clear the copies.
+  const isOwn = [keys.pause, keys.job].map((key) => writtenAt(key, view.revisionOf(key)))
+  if (!(await store.txn({ compare: isOwn, then: [putJson(note, {})] }, { signal })).succeeded)
+    return undefined
+  try {
+    for (const id of instancesOf(job.stages)) {
+      const checkpoint = view.checkpointOf(id) as Checkpoint
+      const runs: RunInfo[] = []
+      await withShelf(shelfOf(parts, job, id), (from) =>
+        withShelf(shelfOf(parts, place, id), async (to) => {
+          for (const run of checkpoint.runs) runs.push(await copyRun(from, run, to, run.name))
+        }),
+      )
+      const inputs = checkpoint.inputs.map((input) => ({ ...input, receivedBytes: [] }))
+      instances.push([instanceName(id), { ...checkpoint, inputs, runs, sentBytes: {} }])
+    }
+  } catch (error) {
+    await clearCopies(parts, place)
+    // A merge has replaced a run, unless the checkpoint that names it is still the newest.
+    const isReplaced =
+      isAlthingError(error, 'not-found') && !(await store.txn({ compare: unchanged(view) })).succeeded
+    if (isReplaced) return undefined
+    throw error
+  }
+  const bytes = instances.flatMap(([, { runs }]) => runs).reduce((sum, run) => sum + run.bytes, 0)
+  const record = { ...place, name, job: jobName, atMs: Math.floor(world.clock.wallMs()), bytes, instances }
+  const then = [
+    putJson(prefix + name, record),
+    deleteKey(note),
+    ...(stop ? [putJson(keys.job, { ...job, isStopped: true })] : []),
+  ]
+  const compare = [isAbsent(prefix + name), ...isOwn, ...(stop ? unchanged(view) : [])]
+  if ((await store.txn({ compare, then }, { signal })).succeeded) return record
+  await clearCopies(parts, place)
+  return undefined
+}
+
+function unchanged(view: JobView): ReturnType<typeof writtenAt>[] {
+  const keys = instancesOf(view.job.stages).map((id) => view.keys.checkpoint(id))
+  return keys.map((key) => writtenAt(key, view.revisionOf(key)))
+}
+
+async function clearCopies(
+  parts: JobParts,
+  place: Pick<JobRecord, 'id' | 'checkpoints' | 'stages'>,
+): Promise<void> {
+  for (const shelf of shelvesOf(parts, place)) await shelf.clear()
+}
+
+async function readSavepoint({ store }: JobParts, name: string, call: CallOptions): Promise<SavepointRecord> {
+  const [kv] = await readKeys(store, [prefix + name], call)
+  if (kv === undefined) throw refusal('not-found', `there is no savepoint '${name}'`)
+  return recordIn<SavepointRecord>(kv)
+}
+
+function described({ name, job, atMs, bytes }: SavepointRecord): SavepointDescription {
+  return { name, job, atMs, bytes }
+}

@@ -1,0 +1,63 @@
+import { formatDurationMs } from '../../../core/base/duration.ts'
+import { formatTable } from '../../../core/base/format-table.ts'
+import { formatTime } from '../../../core/base/format-time.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { formatBytes } from '../../../core/contracts/byte-size.ts'
+import type { JobDescription, JobSummary, SavepointDescription, StageDescription } from '../stream-types.ts'
+
+export function formatJobs(jobs: readonly JobSummary[]): string {
+  if (jobs.length === 0) return 'there is no stream job\n'
+  return formatTable([
+    ['JOB', 'STATUS', 'PROCESSES', ''],
+    ...jobs.map(({ name, status, members, failure }) => [
+      name,
+      status,
+      members.length,
+      failure?.message ?? '',
+    ]),
+  ])
+}
+
+export function formatJob({ name, status, members, checkpoints, failure, stages }: JobDescription): string {
+  const head = [
+    `${name}: ${status}; checkpoints in ${checkpoints}`,
+    ...members.map((member) => `runs in ${member}`),
+    ...(failure === undefined
+      ? []
+      : [`${failure.instance} failed at ${formatTime(failure.atMs)}: ${failure.message}`]),
+  ]
+  const table = formatTable([
+    ['STAGE', 'KIND', 'READS', 'PUBLISHES TO', 'EVENTS/S', 'IN', 'OUT', 'LATE', 'LAG', 'STATE', 'WATERMARK'],
+    ...stages.map(rowOf),
+  ])
+  return [textLines(head), table, textLines(stages.flatMap(notesOf))].filter(Boolean).join('\n')
+}
+
+export function formatSavepoints(savepoints: readonly SavepointDescription[]): string {
+  if (savepoints.length === 0) return 'there is no savepoint\n'
+  return formatTable([
+    ['SAVEPOINT', 'JOB', 'TAKEN', 'SIZE'],
+    ...savepoints.map(({ name, job, atMs, bytes }) => [name, job, formatTime(atMs), formatBytes(bytes)]),
+  ])
+}
+
+function rowOf(stage: StageDescription): (string | number)[] {
+  const { eventsPerSecond, eventsIn, eventsOut, eventsLate, lag, stateBytes, watermarkMs } = stage.totals
+  return [
+    stage.name,
+    stage.kind,
+    stage.inputs.map((from) => ('topic' in from ? from.topic : from.stage)).join(', '),
+    stage.sinks.join(', ') || '-',
+    ...[Math.round(eventsPerSecond), eventsIn, eventsOut, eventsLate, lag],
+    formatBytes(stateBytes),
+    watermarkMs === undefined ? '-' : formatTime(watermarkMs),
+  ]
+}
+
+function notesOf({ name, pressure, slowest }: StageDescription): string[] {
+  const notes = pressure === 'origin' ? [`${name}: cannot keep up; back-pressure starts here`] : []
+  if (slowest === undefined) return notes
+  const { topic, partition, behindMs } = slowest
+  const why = behindMs === undefined ? 'has had no event' : `is ${formatDurationMs(behindMs)} behind`
+  return [...notes, `${name}: the watermark waits for partition ${partition} of ${topic}, which ${why}`]
+}

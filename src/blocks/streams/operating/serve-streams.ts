@@ -1,0 +1,29 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { TopicService } from '../../topics/topic-service.ts'
+import { streamRequirements, StreamService } from '../stream-service.ts'
+
+/** One call of an operator, on services of its own, which have the caller's rights. */
+export async function serveStreams<T>(
+  { store, world, openLog, openDisk = refuseFolder }: Pick<Desk, 'store' | 'world' | 'openLog' | 'openDisk'>,
+  work: (streams: StreamService) => Promise<T>,
+): Promise<T> {
+  const shared = { store, world, accept: streamRequirements.needs }
+  const topics = new TopicService({ ...shared, openLog })
+  const streams = new StreamService({ ...shared, topics, openDisk })
+  try {
+    return await work(streams)
+  } finally {
+    await streams.close()
+    await topics.close()
+  }
+}
+
+/** Anyone who may write a job's record chooses its folder. Without this, the service would look for it on the node's own disk. */
+function refuseFolder(folder: string): never {
+  const advice = 'use `althing streams` on a machine that has the folder'
+  throw refusal(
+    'invalid-argument',
+    `the state is in the folder '${folder}', and a node opens no files for its callers; ${advice}`,
+  )
+}

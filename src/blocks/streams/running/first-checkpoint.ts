@@ -1,0 +1,53 @@
+import type { Log } from '../../../core/contracts/log.ts'
+import { offsetOf } from '../../topics/positions.ts'
+import { type JobParts, shelfOf, withShelf } from '../jobs/job-parts.ts'
+import type { Checkpoint, InputCheckpoint, InstanceId, JobRecord } from '../jobs/job-records.ts'
+import type { Stage } from '../jobs/plan.ts'
+import { savedInstance } from '../jobs/savepoints.ts'
+import type { RunInfo } from '../state/run-format.ts'
+import { copyRun } from '../state/run-stack.ts'
+import type { Shelf } from '../state/shelf.ts'
+import { timedKey } from '../state/state-keys.ts'
+
+export interface Beginning extends JobParts {
+  readonly log: Log
+  readonly job: JobRecord
+  readonly stage: Stage
+  readonly id: InstanceId
+  readonly shelf: Shelf
+  readonly token: number
+}
+
+/** Where an instance begins that has never committed: where the job's savepoint has it, with a copy of that state, or with nothing. */
+export async function firstCheckpoint(parts: Beginning): Promise<Checkpoint> {
+  const { job, stage, id, shelf, token, log } = parts
+  const saved = job.savepoint === undefined ? undefined : await savedInstance(parts, job.savepoint, id)
+  const inputs = await Promise.all(
+    id.stage.inputs.map(async (from, i): Promise<InputCheckpoint> => {
+      if ('stage' in from) {
+        const zeros = Array<number>(job.stages.find(({ name }) => name === from.stage)?.partitions ?? 0).fill(
+          0,
+        )
+        return { offset: 0, watermarksMs: zeros, receivedBytes: zeros }
+      }
+      const of = { topic: from.topic, partition: id.partition }
+      const position = stage.inputs[i]?.source.settings.from ?? 'start'
+      return (
+        saved?.checkpoint.inputs[i] ?? {
+          offset: await offsetOf(log, of, position, {}),
+          watermarksMs: [0],
+          receivedBytes: [],
+        }
+      )
+    }),
+  )
+  const runs: RunInfo[] = []
+  if (saved !== undefined)
+    await withShelf(shelfOf(parts, saved.savepoint, id), async (from) => {
+      for (const run of saved.checkpoint.runs)
+        runs.push(await copyRun(from, run, shelf, `${token}-saved${runs.length}`))
+    })
+  const { watermarkMs = 0, latestMs = 0, frontier = timedKey(0, '') } = saved?.checkpoint ?? {}
+  const figures = { eventsIn: 0, eventsOut: 0, eventsLate: 0, eventsPerSecond: 0, busy: 0, atMs: 0 }
+  return { inputs, watermarkMs, latestMs, frontier, runs, sentBytes: {}, figures }
+}

@@ -1,0 +1,243 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import type { Changes } from '../../topics/transaction-draft.ts'
+import { inBatches } from '../../topics/transaction-writer.ts'
+import type { JobParts } from '../jobs/job-parts.ts'
+import {
+  type Checkpoint,
+  type InstanceFigures,
+  type InstanceId,
+  type JobView,
+  shuffleTopic,
+} from '../jobs/job-records.ts'
+import type { Stage } from '../jobs/plan.ts'
+import { KeyedState } from '../state/keyed-state.ts'
+import type { RunStack } from '../state/run-stack.ts'
+import type { JobSettings } from '../stream-options.ts'
+import { type Input, ShuffleInput, SourceInput } from './inputs.ts'
+import { type FoundTopic, Outputs } from './outputs.ts'
+import { StageWork } from './stage-work.ts'
+
+export interface InstanceParts extends JobParts {
+  readonly log: Log
+  readonly settings: JobSettings
+  readonly stage: Stage
+  readonly id: InstanceId
+  readonly found: ReadonlyMap<object, FoundTopic>
+  /** The revisions of its owner key and of the job's record. */
+  readonly token: number
+  readonly jobRevision: number
+  readonly saved: Checkpoint
+  readonly runs: RunStack
+  /** The newest that this process has. */
+  view(): JobView
+  /** It is to go on in this process. */
+  isWanted(): boolean
+}
+
+const tendEveryMs = 1_000
+const yieldEveryMs = 20
+const figuresOverMs = 2_000
+
+/**
+ * One tenure of one partition of a stage. It takes events, and from time to time commits in one transaction what it has put out and its checkpoint. After any failure it is
+ * thrown away, and the next tenure begins at the last checkpoint.
+ */
+export class Instance {
+  readonly #parts: InstanceParts
+  readonly #inputs: readonly Input[]
+  readonly #outputs: Outputs
+  readonly #state: KeyedState
+  readonly #work: StageWork
+  #changed = createDeferred<void>()
+  /** The first commit fixes where it begins. */
+  #hasUncommitted = true
+  #commitAtMs = 0
+  #tendAtMs = 0
+  #yieldAtMs = 0
+  #figures: InstanceFigures
+  #since: { readonly atMs: number; readonly eventsIn: number; idleMs: number }
+
+  constructor(parts: InstanceParts) {
+    const { saved, stage, id, runs, settings } = parts
+    this.#parts = parts
+    this.#state = new KeyedState(runs, saved.frontier, settings.memoryBytes)
+    const { sentBytes } = saved
+    this.#outputs = new Outputs({ ...parts, ...id, outlets: stage.outlets, topics: parts.found, sentBytes })
+    this.#work = new StageWork(stage.operator, this.#state, this.#outputs, saved)
+    this.#inputs = stage.inputs.map((_, i) => this.#openInput(i))
+    this.#figures = saved.figures
+    this.#since = { atMs: this.#nowMs, eventsIn: 0, idleMs: 0 }
+  }
+
+  /** Something that it may be waiting for has changed. */
+  wake(): void {
+    this.#changed.resolve()
+  }
+
+  /** Resolves, after a last commit, when it is not wanted any more. Rejects with `stale-token` when it has another owner. */
+  async run(): Promise<void> {
+    try {
+      while (this.#parts.isWanted()) await this.#step()
+      if (this.#hasUncommitted) await this.#commit()
+    } finally {
+      for (const input of this.#inputs) input.stop()
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#parts.world.clock.monotonicMs()
+  }
+
+  async #step(): Promise<void> {
+    const { world, view } = this.#parts
+    const work = this.#work
+    this.#changed = createDeferred()
+    const { isPaused } = view()
+    if (this.#nowMs >= this.#tendAtMs && !isPaused) {
+      this.#tendAtMs = this.#nowMs + tendEveryMs
+      for (const input of this.#inputs) await input.tend()
+    }
+    this.#advanceWatermark()
+    const isCommitDue = this.#nowMs >= this.#commitAtMs
+    const isFull = this.#outputs.isFull || this.#state.isFull
+    if (this.#outputs.isHeld && !(this.#hasUncommitted && isCommitDue)) return await this.#wait()
+    if (this.#hasUncommitted && (isCommitDue || isFull)) return await this.#fireAndCommit()
+    // What is due fires before more comes in: otherwise the state would grow without end.
+    const input = work.isBehind && !this.#hasUncommitted ? undefined : this.#nextInput(isPaused)
+    if (input !== undefined) {
+      this.#hasUncommitted = true
+      await work.process(input.take(), this.#inputs.indexOf(input))
+    } else if (work.isBehind && !this.#hasUncommitted) await this.#fireAndCommit()
+    else return await this.#wait()
+    if (this.#nowMs < this.#yieldAtMs) return
+    await new Promise<void>((resolve) => world.timers.immediate(resolve))
+    this.#yieldAtMs = this.#nowMs + yieldEveryMs
+  }
+
+  #advanceWatermark(): void {
+    const watermarkMs = Math.min(...this.#inputs.map((input) => input.watermarkMs))
+    if (watermarkMs <= this.#work.watermarkMs) return
+    this.#work.watermarkMs = watermarkMs
+    this.#hasUncommitted = true
+  }
+
+  /** The one that is furthest behind in time: the events of the other would only wait in the state. */
+  #nextInput(isPaused: boolean): Input | undefined {
+    const ready = this.#inputs.filter((input) => input.isReady && !(isPaused && input.isSource))
+    return ready.sort((a, b) => a.watermarkMs - b.watermarkMs)[0]
+  }
+
+  async #wait(): Promise<void> {
+    const beganMs = this.#nowMs
+    const waitMs = this.#hasUncommitted ? Math.min(tendEveryMs, this.#commitAtMs - beganMs) : tendEveryMs
+    // A job keeps its process alive, also on `memory:`.
+    const timer = this.#parts.world.timers.after(Math.max(0, waitMs), () => this.wake(), true)
+    await this.#changed.promise
+    timer.cancel()
+    this.#since.idleMs += this.#nowMs - beganMs
+  }
+
+  async #fireAndCommit(): Promise<void> {
+    const [work, state, outputs] = [this.#work, this.#state, this.#outputs]
+    const untilMs = this.#nowMs + this.#parts.settings.commitEveryMs
+    if (work.isBehind)
+      do await work.fire()
+      while (work.isBehind && !outputs.isFull && !state.isFull && this.#nowMs < untilMs)
+    await this.#commit()
+  }
+
+  async #commit(): Promise<void> {
+    const { view, id, token, jobRevision, topics, settings, runs: stack } = this.#parts
+    const { keys } = view()
+    const state = this.#state
+    const { watermarkMs, latestMs } = this.#work
+    this.#hasUncommitted = false
+    const inputs = this.#inputs.map((input) => input.checkpoint())
+    const { appends, sentBytes } = await this.#outputs.take(state.passedMs)
+    const { runs, committed } = await state.forCheckpoint()
+    const { frontier } = state
+    const checkpoint: Checkpoint = {
+      inputs,
+      watermarkMs,
+      latestMs,
+      frontier,
+      runs,
+      sentBytes,
+      figures: this.#measure(),
+    }
+    const compare = [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)]
+    const revision = await topics.commit({
+      appends: await this.#appendAhead(appends),
+      compare,
+      then: [putJson(keys.checkpoint(id), checkpoint)],
+    })
+    if (revision === undefined)
+      throw refusal('stale-token', 'the instance has another owner, or its job has changed')
+    this.#commitAtMs = this.#nowMs + settings.commitEveryMs
+    for (const [i, saved] of inputs.entries()) this.#inputs[i]?.committed(saved)
+    await committed()
+    if (view().isPaused) return
+    stack.mergeWhenDue({ frontier, passedMs: state.passedMs }, () => {
+      this.#hasUncommitted = true
+      this.wake()
+    })
+  }
+
+  /** Returns what is left for the transaction. A log without markers gets it all first, so a crash before the checkpoint repeats it. */
+  async #appendAhead(appends: Changes['appends']): Promise<Changes['appends']> {
+    const { log } = this.#parts
+    if (log.capabilities.transactions === 'markers') return appends
+    for (const { records, ...to } of appends)
+      for (const batch of inBatches(records)) await log.append(to, { records: batch })
+    return []
+  }
+
+  #measure(): InstanceFigures {
+    const { saved, world } = this.#parts
+    const { eventsIn, eventsLate } = this.#work
+    const elapsedMs = this.#nowMs - this.#since.atMs
+    let { eventsPerSecond, busy } = this.#figures
+    if (elapsedMs >= figuresOverMs) {
+      eventsPerSecond = Math.round(((eventsIn - this.#since.eventsIn) * 1_000) / elapsedMs)
+      busy = Math.round(100 * Math.max(0, 1 - this.#since.idleMs / elapsedMs)) / 100
+      this.#since = { atMs: this.#nowMs, eventsIn, idleMs: 0 }
+    }
+    this.#figures = {
+      eventsIn: saved.figures.eventsIn + eventsIn,
+      eventsOut: saved.figures.eventsOut + this.#outputs.count,
+      eventsLate: saved.figures.eventsLate + eventsLate,
+      eventsPerSecond,
+      busy,
+      atMs: Math.floor(world.clock.wallMs()),
+    }
+    return this.#figures
+  }
+
+  #openInput(i: number): Input {
+    const { stage, id, saved: checkpoint, found, view } = this.#parts
+    const { partition } = id
+    const { job, keys } = view()
+    const saved = checkpoint.inputs[i] as Checkpoint['inputs'][number]
+    const parts = { ...this.#parts, saved, onChange: () => this.wake() }
+    const direct = stage.inputs[i]
+    if (direct === undefined)
+      return new ShuffleInput({
+        ...parts,
+        of: { topic: shuffleTopic(keys.name, job, id.stage, i), partition },
+      })
+    const { name: topic, format } = found.get(direct.source.topic) as FoundTopic
+    return new SourceInput({
+      ...parts,
+      of: { topic, partition },
+      format,
+      settings: direct.source.settings,
+      // Without an operator each event goes on at once, so a failure can name its message.
+      steps: stage.operator === undefined ? [() => (event) => this.#work.passOn(event)] : direct.steps,
+      end: job.ends?.find(([name]) => name === topic)?.[1][partition],
+      keyedOver: stage.operator === undefined ? undefined : id.stage.partitions,
+    })
+  }
+}

@@ -1,0 +1,197 @@
+import { LinkedSignal } from '../../../core/base/any-signal.ts'
+import { Backoff } from '../../../core/base/backoff.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { logUserError } from '../../../core/contracts/log-user-error.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { followRange } from '../../../core/block/range-follower.ts'
+import { isOutage, outagePauses, throughOutages } from '../../topics/outages.ts'
+import { type JobParts, shelfOf, withShelf } from '../jobs/job-parts.ts'
+import { statusOf } from '../jobs/job-overview.ts'
+import {
+  type Checkpoint,
+  type InstanceId,
+  instanceName,
+  instancesOf,
+  type JobKeys,
+  JobView,
+} from '../jobs/job-records.ts'
+import type { Stage } from '../jobs/plan.ts'
+import { RunStack } from '../state/run-stack.ts'
+import type { JobSettings } from '../stream-options.ts'
+import { firstCheckpoint } from './first-checkpoint.ts'
+import { UserFailure } from './inputs.ts'
+import { Instance } from './instance.ts'
+import type { FoundTopic } from './outputs.ts'
+
+export interface MemberParts extends JobParts {
+  readonly log: Log
+  readonly keys: JobKeys
+  readonly settings: JobSettings
+  readonly stages: readonly Stage[]
+  readonly found: ReadonlyMap<object, FoundTopic>
+  readonly jobRevision: number
+  readonly lease: KeptLease
+  /** The process is to leave the job. */
+  readonly leaving: AbortSignal
+}
+
+/**
+ * One process in a job, for the life of one lease. There is no coordinator: instances are dealt out to the members in the order of their joining, each member gives up those
+ * that are not its own, and claims the others when they are free. State lies on a shelf, so an instance moves without it.
+ */
+export class JobMember {
+  readonly #parts: MemberParts
+  readonly #key: string
+  readonly #ended = new AbortController()
+  readonly #over: LinkedSignal
+  readonly #running = new Set<Instance>()
+  #view: JobView
+  /** Its place among the members, and how many they are. */
+  #rank = { at: -1, of: 1 }
+  #changed = createDeferred<void>()
+
+  constructor(parts: MemberParts) {
+    this.#parts = parts
+    this.#key = parts.keys.members + randomId(parts.world)
+    this.#view = new JobView(parts.keys, new Map())
+    this.#over = new LinkedSignal([this.#ended.signal, parts.leaving, parts.lease.lost])
+    this.#over.signal.addEventListener('abort', () => this.#wake())
+  }
+
+  /** Resolves when it has left, or when the job has finished or was stopped. Rejects with `lost`, and with what has failed. Either way the lease is given up. */
+  async run(): Promise<void> {
+    const { store, world, keys, lease, program, stages, leaving } = this.#parts
+    const { signal } = this.#over
+    try {
+      const then = [putJson(this.#key, { program }, lease.id), deleteKey(keys.failure)]
+      await throughOutages(world, signal, () => store.txn({ then }, { signal }))
+      const onState = ({ kvs }: Pick<JobView, 'kvs'>): void => this.#see(new JobView(keys, kvs))
+      followRange({ store, world, range: keys.all, signal, onState }).catch((error: unknown) =>
+        this.#ended.abort(error),
+      )
+      await Promise.all(instancesOf(stages.map(({ record }) => record)).map((id, i) => this.#tend(id, i)))
+    } catch (error) {
+      this.#ended.abort(error)
+    }
+    await lease.release({ timeoutMs: 1_000 }).catch(() => {})
+    if (!leaving.aborted && signal.reason !== 'over') throw signal.reason
+  }
+
+  #see(view: JobView): void {
+    const { keys, jobRevision } = this.#parts
+    const { members } = view
+    const at = members.findIndex(({ key }) => key === this.#key)
+    if (!view.kvs.has(keys.job))
+      this.#ended.abort(refusal('not-found', `the stream job '${keys.name}' was removed`))
+    else if (['finished', 'stopped'].includes(statusOf(view))) this.#ended.abort('over')
+    else if (at < 0 || view.revisionOf(keys.job) !== jobRevision)
+      this.#ended.abort(
+        refusal('lost', `this process is no member of the stream job '${keys.name}' any more`),
+      )
+    else {
+      this.#view = view
+      this.#rank = { at, of: members.length }
+    }
+    this.#wake()
+  }
+
+  #wake(): void {
+    this.#changed.resolve()
+    this.#changed = createDeferred()
+    for (const instance of this.#running) instance.wake()
+  }
+
+  /** Runs the instance whenever it is this member's. Never rejects. */
+  async #tend(id: InstanceId, number: number): Promise<void> {
+    const { store, world, keys, lease } = this.#parts
+    const { signal } = this.#over
+    const key = keys.owner(id)
+    const isWanted = (): boolean => !signal.aborted && number % this.#rank.of === this.#rank.at
+    const backoff = new Backoff(world.random, outagePauses)
+    while (!signal.aborted) {
+      const changed = this.#changed.promise
+      const owner = this.#view.kvs.get(key)
+      const unchanged = writtenAt(key, owner?.modRevision ?? 0)
+      const isOwn = owner?.lease === lease.id
+      try {
+        if (isWanted() && (owner === undefined || isOwn)) await this.#claim(id, unchanged, isWanted)
+        else if (isOwn) await store.txn({ compare: [unchanged], then: [deleteKey(key)] }, { signal })
+        backoff.reset()
+        await changed
+      } catch (error) {
+        if (signal.aborted) return
+        if (!mayPass(error)) return await this.#fail(id, error)
+        const fields = { job: keys.name, instance: instanceName(id) }
+        logUserError(world, 'warn', 'an instance of a stream job goes back to its checkpoint', error, fields)
+        await pause(world, backoff.nextMs(), signal, true)
+      }
+    }
+  }
+
+  /** Each claim has a new token, which fences the commits of this member's earlier tenure too. */
+  async #claim(
+    id: InstanceId,
+    unchanged: ReturnType<typeof writtenAt>,
+    isWanted: () => boolean,
+  ): Promise<void> {
+    const { store, keys, lease, program, stages } = this.#parts
+    const claim = {
+      compare: [unchanged, isPresent(this.#key)],
+      then: [
+        putJson(keys.owner(id), { program }, lease.id),
+        { op: 'range', key: keys.checkpoint(id) } as const,
+      ],
+    }
+    const { succeeded, revision: token, replies } = await store.txn(claim, { signal: this.#over.signal })
+    if (!succeeded) return
+    const kv = replies[1]?.op === 'range' ? replies[1].kvs[0] : undefined
+    const { job } = this.#view
+    const stage = stages.find(({ record }) => record === id.stage) as Stage
+    await withShelf(shelfOf(this.#parts, job, id), async (shelf) => {
+      const parts = { ...this.#parts, job, stage, id, shelf, token }
+      const saved = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)
+      const runs = await RunStack.open(shelf, saved.runs, token).catch((error: unknown) =>
+        this.#ifOwner(id, token, error),
+      )
+      if (stage.operator !== undefined) await runs.sweep()
+      const instance = new Instance({ ...parts, saved, runs, view: () => this.#view, isWanted })
+      this.#running.add(instance)
+      try {
+        await instance.run().catch((error: unknown) => this.#ifOwner(id, token, error))
+      } finally {
+        this.#running.delete(instance)
+        await runs.close()
+      }
+    })
+  }
+
+  /** A later owner removes runs and trims topics that this one may still be reading: that is no damage. */
+  async #ifOwner(id: InstanceId, token: number, error: unknown): Promise<never> {
+    const { store, keys } = this.#parts
+    if (mayPass(error) || this.#over.signal.aborted) throw error
+    const { succeeded } = await store.txn({ compare: [writtenAt(keys.owner(id), token)] })
+    throw succeeded ? error : refusal('stale-token', 'the instance has another owner')
+  }
+
+  async #fail(id: InstanceId, error: unknown): Promise<void> {
+    const { store, world, keys } = this.#parts
+    const [instance, cause] = [instanceName(id), error instanceof UserFailure ? error.cause : error]
+    const message = `${errorText(cause)}${error instanceof UserFailure ? error.message : ''}`
+    const failure = { instance, message: message.slice(0, 2_000), atMs: Math.floor(world.clock.wallMs()) }
+    await store
+      .txn({ compare: [isPresent(keys.job)], then: [putJson(keys.failure, failure)] })
+      .catch(() => {})
+    const text = `the stream job '${keys.name}' has failed in ${instance}: ${message}`
+    this.#ended.abort(new AlthingError('failed', text, { cause, details: { job: keys.name, instance } }))
+  }
+}
+
+function mayPass(error: unknown): boolean {
+  return isOutage(error) || isAlthingError(error, 'stale-token') || isAlthingError(error, 'lease-not-found')
+}

@@ -1,0 +1,235 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { pause, pollUntil, settledWithin } from '../../../core/contracts/waiting.ts'
+import { TopicService } from '../../topics/topic-service.ts'
+import { type Checkpoint, instancesOf, JobKeys, JobView } from '../jobs/job-records.ts'
+import { timeOf } from '../state/state-keys.ts'
+import type { StreamJob } from '../stream-job.ts'
+import { StreamService } from '../stream-service.ts'
+import { allBranches, checkStreamResults, closingMs } from './stream-results.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import {
+  clickJob,
+  type ClickTopics,
+  clickTopics,
+  publishClicks,
+  publishClosing,
+  readHistory,
+} from './click-job.ts'
+import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import {
+  type CreateWorkload,
+  Workload,
+  type WorkloadStage,
+} from '../../../testing/recipe-simulation/workload.ts'
+
+/** The second goes on from a savepoint of the first. */
+const jobs = ['first', 'second'] as const
+const savepoint = 'upgrade'
+const folder = 'checkpoints'
+const statePrefix = '/althing/streams/state/'
+/** The call that makes a topic is told when the disk has no room for it. */
+const noRoom = ['disk-failed']
+
+interface Program {
+  readonly user: User
+  readonly name: string
+  readonly topics: ClickTopics
+  readonly streams: StreamService
+  close(): Promise<void>
+}
+
+function drawPlan({ random: randomOf, configuration }: WorkloadStage) {
+  const random = randomOf('streams')
+  const surely = random.pick(allBranches)
+  return {
+    branches: allBranches.filter((branch) => branch === surely || random.chance(0.3)),
+    readsDirectly: random.chance(0.6),
+    partitions: random.pick([1, 2, 2, 3]),
+    // Only there do all users have the same disk.
+    hasFiles: configuration.engine === 'local' && random.chance(0.5),
+    upgradeAtMs: random.chance(0.4) ? random.integer(1_000, configuration.seconds * 700) : undefined,
+  }
+}
+
+/** Every user publishes clicks and prices, and joins and leaves one job. In some runs the job is stopped at a savepoint, and another goes on from there. */
+class StreamWorkload extends Workload {
+  readonly leavesNothingUnder = jobs.flatMap((name) => [new JobKeys(name).members, new JobKeys(name).pause])
+  readonly counts = { memberships: 0, expulsions: 0, upgrades: 0, events: 0, lateEvents: 0, results: 0 }
+  readonly #plan = drawPlan(this.stage)
+  #violation: InvariantViolation | undefined
+  #names = 0
+
+  async use(user: User): Promise<void> {
+    const program = this.#program(user)
+    const publishing = async (): Promise<void> => {
+      while (!user.isStopping()) {
+        const id = `e${++this.#names}`
+        await succeeded(user, () => publishClicks(program.topics, user.random, id, user.nowMs()), noRoom)
+        await pause(user.world, user.random.exponential(150 * user.configuration.users))
+      }
+    }
+    const working = async (): Promise<void> => {
+      while (!user.isStopping()) {
+        await this.#beMember(user)
+        await rest(user)
+      }
+    }
+    await Promise.all([publishing(), working(), this.#expel(user), this.#upgrade(program)])
+    await program.close()
+  }
+
+  /** Closes all windows, and judges what the job has given and left. */
+  async take(user: User): Promise<void> {
+    const program = this.#program(user)
+    const { topics, streams } = program
+    await insisted(user, () => publishClosing(topics))
+    await insisted(user, () => this.#join(program))
+    const isPassed = (checkpoint?: Checkpoint): boolean => timeOf(checkpoint?.frontier ?? '') >= closingMs
+    while (!this.#checkpoints.every(isPassed)) await pause(user.world, 100)
+    const history = await insisted(user, () => readHistory(topics))
+    this.#violation = checkStreamResults(history, this.#plan.branches)
+    this.counts.events = history.clicks.flat().length + history.prices.flat().length
+    this.counts.results = history.results.length
+    this.counts.lateEvents = history.results.filter((result) => result.startsWith('late')).length
+    if (this.#jobName === 'second') {
+      this.counts.upgrades++
+      await insisted(user, () => streams.removeSavepoint(savepoint))
+      await insisted(user, () => streams.remove('first'))
+    }
+    await this.#checkState(user)
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const program = this.#program(user)
+    await insisted(user, () => this.#join(program))
+    const hasAll = (view: JobView): boolean =>
+      instancesOf(view.job.stages).every(
+        (id) => view.record<{ program: string }>(view.keys.owner(id))?.program === program.name,
+      )
+    while (!hasAll(this.#view(this.#jobName))) await pause(user.world, 20)
+  }
+
+  override judge(): InvariantViolation | undefined {
+    return this.#violation
+  }
+
+  get #jobName(): (typeof jobs)[number] {
+    const [first, second] = jobs.map((name) => this.#view(name)).map((view) => view.kvs.has(view.keys.job))
+    return second === true || (first === true && this.#view('first').job.isStopped === true)
+      ? 'second'
+      : 'first'
+  }
+
+  get #checkpoints(): (Checkpoint | undefined)[] {
+    const view = this.#view(this.#jobName)
+    return view.kvs.has(view.keys.job) ? instancesOf(view.job.stages).map((id) => view.checkpointOf(id)) : []
+  }
+
+  #view(name: string): JobView {
+    const keys = new JobKeys(name)
+    return new JobView(keys, new Map(this.stage.log.model.range(keys.all).kvs.map((kv) => [kv.key, kv])))
+  }
+
+  #program(user: User): Program {
+    const name = `${user.name}-${++this.#names}`
+    const service = new TopicService({ ...user, program: name })
+    const streams = new StreamService({ ...user, program: name, topics: service })
+    const close = async (): Promise<void> => {
+      await streams.close()
+      await service.close()
+    }
+    return { user, name, streams, topics: clickTopics(service), close }
+  }
+
+  async #join({ user, name, streams, topics }: Program): Promise<StreamJob> {
+    const { random, configuration, observations } = user
+    const jobName = this.#jobName
+    const job = await streams.run(jobName, clickJob(topics, this.#plan), {
+      partitions: this.#plan.partitions,
+      checkpoints: this.#plan.hasFiles ? `file:${folder}` : 'store',
+      commitEvery: random.pick([100, 250, 500]),
+      memory: random.pick([500, 4_000, 1_000_000]),
+      ttl: configuration.ttlMs,
+      ...(jobName === 'second' && { savepoint }),
+    })
+    this.counts.memberships++
+    job.done.catch((error: unknown) =>
+      observations.violated('expected-failures', `the job has ended in ${name}: ${errorText(error)}`),
+    )
+    return job
+  }
+
+  /** A program of its own, for a while. */
+  async #beMember(user: User): Promise<void> {
+    const program = this.#program(user)
+    const taken = (): number =>
+      this.#checkpoints.reduce((sum, each) => sum + (each?.figures.eventsIn ?? 0), 0)
+    const before = taken()
+    // `conflict`: the job was stopped just now.
+    const job = await tried(user, () => this.#join(program), ['conflict', ...noRoom])
+    const stayMs = Math.min(user.random.exponential(5_000), 8_000)
+    if (job !== undefined) await settledWithin(user.world, job.done, stayMs)
+    await program.close()
+    if (taken() > before) this.rounds++
+  }
+
+  /** Ends the lease of a member now and then. It still has a last commit to make, while the others take its instances. */
+  async #expel(user: User): Promise<void> {
+    while (!user.isStopping()) {
+      await pause(user.world, 250)
+      const { members } = this.#view(this.#jobName)
+      if (members.length < 2 || !user.random.chance(0.1 / user.configuration.users)) continue
+      const { lease } = user.random.pick(members)
+      if (await succeeded(user, () => user.store.revokeLease(lease), ['lease-not-found']))
+        this.counts.expulsions++
+    }
+  }
+
+  async #upgrade({ user, streams }: Program): Promise<void> {
+    const { upgradeAtMs } = this.#plan
+    if (upgradeAtMs === undefined) return
+    const stop = () => streams.savepoint('first', savepoint, { stop: true, timeoutMs: 4_000 })
+    while (this.#jobName === 'first' && !user.isStopping()) {
+      if (user.nowMs() >= upgradeAtMs)
+        await succeeded(user, stop, ['conflict', 'not-found', 'timeout', 'lost'])
+      await pause(user.world, user.random.exponential(2_000))
+    }
+  }
+
+  /** Once the last merges are committed, the shelves hold the runs that the checkpoints name, and no others. */
+  async #checkState(user: User): Promise<void> {
+    let problem = ''
+    const isTidy = async (): Promise<boolean> => {
+      const stored = await this.#storedRuns(user)
+      const view = this.#view(this.#jobName)
+      const { id, stages } = view.job
+      const named = instancesOf(stages).flatMap((instance) => {
+        const shelf = `${id}-${stages.indexOf(instance.stage)}-${instance.partition}`
+        return view.checkpointOf(instance)?.runs.map(({ name }) => `${shelf}/${name}`) ?? []
+      })
+      const [stray, gone] = [
+        stored.filter((run) => !named.includes(run)),
+        named.filter((run) => !stored.includes(run)),
+      ]
+      problem = `no checkpoint names the runs [${stray.join()}], and [${gone.join()}] are missing`
+      return stray.length + gone.length === 0
+    }
+    if (!(await pollUntil(user.world, isTidy, { everyMs: 200, timeoutMs: 4_000 })))
+      user.observations.violated('nothing-left-behind', problem)
+  }
+
+  async #storedRuns({ world: { disk } }: User): Promise<string[]> {
+    if (!this.#plan.hasFiles) {
+      const { kvs } = this.stage.log.model.range(prefixRange(statePrefix))
+      return kvs.map(({ key }) => key.slice(statePrefix.length, key.lastIndexOf('/')))
+    }
+    const runs: string[] = []
+    for (const shelf of await disk.list(folder))
+      for (const file of await disk.list(`${folder}/${shelf}`))
+        runs.push(`${shelf}/${file.replace('.run', '')}`)
+    return runs
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new StreamWorkload(stage)

@@ -1,0 +1,116 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import { addToFilter, emptyFilter, hashOfKey } from './bloom-filter.ts'
+import { Run } from './run.ts'
+import { type BlockReader, entryHeadBytes, type Footer, withChecksum } from './run-format.ts'
+import { pieceBytesMax, type Shelf } from './shelf.ts'
+import { packValue } from './value-codec.ts'
+
+/** What one look-up reads. */
+const blockBytes = 8 * 1024
+const valueBytesMax = 8 * 1024 * 1024
+const expiresMsMax = 2 ** 48 - 1
+const gatheredBytesMax = 1024 * 1024
+
+/** Writes a run. Keys come in order; after each the caller awaits `write` if it `isFull`. */
+export class RunWriter {
+  readonly #shelf: Shelf
+  readonly #name: string
+  readonly #firstKeys: string[] = []
+  readonly #positions = [0]
+  readonly #filter: Uint8Array
+  #lastKey = ''
+  #entries = 0
+  #block = Buffer.allocUnsafe(2 * blockBytes)
+  #blockBytes = 0
+  #pieces: Uint8Array[] = []
+  #bytes = 0
+  #writtenBytes = 0
+
+  constructor(shelf: Shelf, name: string, entriesMax: number) {
+    this.#shelf = shelf
+    this.#name = name
+    this.#filter = emptyFilter(entriesMax)
+  }
+
+  get isFull(): boolean {
+    return this.#bytes - this.#writtenBytes >= gatheredBytesMax
+  }
+
+  /** Without a value the key is deleted. Returns the bytes of the entry. */
+  add(key: string, value: unknown, expiresMs: number): number {
+    const packed = value === undefined ? undefined : packValue(value)
+    const valueBytes = packed?.byteLength ?? 0
+    if (valueBytes > valueBytesMax)
+      throw refusal(
+        'too-large',
+        `the state of one key has ${valueBytes} bytes, but may have ${valueBytesMax}`,
+      )
+    const at = this.#blockBytes
+    const block = this.#reserve(entryHeadBytes + 3 * key.length + valueBytes)
+    const keyBytes = block.write(key, at + entryHeadBytes)
+    block.writeUInt16LE(keyBytes, at)
+    block.writeUInt32LE(valueBytes, at + 2)
+    block.writeUIntLE(Math.min(expiresMs, expiresMsMax), at + 6, 6)
+    if (packed !== undefined) block.set(packed, at + entryHeadBytes + keyBytes)
+    this.#added(key, entryHeadBytes + keyBytes + valueBytes)
+    return entryHeadBytes + keyBytes + valueBytes
+  }
+
+  copy(key: string, entry: BlockReader): void {
+    entry.copyEntry(this.#reserve(entry.entryBytes), this.#blockBytes)
+    this.#added(key, entry.entryBytes)
+  }
+
+  async write(): Promise<void> {
+    const [position, pieces] = [this.#writtenBytes, this.#pieces]
+    this.#writtenBytes = this.#bytes
+    this.#pieces = []
+    await this.#shelf.write(this.#name, position, pieces)
+  }
+
+  /** The run is durable when this resolves. Without entries there is none. */
+  async finish(): Promise<Run | undefined> {
+    if (this.#entries === 0) return undefined
+    this.#endBlock()
+    const blocksBytes = this.#bytes
+    const footer: Footer = {
+      firstKeys: this.#firstKeys,
+      positions: this.#positions,
+      lastKey: this.#lastKey,
+      filter: this.#filter,
+    }
+    this.#gather(withChecksum(packValue(footer)))
+    await this.write()
+    await this.#shelf.finish(this.#name)
+    const info = { name: this.#name, entries: this.#entries, blocksBytes, bytes: this.#bytes }
+    return new Run(this.#shelf, info, footer)
+  }
+
+  #reserve(bytes: number): Buffer {
+    if (this.#blockBytes + bytes > this.#block.length)
+      this.#block = Buffer.concat([this.#block], this.#blockBytes + bytes)
+    return this.#block
+  }
+
+  #added(key: string, bytes: number): void {
+    if (this.#blockBytes === 0) this.#firstKeys.push(key)
+    addToFilter(this.#filter, hashOfKey(key))
+    this.#lastKey = key
+    this.#entries++
+    this.#blockBytes += bytes
+    if (this.#blockBytes >= blockBytes) this.#endBlock()
+  }
+
+  #endBlock(): void {
+    if (this.#blockBytes === 0) return
+    this.#gather(withChecksum(this.#block.subarray(0, this.#blockBytes)))
+    this.#positions.push(this.#bytes)
+    this.#blockBytes = 0
+  }
+
+  #gather(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.byteLength; at += pieceBytesMax)
+      this.#pieces.push(bytes.subarray(at, at + pieceBytesMax))
+    this.#bytes += bytes.byteLength
+  }
+}

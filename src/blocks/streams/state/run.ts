@@ -1,0 +1,113 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import { mayBeInFilter } from './bloom-filter.ts'
+import { BlockReader, checkedPart, type Footer, type RunInfo } from './run-format.ts'
+import type { Shelf } from './shelf.ts'
+import { unpackValue } from './value-codec.ts'
+
+/** A key to look up. */
+export interface Wanted {
+  readonly key: string
+  readonly hash: number
+}
+
+const readBytesMax = 512 * 1024
+/** Blocks that are wanted and no further apart are read in one go, with those between them. */
+const gapBlocksMax = 6
+const readsAtOnce = 8
+
+/** One run, of which only the footer is in memory. Methods reject with `corrupt`, and as the shelf does. */
+export class Run {
+  readonly info: RunInfo
+  readonly #shelf: Shelf
+  readonly #footer: Footer
+  /** No key below this one will be scanned any more, or is there. */
+  scannedFrom: string
+
+  static async open(shelf: Shelf, info: RunInfo): Promise<Run> {
+    const length = info.bytes - info.blocksBytes
+    const bytes = await shelf.read(info.name, info.blocksBytes, length)
+    return new Run(shelf, info, unpackValue(checkedPart(bytes, 0, length, info.name)) as Footer)
+  }
+
+  constructor(shelf: Shelf, info: RunInfo, footer: Footer) {
+    this.#shelf = shelf
+    this.info = info
+    this.#footer = footer
+    this.scannedFrom = footer.firstKeys[0] as string
+  }
+
+  get lastKey(): string {
+    return this.#footer.lastKey
+  }
+
+  /** Calls `found` for those that it has, and resolves with the others. */
+  async find<Item extends Wanted>(
+    wanted: readonly Item[],
+    found: (item: Item, entry: BlockReader) => void,
+  ): Promise<Item[]> {
+    const { filter, lastKey } = this.#footer
+    const absent: Item[] = []
+    const byBlock = new Map<number, Item[]>()
+    for (const item of wanted) {
+      const block = item.key <= lastKey && mayBeInFilter(filter, item.hash) ? this.blockOf(item.key) : -1
+      if (block < 0) absent.push(item)
+      else if (byBlock.get(block)?.push(item) === undefined) byBlock.set(block, [item])
+    }
+    const spans = this.#spansOf([...byBlock.keys()].sort((a, b) => a - b)).values()
+    const read = async (): Promise<void> => {
+      for (const span of spans) {
+        const blockAt = await this.#read(span[0] as number, (span.at(-1) as number) + 1)
+        for (const number of span) {
+          const block = blockAt(number)
+          for (const item of byBlock.get(number) ?? []) {
+            const entry = new BlockReader(block)
+            if (entry.seek(Buffer.from(item.key))) found(item, entry)
+            else absent.push(item)
+          }
+        }
+      }
+    }
+    if (byBlock.size > 0) await Promise.all(Array.from({ length: readsAtOnce }, read))
+    return absent
+  }
+
+  /** The block that would hold the key; -1 before the first. */
+  blockOf(key: string): number {
+    const { firstKeys } = this.#footer
+    return firstWhere(firstKeys.length, (i) => (firstKeys[i] as string) > key) - 1
+  }
+
+  /** At most `count` blocks from `first` on; none past the end. */
+  async blocks(first: number, count: number): Promise<Buffer[]> {
+    const end = Math.min(first + count, this.#footer.firstKeys.length)
+    if (end <= first) return []
+    const blockAt = await this.#read(first, end)
+    return Array.from({ length: end - first }, (_, i) => blockAt(first + i))
+  }
+
+  #spansOf(blocks: readonly number[]): number[][] {
+    const spans: number[][] = []
+    for (const block of blocks) {
+      const span = spans.at(-1)
+      const isNear =
+        span !== undefined &&
+        block - (span.at(-1) as number) <= gapBlocksMax &&
+        this.#positionOf(block + 1) - this.#positionOf(span[0] as number) <= readBytesMax
+      if (isNear) span.push(block)
+      else spans.push([block])
+    }
+    return spans
+  }
+
+  async #read(first: number, end: number): Promise<(block: number) => Buffer> {
+    const { name } = this.info
+    const from = this.#positionOf(first)
+    const bytes = await this.#shelf.read(name, from, this.#positionOf(end) - from)
+    return (block) =>
+      checkedPart(bytes, this.#positionOf(block) - from, this.#positionOf(block + 1) - from, name)
+  }
+
+  #positionOf(block: number): number {
+    return this.#footer.positions[block] as number
+  }
+}

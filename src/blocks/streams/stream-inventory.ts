@@ -1,0 +1,14 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+
+export const streamInventory: BlockData = {
+  toFree: 'althing streams remove NAME, or althing streams remove-savepoint NAME',
+  keys: [
+    { prefix: '/althing/streams/', lifetime: 'durable' },
+    { prefix: '/althing/streams/jobs/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/streams/jobs/*/members/', lifetime: 'process' },
+    { prefix: '/althing/streams/jobs/*/owners/', lifetime: 'process' },
+    { prefix: '/althing/streams/jobs/*/pause', lifetime: 'process' },
+  ],
+  topics: 'stream.',
+}

@@ -1,0 +1,84 @@
+import { detached } from '../../core/base/async-context.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { isOutage, outagePauses } from '../topics/outages.ts'
+import type { Graph } from './graph.ts'
+import type { JobParts } from './jobs/job-parts.ts'
+import { type OpenedJob, openJob } from './jobs/open-job.ts'
+import { JobMember } from './running/job-member.ts'
+import { Flow } from './stream.ts'
+import { checkFunction, jobSettings } from './stream-options.ts'
+import type { JobOptions } from './stream-types.ts'
+
+/** This process's part in a job. It joins again by itself after an outage. */
+export class StreamJob implements AsyncDisposable {
+  readonly name: string
+  /** Resolves when this process has left the job, or when the job has finished or was stopped. Rejects with `failed` when one of your functions has thrown. */
+  readonly done: Promise<void>
+  readonly #leaving = sharedAbortController()
+
+  static async start(
+    parts: JobParts,
+    name: string,
+    build: (flow: Flow) => unknown,
+    options: JobOptions,
+    call: CallOptions,
+  ): Promise<StreamJob> {
+    checkFunction('build', build)
+    const settings = jobSettings(options)
+    const graph: Graph = { operators: [], sinks: [] }
+    await build(new Flow(graph))
+    return new StreamJob(parts, await openJob(parts, name, graph, settings, call))
+  }
+
+  private constructor(parts: JobParts, job: OpenedJob) {
+    this.name = job.keys.name
+    const { signal } = job.settings
+    const leave = (): void => void this.close()
+    this.done = detached(() => this.#run(parts, job)).finally(() =>
+      signal?.removeEventListener('abort', leave),
+    )
+    this.done.catch((error: unknown) =>
+      logUserError(parts.world, 'error', 'a stream job has ended in this process', error, { job: this.name }),
+    )
+    if (signal?.aborted === true) leave()
+    signal?.addEventListener('abort', leave)
+  }
+
+  /** Commits, and leaves the job to the other processes. Its state stays. Idempotent. */
+  async close(): Promise<void> {
+    this.#leaving.abort(refusal('closed', 'the stream job was closed'))
+    await this.done.catch(() => {})
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  async #run(parts: JobParts, job: OpenedJob): Promise<void> {
+    const { world, keeper } = parts
+    const leaving = this.#leaving.signal
+    const backoff = new Backoff(world.random, outagePauses)
+    while (!leaving.aborted) {
+      try {
+        const lease = await keeper.keep(job.settings.ttlMs, { signal: leaving })
+        backoff.reset()
+        return await new JobMember({ ...parts, ...job, lease, leaving }).run()
+      } catch (error) {
+        if (leaving.aborted) return
+        if (!isOutage(error) && !isAlthingError(error, 'lost') && !isAlthingError(error, 'lease-not-found'))
+          throw error
+        world.logger.log('warn', 'this process is out of a stream job, and joins again', {
+          job: this.name,
+          error: errorText(error),
+        })
+        await pause(world, backoff.nextMs(), leaving, true)
+      }
+    }
+  }
+}

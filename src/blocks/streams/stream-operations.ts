@@ -1,0 +1,167 @@
+import { z } from 'zod'
+import { textLines } from '../../core/base/text-lines.ts'
+import { visibleJson } from '../../core/base/visible-text.ts'
+import { formatBytes } from '../../core/contracts/byte-size.ts'
+import { type Describes, operationsOn } from '../../core/block/operation.ts'
+import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import { formatJob, formatJobs, formatSavepoints } from './operating/format-streams.ts'
+import { serveStreams } from './operating/serve-streams.ts'
+import { stateJson } from './operating/state-json.ts'
+import type { JobDescription, SavepointDescription } from './stream-types.ts'
+
+export const about = 'look into stream jobs and their state; take savepoints'
+
+const jobSummary = z.object({
+  name: z.string(),
+  status: z
+    .enum(['running', 'waiting', 'failed', 'paused', 'stopped', 'finished'])
+    .describe('waiting: no process runs it; paused: for a savepoint; stopped: by a savepoint, for good'),
+  members: z.array(z.string()).describe('the processes that run it'),
+  failure: z.object({ instance: z.string(), message: z.string(), atMs: z.number() }).optional(),
+})
+
+const instance = z.object({
+  partition: whole,
+  owner: z.string().optional().describe('the process that runs it'),
+  eventsIn: whole,
+  eventsOut: whole,
+  eventsLate: whole,
+  eventsPerSecond: z.number(),
+  busy: z.number().describe('the share of the last seconds that it worked, from 0 to 1'),
+  watermarkMs: z.number().optional().describe('absent before the first event, and once it has finished'),
+  lag: whole.describe('unread messages of its topics'),
+  backlogBytes: whole.describe('sent by earlier stages, and not taken yet'),
+  stateBytes: whole,
+  committedAtMs: z.number().optional(),
+})
+
+const stage = z.object({
+  name: z.string(),
+  kind: z.string(),
+  inputs: z.array(z.union([z.object({ topic: z.string() }), z.object({ stage: z.string() })])),
+  sinks: z.array(z.string()).describe('the topics that it publishes to'),
+  pressure: z
+    .enum(['none', 'origin', 'held'])
+    .describe('origin: it cannot keep up; held: it waits for a later stage'),
+  slowest: z
+    .object({
+      topic: z.string(),
+      partition: whole,
+      behindMs: z.number().optional().describe('the fastest partition; absent: it has had no event'),
+    })
+    .optional()
+    .describe('the partition that holds its watermark back'),
+  totals: instance.omit({ partition: true, owner: true, committedAtMs: true }),
+  instances: z.array(instance),
+})
+
+const jobDescription = jobSummary
+  .extend({ checkpoints: z.string(), stages: z.array(stage) })
+  .meta({ id: 'StreamJob' }) satisfies Describes<JobDescription>
+
+const savepointDescription = z.object({
+  name: z.string(),
+  job: z.string(),
+  atMs: z.number(),
+  bytes: whole,
+}) satisfies Describes<SavepointDescription>
+
+const removed = z.object({ removed: z.boolean() })
+
+const name = text(60).describe('of the job')
+const savepoint = text(60).describe('the name of the savepoint')
+const description = 'A node refuses this where the checkpoints are files. The command can do it.'
+
+const { read, change } = operationsOn((desk) => desk)
+
+export const operations = {
+  list: read({
+    http: 'GET /streams/jobs',
+    summary: 'show each stream job with its status',
+    answer: z.array(jobSummary),
+    run: (desk, _, call) => serveStreams(desk, (streams) => streams.list(call)),
+    show: formatJobs,
+  }),
+  show: read({
+    http: 'GET /streams/jobs/{name}',
+    summary: 'show the stages of a job with their rates, lag, watermarks and back-pressure',
+    input: { name },
+    answer: jobDescription,
+    run: (desk, { name }, call) => serveStreams(desk, (streams) => streams.describe(name, call)),
+    show: formatJob,
+  }),
+  state: read({
+    http: 'GET /streams/jobs/{name}/state',
+    summary: 'show the state that an operator has for a key, as of its last commit',
+    description,
+    input: {
+      name,
+      operator: text(60).describe('the name of the operator'),
+      key: z.string().max(4_096).describe('as keyBy gives it'),
+    },
+    answer: z.object({
+      state: z
+        .unknown()
+        .optional()
+        .describe(
+          'absent: none. Values that JSON lacks stand as $map, $set, $date, $bigint, $bytes (base64), $number or $text',
+        ),
+    }),
+    run: async (desk, { name, operator, key }, call) => {
+      const state = await serveStreams(desk, (streams) => streams.state(name, operator, key, call))
+      return state === undefined ? {} : { state: stateJson(state) }
+    },
+    show: ({ state }, { operator, key }) =>
+      state === undefined
+        ? textLines([`${operator} has no state for ${key}`])
+        : `${visibleJson(JSON.stringify(state, undefined, 2))}\n`,
+  }),
+  savepoint: change({
+    http: 'POST /streams/jobs/{name}/savepoints',
+    summary: 'keep a copy of the state and positions of a job, which a new job can begin from',
+    description,
+    input: {
+      name,
+      savepoint,
+      stop: z.boolean().optional().describe('end the job for good at the savepoint'),
+      timeoutMs: wholeFrom(1, 600_000).default(60_000).describe('for the job to come to rest'),
+    },
+    answer: savepointDescription,
+    run: (desk, { name, savepoint, stop = false, timeoutMs }, call) =>
+      serveStreams(desk, (streams) => streams.savepoint(name, savepoint, { ...call, stop, timeoutMs })),
+    show: ({ name, job, bytes }, { stop }) =>
+      textLines([
+        `took savepoint ${name} (${formatBytes(bytes)}); ${job} ${stop ? 'is stopped' : 'goes on'}`,
+      ]),
+  }),
+  savepoints: read({
+    summary: 'show the savepoints of all jobs',
+    answer: z.array(savepointDescription),
+    run: (desk, _, call) => serveStreams(desk, (streams) => streams.savepoints(call)),
+    show: formatSavepoints,
+  }),
+  removeSavepoint: change({
+    http: 'DELETE /streams/savepoints/{savepoint}',
+    summary: 'delete a savepoint with its copy of the state',
+    description,
+    input: { savepoint },
+    answer: removed,
+    run: async (desk, { savepoint }, call) => {
+      await serveStreams(desk, (streams) => streams.removeSavepoint(savepoint, call))
+      return { removed: true }
+    },
+    show: (_, { savepoint }) => textLines([`savepoint ${savepoint} is removed`]),
+  }),
+  remove: change({
+    http: 'DELETE /streams/jobs/{name}',
+    summary: 'delete a job that no process runs, with its state; its savepoints stay',
+    description,
+    input: { name },
+    answer: removed,
+    run: async (desk, { name }, call) => {
+      await serveStreams(desk, (streams) => streams.remove(name, call))
+      return { removed: true }
+    },
+    show: (_, { name }) => textLines([`stream job ${name} is removed`]),
+  }),
+}

@@ -1,0 +1,95 @@
+import { readFile } from 'node:fs/promises'
+import type { Credentials } from '../../../cluster/access/access-control.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { formatAddress, parseAddress } from '../../../core/contracts/address.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { NodeClient } from '../../../cluster/client/node-client.ts'
+import { isSecretTls, type TlsOptions } from '../../../world/tls-options.ts'
+import { HttpReceiver, type Receiver } from './otlp-receiver.ts'
+
+export interface ClusterReceiverOptions {
+  readonly world: World
+  /** `host:port` of the nodes, as they are known now. */
+  addresses(): readonly string[]
+  readonly credentials?: Credentials | undefined
+  readonly tls?: TlsOptions | undefined
+}
+
+const anyHost: readonly string[] = ['0.0.0.0', '::']
+
+/** The HTTP face of some node: any will do. Found by asking the nodes, and again when it fails. */
+export class ClusterReceiver implements Receiver {
+  readonly #options: ClusterReceiverOptions
+  #receiver: Promise<HttpReceiver> | undefined
+
+  constructor(options: ClusterReceiverOptions) {
+    this.#options = options
+  }
+
+  async post(...request: Parameters<Receiver['post']>): Promise<string> {
+    const finding = (this.#receiver ??= this.#find())
+    try {
+      return await (await finding).post(...request)
+    } catch (error) {
+      if (this.#receiver === finding) this.#receiver = undefined
+      finding.then((receiver) => receiver.close()).catch(() => {})
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#receiver?.then(
+      (receiver) => receiver.close(),
+      () => {},
+    )
+  }
+
+  async #find(): Promise<HttpReceiver> {
+    const { addresses, world } = this.#options
+    const all = addresses()
+    // Not all programs the same one.
+    const first = world.random.integer(0, Math.max(0, all.length - 1))
+    const problems: string[] = []
+    for (const address of [...all.slice(first), ...all.slice(0, first)]) {
+      try {
+        const http = await this.#httpAddressOf(address)
+        if (http !== undefined) return await this.#receiverAt(http)
+        problems.push(`${address} serves no HTTP`)
+      } catch (error) {
+        problems.push(errorText(error))
+      }
+    }
+    throw new AlthingError('unavailable', `no node takes traces: ${problems.join('; ')}`)
+  }
+
+  async #httpAddressOf(address: string): Promise<string | undefined> {
+    const { world, credentials } = this.#options
+    const client = await NodeClient.open(world, address, credentials === undefined ? {} : { credentials })
+    try {
+      const { httpAddress } = await client.status()
+      if (httpAddress === undefined) return undefined
+      const { host, port } = parseAddress(httpAddress)
+      return formatAddress(anyHost.includes(host) ? parseAddress(address).host : host, port)
+    } finally {
+      client.close()
+    }
+  }
+
+  async #receiverAt(address: string): Promise<HttpReceiver> {
+    const { credentials = {}, tls } = this.#options
+    const isPlain = tls === undefined || isSecretTls(tls)
+    return new HttpReceiver({
+      url: `${isPlain ? 'http' : 'https'}://${address}`,
+      headers: authorizationOf(credentials),
+      isPacked: true,
+      ca: isPlain ? undefined : await readFile(tls.caFile, 'utf8'),
+    })
+  }
+}
+
+function authorizationOf({ token, user, password }: Credentials): Record<string, string> {
+  if (token !== undefined) return { authorization: `Bearer ${token}` }
+  if (user === undefined) return {}
+  return { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` }
+}

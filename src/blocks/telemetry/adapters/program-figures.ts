@@ -1,0 +1,72 @@
+import { takeFigures } from '../../../core/contracts/figures.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { figureKey, FigureTotals } from '../figures/figure-totals.ts'
+import { metrics } from '../otlp/otlp-messages.ts'
+import type { Origin } from '../otlp/otlp-resource.ts'
+import { type FigureGrowth, toOtlpSums } from '../otlp/otlp-sums.ts'
+import { Outgoing, type OutgoingOptions } from './outgoing.ts'
+
+interface CountedGrowth extends FigureGrowth {
+  readonly total: number
+}
+
+const seriesMax = 1_000
+const sendMs = 5_000
+
+/** Sums what a program counts, and sends it to the nodes of its cluster, and to a back end. */
+export class ProgramFigures {
+  readonly #options: OutgoingOptions
+  readonly #origin: Origin
+  readonly #totals: FigureTotals
+  readonly #outgoing: Outgoing<CountedGrowth>
+  readonly #sent = new Map<string, number>()
+  readonly #stop: () => void
+  #sentMs: number
+  #timer: Timer | undefined
+
+  /** Throws `invalid-argument`. */
+  constructor(options: OutgoingOptions, { service, instance }: Origin) {
+    const { clock } = options.world
+    this.#options = options
+    this.#origin = { service, instance }
+    this.#totals = new FigureTotals(clock, seriesMax)
+    this.#outgoing = new Outgoing(options, 'metrics', encode(clock.wallMs()))
+    this.#sentMs = clock.wallMs()
+    this.#stop = takeFigures(({ name, by, labels }) => {
+      this.#totals.add({ name, service, labels }, by)
+      this.#timer ??= options.world.timers.after(sendMs, () => this.#send())
+    })
+  }
+
+  /** Sends what still waits. */
+  async close(): Promise<void> {
+    this.#stop()
+    this.#timer?.cancel()
+    this.#send()
+    await this.#outgoing.close()
+  }
+
+  #send(): void {
+    this.#timer = undefined
+    const fromMs = this.#sentMs
+    const toMs = this.#options.world.clock.wallMs()
+    this.#sentMs = toMs
+    const grown: CountedGrowth[] = []
+    for (const { name, labels, total } of this.#totals.all) {
+      const figure = { name, labels, ...this.#origin }
+      const key = figureKey(figure)
+      const by = total - (this.#sent.get(key) ?? 0)
+      this.#sent.set(key, total)
+      if (by > 0) grown.push({ ...figure, fromMs, toMs, by, total })
+    }
+    this.#outgoing.add(grown)
+  }
+}
+
+/** Nodes add up what comes from all processes; other back ends know each process, and want its sums. */
+function encode(startMs: number) {
+  return (grown: readonly CountedGrowth[], isForNodes: boolean): Uint8Array => {
+    const sums = isForNodes ? grown : grown.map((each) => ({ ...each, by: each.total, fromMs: startMs }))
+    return metrics.encode(toOtlpSums(sums, isForNodes))
+  }
+}

@@ -1,0 +1,37 @@
+import type { LogLevel } from '../../../core/contracts/world.ts'
+import { CollectedLogger } from '../logs/collected-logger.ts'
+import type { LogLine } from '../logs/log-line.ts'
+import { writtenLine } from '../logs/written-line.ts'
+import { toOtlpLogs } from '../otlp/otlp-logs.ts'
+import { logs } from '../otlp/otlp-messages.ts'
+import { Outgoing, type OutgoingOptions } from './outgoing.ts'
+import type { ProgramLog } from './own-log.ts'
+
+/** Sends what a program logs to the nodes of its cluster, and to a back end. */
+export class ProgramLogs implements ProgramLog {
+  readonly #options: OutgoingOptions
+  readonly #origin: Pick<LogLine, 'service' | 'instance'>
+  readonly #outgoing: Outgoing<LogLine>
+  readonly #logger: CollectedLogger
+
+  /** Throws `invalid-argument`. */
+  constructor(options: OutgoingOptions, { service, instance }: Pick<LogLine, 'service' | 'instance'>) {
+    this.#options = options
+    this.#origin = { service, instance }
+    this.#outgoing = new Outgoing(options, 'logs', (lines) => logs.encode(toOtlpLogs(lines)))
+    this.#logger = new CollectedLogger(options.world, this.#origin, (line) => this.#outgoing.add([line]))
+  }
+
+  log(level: LogLevel, message: string, fields?: Readonly<Record<string, unknown>>): void {
+    this.#logger.log(level, message, fields)
+  }
+
+  write(line: string): void {
+    this.#outgoing.add([writtenLine(line, this.#origin, this.#options.world.clock.wallMs())])
+  }
+
+  /** Sends what still waits. */
+  close(): Promise<void> {
+    return this.#outgoing.close()
+  }
+}

@@ -1,0 +1,112 @@
+import { basename } from 'node:path'
+import type { Credentials } from '../../../cluster/access/access-control.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { shortText } from '../../../core/block/names.ts'
+import { type OpenTelemetryApi, OpenTelemetryBridge } from '../tracing/open-telemetry.ts'
+import { traceStore } from '../tracing/store-calls.ts'
+import { sampledShare, Tracer } from '../tracing/tracer.ts'
+import type { TlsOptions } from '../../../world/tls-options.ts'
+import { backEndOf } from './otlp-receiver.ts'
+import { ProgramFigures } from './program-figures.ts'
+import { SpanSink } from './span-sink.ts'
+
+export interface TraceOptions {
+  /** Name of this program in its traces. Default: `$OTEL_SERVICE_NAME`, else the name of its main file. */
+  readonly service?: string
+  /** Name of this process among those of the program. Default: machine and process id. */
+  readonly instance?: string
+  /** Share of the traces that are kept whatever comes of them: 0..1. Default 0.1. Failed and slow ones are kept anyway. */
+  readonly share?: number
+  /** URL of a back end that takes OpenTelemetry's protocol (OTLP over HTTP). Default: `$ALTHING_OTLP` or `$OTEL_EXPORTER_OTLP_ENDPOINT`, else none. */
+  readonly to?: string
+  /** The package `@opentelemetry/api`, where the program has an SDK of OpenTelemetry: spans go to that alone, and its settings count. */
+  readonly api?: OpenTelemetryApi
+}
+
+export interface ProgramTracerParts {
+  readonly store: Store
+  readonly world: World
+  /** What the store is, in OpenTelemetry's words: `postgresql`. */
+  readonly system: string
+  /** Default for {@link TraceOptions.instance}. */
+  readonly program: string
+  readonly credentials?: Credentials | undefined
+  readonly tls?: TlsOptions | undefined
+}
+
+const nameCharsMax = 256
+
+/** The checked options, with their defaults. Throws `invalid-argument`. */
+export function traceRules(options: TraceOptions, program: string) {
+  if (typeof options !== 'object' || options === null)
+    throw invalidArgument('traces', options, 'true, false or an object of options')
+  const { service, instance, share = sampledShare, to, api, ...rest } = options
+  const [unknown] = Object.keys(rest)
+  if (unknown !== undefined)
+    throw invalidArgument('an option of traces', unknown, 'service, instance, share, to or api')
+  if (api !== undefined && typeof api?.trace?.getTracer !== 'function')
+    throw invalidArgument('traces.api', api, 'the package @opentelemetry/api')
+  if (typeof share !== 'number' || !(share >= 0 && share <= 1))
+    throw invalidArgument('traces.share', share, 'a number in 0..1')
+  for (const signal of ['traces', 'logs', 'metrics'] as const) backEndOf(to, signal)
+  return {
+    service: shortText('traces.service', service, nameCharsMax) ?? serviceName(),
+    instance: shortText('traces.instance', instance, nameCharsMax) ?? program,
+    share,
+    to,
+  }
+}
+
+function serviceName(): string {
+  const { OTEL_SERVICE_NAME: name = '' } = process.env
+  return name === '' ? basename(process.argv[1] ?? 'node').replace(/\.[cm]?[jt]s$/, '') : name
+}
+
+/** Traces this process until it is closed. Throws `invalid-argument`. */
+export function startTracing(parts: ProgramTracerParts, options: TraceOptions): { close(): Promise<void> } {
+  const untrace = traceStore(parts.store, parts.system)
+  const tracing =
+    options.api === undefined ? new ProgramTracer(parts, options) : bridged(options.api, parts.world)
+  return {
+    close: async () => {
+      untrace()
+      await tracing.close()
+    },
+  }
+}
+
+function bridged(api: OpenTelemetryApi, { clock }: World): { close(): Promise<void> } {
+  const bridge = new OpenTelemetryBridge(api, clock)
+  bridge.start()
+  return { close: async () => bridge.stop() }
+}
+
+/** Traces this process, and sends what is kept to the nodes of its cluster and to a back end. */
+class ProgramTracer {
+  readonly #tracer: Tracer
+  readonly #sink: SpanSink
+  readonly #figures: ProgramFigures
+
+  /** Throws `invalid-argument`. */
+  constructor({ program, ...parts }: ProgramTracerParts, options: TraceOptions) {
+    const { to, ...rules } = traceRules(options, program)
+    const sink = new SpanSink({ ...parts, to, onChosen: (traceId) => this.#tracer.choose(traceId) })
+    this.#sink = sink
+    this.#tracer = new Tracer({
+      ...rules,
+      world: parts.world,
+      keep: (spans) => sink.add(spans),
+      chosen: (traceId) => sink.choose(traceId),
+    })
+    this.#figures = new ProgramFigures({ ...parts, to }, rules)
+    this.#tracer.start()
+  }
+
+  /** Sends what still waits. */
+  async close(): Promise<void> {
+    this.#tracer.stop()
+    await Promise.all([this.#sink.close(), this.#figures.close()])
+  }
+}

@@ -1,0 +1,78 @@
+import type { Timer } from '../../../core/contracts/world.ts'
+import { traces } from '../otlp/otlp-messages.ts'
+import { toOtlpSpans } from '../otlp/otlp-spans.ts'
+import type { Span } from '../tracing/span.ts'
+import type { Receiver } from './otlp-receiver.ts'
+import type { OutboxStats } from './outbox.ts'
+import { Outgoing, type OutgoingOptions } from './outgoing.ts'
+
+export interface SpanSinkOptions extends OutgoingOptions {
+  /** Another process keeps this trace for what came of it. */
+  onChosen?(traceId: string): void
+}
+
+/** From one exchange of chosen traces to the next. */
+const exchangeMs = 1_000
+const chosenMax = 1_000
+
+/** Sends spans to the nodes of the cluster, and to the user's own back end. */
+export class SpanSink {
+  readonly #options: SpanSinkOptions
+  readonly #outgoing: Outgoing<Span>
+  #chosen: string[] = []
+  #mark: string | undefined
+  #timer: Timer | undefined
+  #isClosed = false
+
+  /** Throws `invalid-argument`. */
+  constructor(options: SpanSinkOptions) {
+    this.#options = options
+    this.#outgoing = new Outgoing(options, 'traces', (spans) => traces.encode(toOtlpSpans(spans)))
+    this.#armExchange()
+  }
+
+  get stats(): readonly OutboxStats[] {
+    return this.#outgoing.stats
+  }
+
+  /** Returns at once. Beyond a bound, spans are dropped. */
+  add(spans: readonly Span[]): void {
+    this.#outgoing.add(spans)
+  }
+
+  /** Tells the other processes that this trace is kept. */
+  choose(traceId: string): void {
+    if (this.#outgoing.nodes !== undefined && this.#chosen.length < chosenMax) this.#chosen.push(traceId)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    await this.#outgoing.close()
+  }
+
+  #armExchange(): void {
+    const { world } = this.#options
+    const { nodes } = this.#outgoing
+    if (nodes === undefined || this.#isClosed) return
+    this.#timer = world.timers.after(exchangeMs, () => {
+      this.#exchange(nodes)
+        // The traces of others lack this program's part then.
+        .catch((error: unknown) => world.logger.log('debug', 'chosen traces were not exchanged', { error }))
+        .finally(() => this.#armExchange())
+    })
+  }
+
+  async #exchange(nodes: Receiver): Promise<void> {
+    const ids = this.#chosen
+    this.#chosen = []
+    const body = Buffer.from(JSON.stringify({ ids, mark: this.#mark }))
+    const answer = JSON.parse(await nodes.post('/api/v1/traces/chosen', body, 'application/json')) as {
+      readonly ids: readonly string[]
+      readonly mark: string
+    }
+    this.#mark = answer.mark
+    const own = new Set(ids)
+    for (const id of answer.ids) if (!own.has(id)) this.#options.onChosen?.(id)
+  }
+}

@@ -1,0 +1,50 @@
+import type { AttributeValue } from '../../../core/contracts/tracing.ts'
+import { bounded, textOf } from '../../../core/metrics/plain-fields.ts'
+import type { OtlpAttribute, OtlpValue, SentAttribute } from './otlp-messages.ts'
+
+/** Bounds of what others send; the rest is left out. */
+const attributesMax = 128
+const keyMax = 256
+
+export type Attributes = Readonly<Record<string, AttributeValue>>
+
+/** Programs may pass any value: empty ones are left out, and other odd ones become text. */
+export function toOtlpAttributes(attributes: Readonly<Record<string, unknown>>): SentAttribute[] {
+  return Object.entries(attributes)
+    .filter(([, value]) => value !== undefined && value !== null)
+    .map(([key, value]) => ({ key, value: toOtlpValue(value) }))
+}
+
+function toOtlpValue(value: unknown): NonNullable<SentAttribute['value']> {
+  if (typeof value === 'boolean') return { boolValue: value }
+  if (typeof value !== 'number') return { stringValue: textOf(value) }
+  return Number.isSafeInteger(value) ? { intValue: value } : { doubleValue: value }
+}
+
+export function fromOtlpAttributes(attributes: readonly OtlpAttribute[]): Attributes {
+  const entries: [string, AttributeValue][] = []
+  for (const { key, value } of attributes) {
+    if (entries.length === attributesMax) break
+    const plain = fromOtlpValue(value)
+    if (key !== '' && plain !== undefined) entries.push([key.slice(0, keyMax), plain])
+  }
+  return Object.fromEntries(entries)
+}
+
+/** Lists become JSON, bytes Base64. `undefined`: it has no value. */
+export function fromOtlpValue(value: OtlpValue | undefined): AttributeValue | undefined {
+  const plain = plainValue(value)
+  if (plain === undefined || typeof plain === 'boolean' || Number.isFinite(plain))
+    return plain as AttributeValue
+  return bounded(typeof plain === 'object' ? JSON.stringify(plain) : String(plain))
+}
+
+function plainValue(value: OtlpValue | undefined): unknown {
+  if (value === undefined) return undefined
+  const { stringValue, boolValue, intValue, doubleValue, arrayValue, kvlistValue, bytesValue } = value
+  if (arrayValue !== undefined) return arrayValue.values.map(plainValue)
+  if (kvlistValue !== undefined)
+    return Object.fromEntries(kvlistValue.values.map((entry) => [entry.key, plainValue(entry.value)]))
+  if (bytesValue !== undefined) return Buffer.from(bytesValue).toString('base64')
+  return stringValue ?? boolValue ?? intValue ?? doubleValue
+}

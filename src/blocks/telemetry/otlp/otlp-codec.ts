@@ -1,0 +1,34 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { LogLine } from '../logs/log-line.ts'
+import type { Span } from '../tracing/span.ts'
+import { fromOtlpLogs } from './otlp-logs.ts'
+import { type FigureGrowth, fromOtlpSums } from './otlp-sums.ts'
+import { logs, metrics, traces } from './otlp-messages.ts'
+import { fromOtlpSpans, type Received } from './otlp-spans.ts'
+
+/** How the body of a request is written: `application/x-protobuf` or `application/json`. */
+export type OtlpFormat = 'protobuf' | 'json'
+
+/** Throws `corrupt`. */
+export function decodeSpans(body: Uint8Array, format: OtlpFormat): Received<Span> {
+  return fromOtlpSpans(format === 'json' ? traces.fromJson(jsonOf(body)) : traces.decode(body))
+}
+
+/** Throws `corrupt`. */
+export function decodeLogs(body: Uint8Array, format: OtlpFormat): readonly LogLine[] {
+  return fromOtlpLogs(format === 'json' ? logs.fromJson(jsonOf(body)) : logs.decode(body))
+}
+
+/** Throws `corrupt`. */
+export function decodeFigures(body: Uint8Array, format: OtlpFormat): Received<FigureGrowth> {
+  return fromOtlpSums(format === 'json' ? metrics.fromJson(jsonOf(body)) : metrics.decode(body))
+}
+
+function jsonOf(body: Uint8Array): unknown {
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
+  } catch (error) {
+    throw new AlthingError('corrupt', `not JSON: ${errorText(error)}`)
+  }
+}

@@ -1,0 +1,43 @@
+import { grouped } from '../../../core/base/grouped.ts'
+import { bounded } from '../../../core/metrics/plain-fields.ts'
+import { type Attributes, fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
+import type { OtlpAttribute, SentAttribute } from './otlp-messages.ts'
+
+/** Who sends: the program, and which of its processes. */
+export interface Origin {
+  readonly service: string
+  readonly instance: string
+}
+
+/** As the scope of all that is sent. */
+export const ownScope = { name: 'althing' }
+
+export function toOtlpResource({ service, instance }: Origin): { attributes: SentAttribute[] } {
+  return { attributes: toOtlpAttributes({ 'service.name': service, 'service.instance.id': instance }) }
+}
+
+export function originOf(resource: { readonly attributes: readonly OtlpAttribute[] } | undefined): Origin {
+  const attributes = fromOtlpAttributes(resource?.attributes ?? [])
+  const { 'service.name': service = 'unknown_service' } = attributes
+  return { service: bounded(String(service)), instance: bounded(instanceOf(attributes)) }
+}
+
+function instanceOf(attributes: Attributes): string {
+  const { 'service.instance.id': id, 'host.name': host, 'process.pid': process } = attributes
+  return String(id ?? [host, process].filter((part) => part !== undefined).join(':'))
+}
+
+export function byOrigin<T extends Origin>(all: readonly T[]): Iterable<readonly T[]> {
+  return grouped(all, ({ service, instance }) => `${service}\n${instance}`).values()
+}
+
+/** Nanoseconds since 1970, as OTLP has them. */
+export function toNanos(ms: number): string {
+  // The fraction apart: all of it as nanoseconds is more than a number holds exactly.
+  const whole = Math.floor(ms)
+  return String(BigInt(whole) * 1_000_000n + BigInt(Math.round((ms - whole) * 1_000_000)))
+}
+
+export function fromNanos(nanos: string): number {
+  return Number(BigInt(nanos) / 1_000n) / 1_000
+}

@@ -1,0 +1,106 @@
+import type { OperationKind } from '../../../core/contracts/tracing.ts'
+import type { Span, SpanLink } from '../tracing/span.ts'
+import { bounded } from '../../../core/metrics/plain-fields.ts'
+import { fromOtlpAttributes, fromOtlpValue, toOtlpAttributes } from './otlp-attributes.ts'
+import type { ReceivedSpan, ReceivedTraces, SentSpan, SentTraces } from './otlp-messages.ts'
+import {
+  byOrigin,
+  fromNanos,
+  type Origin,
+  originOf,
+  ownScope,
+  toNanos,
+  toOtlpResource,
+} from './otlp-resource.ts'
+
+const kinds: readonly OperationKind[] = ['internal', 'server', 'client', 'producer', 'consumer']
+const failed = 2
+const linksMax = 128
+
+/** What was received, as far as it could be taken. */
+export interface Received<T> {
+  readonly taken: readonly T[]
+  readonly rejected: number
+}
+
+export function toOtlpSpans(spans: readonly Span[]): SentTraces {
+  const resourceSpans = Array.from(byOrigin(spans), (own) => ({
+    resource: toOtlpResource(own[0] as Origin),
+    scopeSpans: [{ scope: ownScope, spans: own.map(toOtlpSpan) }],
+  }))
+  return { resourceSpans }
+}
+
+function toOtlpSpan(span: Span): SentSpan {
+  const { traceId, spanId, parentId, name, kind, startMs, durationMs, error, attributes, links } = span
+  return {
+    traceId,
+    spanId,
+    ...(parentId === undefined ? {} : { parentSpanId: parentId }),
+    name,
+    // 0: unspecified.
+    kind: kinds.indexOf(kind) + 1,
+    startTimeUnixNano: toNanos(startMs),
+    endTimeUnixNano: toNanos(startMs + durationMs),
+    attributes: toOtlpAttributes(attributes),
+    links,
+    ...(error === undefined ? {} : { status: { code: failed, message: error } }),
+  }
+}
+
+/** Spans without valid ids are rejected. */
+export function fromOtlpSpans({ resourceSpans }: ReceivedTraces): Received<Span> {
+  const taken: Span[] = []
+  let rejected = 0
+  for (const { resource, scopeSpans } of resourceSpans) {
+    const origin = originOf(resource)
+    for (const span of scopeSpans.flatMap((scope) => scope.spans)) {
+      if (isPlace(span)) taken.push(fromOtlpSpan(span, origin))
+      else rejected += 1
+    }
+  }
+  return { taken, rejected }
+}
+
+function fromOtlpSpan(span: ReceivedSpan, origin: Origin): Span {
+  const { traceId, spanId, parentSpanId, name, kind, links } = span
+  const startMs = fromNanos(span.startTimeUnixNano)
+  return {
+    traceId,
+    spanId,
+    ...(isId(parentSpanId, 16) ? { parentId: parentSpanId } : {}),
+    name: bounded(name),
+    kind: kinds[kind - 1] ?? 'internal',
+    ...origin,
+    startMs,
+    durationMs: Math.max(0, fromNanos(span.endTimeUnixNano) - startMs),
+    ...(span.status?.code === failed ? { error: errorOf(span) } : {}),
+    attributes: fromOtlpAttributes(span.attributes),
+    links: links.filter(isPlace).slice(0, linksMax),
+  }
+}
+
+/** Where the status has no message, the exception that was recorded has one. */
+function errorOf({ status, events, attributes }: ReceivedSpan): string {
+  const exception = events.findLast(({ name }) => name === 'exception')
+  const said = [
+    status?.message,
+    valueOf(exception?.attributes, 'exception.message'),
+    valueOf(exception?.attributes, 'exception.type'),
+    valueOf(attributes, 'error.type'),
+  ]
+  return bounded(said.find((text) => text !== undefined && text !== '') ?? 'failed')
+}
+
+function valueOf(attributes: ReceivedSpan['attributes'] | undefined, key: string): string | undefined {
+  const value = fromOtlpValue(attributes?.find((each) => each.key === key)?.value)
+  return value === undefined ? undefined : String(value)
+}
+
+function isPlace({ traceId, spanId }: SpanLink): boolean {
+  return isId(traceId, 32) && isId(spanId, 16)
+}
+
+export function isId(text: string, digits: 16 | 32): boolean {
+  return text.length === digits && /^[0-9a-f]*[1-9a-f][0-9a-f]*$/.test(text)
+}

@@ -1,0 +1,87 @@
+import type { FigureOf } from '../figures/figure-totals.ts'
+import { bounded } from '../../../core/metrics/plain-fields.ts'
+import { fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
+import type { ReceivedMetrics, SentMetrics } from './otlp-messages.ts'
+import {
+  byOrigin,
+  fromNanos,
+  type Origin,
+  originOf,
+  ownScope,
+  toNanos,
+  toOtlpResource,
+} from './otlp-resource.ts'
+import type { Received } from './otlp-spans.ts'
+
+/** By how much a figure of a process has grown. Times are milliseconds since 1970. */
+export interface FigureGrowth extends FigureOf, Origin {
+  readonly fromMs: number
+  readonly toMs: number
+  readonly by: number
+}
+
+const delta = 1
+const cumulative = 2
+
+/** As sums: `delta` for receivers that add up, else `cumulative`, with the whole of each figure as its growth. */
+export function toOtlpSums(figures: readonly FigureGrowth[], isDelta: boolean): SentMetrics {
+  const aggregationTemporality = isDelta ? delta : cumulative
+  const resourceMetrics = Array.from(byOrigin(figures), (own) => ({
+    resource: toOtlpResource(own[0] as Origin),
+    scopeMetrics: [
+      {
+        scope: ownScope,
+        metrics: own.map(({ name, labels, fromMs, toMs, by }) => ({
+          name,
+          sum: {
+            dataPoints: [
+              {
+                startTimeUnixNano: toNanos(fromMs),
+                timeUnixNano: toNanos(toMs),
+                asDouble: by,
+                attributes: toOtlpAttributes(labels),
+              },
+            ],
+            aggregationTemporality,
+            isMonotonic: true,
+          },
+        })),
+      },
+    ],
+  }))
+  return { resourceMetrics }
+}
+
+/** All else than growth is rejected. */
+export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<FigureGrowth> {
+  const taken: FigureGrowth[] = []
+  let rejected = 0
+  for (const { resource, scopeMetrics } of resourceMetrics) {
+    const origin = originOf(resource)
+    for (const { name, sum } of scopeMetrics.flatMap((scope) => scope.metrics)) {
+      const isGrowth = sum?.isMonotonic === true && sum.aggregationTemporality === delta
+      for (const point of sum?.dataPoints ?? []) {
+        const by = point.asDouble ?? Number(BigInt.asIntN(64, BigInt(point.asInt ?? 0)))
+        if (!isGrowth || name === '' || !(by >= 0 && by < Infinity)) {
+          rejected += 1
+          continue
+        }
+        taken.push({
+          name: bounded(name),
+          ...origin,
+          labels: textsOf(fromOtlpAttributes(point.attributes)),
+          fromMs: fromNanos(point.startTimeUnixNano),
+          toMs: fromNanos(point.timeUnixNano),
+          by,
+        })
+      }
+      // Of another kind: a gauge, a histogram.
+      if (sum === undefined) rejected += 1
+    }
+  }
+  return { taken, rejected }
+}
+
+function textsOf(attributes: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(attributes).map(([name, value]) => [name, String(value)]))
+}

@@ -1,0 +1,13 @@
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+
+/** Asks the nodes, which keep traces and logs in their memory. */
+export function asker(ask: Desk['ask']): NonNullable<Desk['ask']> {
+  return (
+    ask ??
+    (() =>
+      Promise.reject(
+        refusal('not-found', 'only the nodes of a cluster keep traces and logs, and this store has none'),
+      ))
+  )
+}

@@ -1,0 +1,30 @@
+import { z } from 'zod'
+import { checkedDocument } from '../../../../core/block/checked-document.ts'
+import type { OperatorCalls, Plain } from '../../../../cluster/operating/operator-calls.ts'
+import type { LogLine } from '../../logs/log-line.ts'
+import { decodeLogs } from '../../otlp/otlp-codec.ts'
+import { logQuestionForm } from './log-form.ts'
+import { type LogQuestion, type LogStore, newestFirst } from './log-store.ts'
+import { otlpBody } from '../otlp-body.ts'
+import type { OtherMembers } from '../other-members.ts'
+
+const findForm = z.object({ question: logQuestionForm, isHere: z.boolean().optional() })
+
+/** A node's part in keeping the cluster's logs: a line stays, in memory, with the node that took it, and any node answers for all. */
+export function registerLogCalls(store: LogStore, others: OtherMembers, operators: OperatorCalls): void {
+  const find = async (question: LogQuestion): Promise<readonly LogLine[]> => {
+    const theirs = await others.ask<LogLine>('telemetry.logs.find', { question, isHere: true })
+    return newestFirst([...store.find(question), ...theirs]).slice(0, question.limit)
+  }
+  operators.register({
+    'telemetry.logs.add': async (argument) => {
+      const { body, format } = checkedDocument('body', otlpBody, argument)
+      store.add(decodeLogs(body, format))
+      return 0
+    },
+    'telemetry.logs.find': async (argument) => {
+      const { question, isHere = false } = checkedDocument('question', findForm, argument)
+      return (isHere ? store.find(question) : await find(question)) as unknown as Plain
+    },
+  })
+}

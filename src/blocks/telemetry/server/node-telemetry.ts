@@ -1,0 +1,199 @@
+import { z } from 'zod'
+import { grouped } from '../../../core/base/grouped.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { checkedDocument } from '../../../core/block/checked-document.ts'
+import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
+import type { OperatorCall, Plain } from '../../../cluster/operating/operator-calls.ts'
+import { decodeSpans } from '../otlp/otlp-codec.ts'
+import { withDiskWaits } from '../analysis/disk-waits.ts'
+import type { DiskStall, DiskStalls } from '../../../server/metrics/disk-stalls.ts'
+import type { FigureTotals } from '../figures/figure-totals.ts'
+import type { Span } from '../tracing/span.ts'
+import { createKeyHash, type KeyHash } from '../../../protocols/ring/key-hash.ts'
+import { Rendezvous } from '../../../protocols/ring/rendezvous.ts'
+import { ChosenTraces } from './traces/chosen-traces.ts'
+import type { LogStore } from './logs/log-store.ts'
+import { registerFigureCalls } from './figures/node-figures.ts'
+import { registerLogCalls } from './logs/node-logs.ts'
+import { otlpBody } from './otlp-body.ts'
+import { OtherMembers } from './other-members.ts'
+import { spanForm, traceQuestionForm, tracesMax } from './traces/span-form.ts'
+import { type TraceQuestion, TraceStore, type TraceStoreOptions } from './traces/trace-store.ts'
+import { mergedSummaries, type TraceSummary } from './traces/trace-summary.ts'
+
+export interface NodeTelemetryOptions {
+  readonly world: World
+  readonly node: ClusterNode
+  readonly clusterId: string
+  /** Lines of this node, and of the programs that send it theirs. */
+  readonly logs: LogStore
+  /** Sums of what programs count, as they were sent to this node. */
+  readonly figures: FigureTotals
+  /** Slow writes to the disk of this node. */
+  readonly stalls?: DiskStalls
+  /** Bounds of the traces kept here. */
+  readonly traces?: Omit<TraceStoreOptions, 'clock'>
+  /** Another process keeps this trace for what came of it. */
+  onChosen?(traceId: string): void
+}
+
+/** In an answer with all spans of many traces. */
+const spansMax = 20_000
+
+const spansForm = z.array(spanForm)
+const idsForm = z.array(z.string().length(32)).max(tracesMax)
+/** `isHere`: what this node has itself. */
+const findForm = z.object({ question: traceQuestionForm, isHere: z.boolean().optional() })
+const getForm = z.object({ traceId: z.string(), isHere: z.boolean().optional() })
+const timeForm = z.object({ fromMs: z.number(), toMs: z.number() })
+const chooseForm = z.object({ ids: idsForm, mark: z.string().max(64).optional() })
+
+/**
+ * A node's part in keeping the cluster's traces. All spans of a trace are kept by one node, in its memory: with the node they are lost. Any node takes spans, and answers
+ * for all.
+ */
+export class NodeTelemetry {
+  readonly #options: NodeTelemetryOptions
+  readonly #hash: KeyHash
+  readonly #traces: TraceStore
+  readonly #chosen: ChosenTraces
+  readonly #others: OtherMembers
+
+  static async start(options: NodeTelemetryOptions): Promise<NodeTelemetry> {
+    return new NodeTelemetry(options, await createKeyHash())
+  }
+
+  private constructor(options: NodeTelemetryOptions, hash: KeyHash) {
+    this.#options = options
+    this.#hash = hash
+    const { world, node, traces } = options
+    this.#traces = new TraceStore({ ...traces, clock: world.clock })
+    this.#chosen = new ChosenTraces(Buffer.from(world.random.bytes(8)).toString('hex'))
+    this.#others = new OtherMembers(options)
+    registerLogCalls(options.logs, this.#others, node.operators)
+    registerFigureCalls(options.figures, this.#others, node.operators)
+    node.operators.register(this.#calls())
+  }
+
+  /** Has the spans kept where they belong. Those of a node that does not answer are kept here. */
+  async add(spans: readonly Span[]): Promise<void> {
+    const owners = this.#owners()
+    const parts = grouped(spans, ({ traceId }) => owners.owner(traceId) ?? '')
+    await Promise.all(
+      [...parts].map(async ([owner, part]) => {
+        const isTaken = await this.#others.tell(Number(owner), 'telemetry.keep', part)
+        if (!isTaken) this.#traces.add(part)
+      }),
+    )
+  }
+
+  /** This process keeps the trace for what came of it: the others are told. */
+  choose(traceId: string): void {
+    this.#choose([traceId])
+  }
+
+  /** The newest first. */
+  async find(question: TraceQuestion): Promise<readonly TraceSummary[]> {
+    const others = await this.#others.ask<TraceSummary>('telemetry.find', { question, isHere: true })
+    const summaries = [...this.#traces.find(question), ...others]
+    return mergedSummaries(summaries).slice(0, question.limit)
+  }
+
+  /** Empty where no node has it. */
+  async get(traceId: string): Promise<readonly Span[]> {
+    const others = await this.#others.ask<Span>('telemetry.get', { traceId, isHere: true })
+    const all = [...this.#traces.get(traceId), ...others]
+    const spans = [...new Map(all.map((span) => [span.spanId, span])).values()]
+    return [...(await this.#explained(spans))].sort((a, b) => a.startMs - b.startMs)
+  }
+
+  async close(): Promise<void> {
+    this.#others.close()
+  }
+
+  /** All spans of the newest traces that match. */
+  async #spansOf(question: TraceQuestion): Promise<readonly Span[]> {
+    const others = await this.#others.ask<Span>('telemetry.spans', { question, isHere: true })
+    return await this.#explained([...this.#spansHere(question), ...others])
+  }
+
+  /** With what the nodes know of the time in which they were made. */
+  async #explained(spans: readonly Span[]): Promise<readonly Span[]> {
+    if (spans.length === 0) return spans
+    const fromMs = spans.reduce((least, { startMs }) => Math.min(least, startMs), Number.POSITIVE_INFINITY)
+    const toMs = spans.reduce((most, { startMs, durationMs }) => Math.max(most, startMs + durationMs), 0)
+    const others = await this.#others.ask<DiskStall>('telemetry.stalls', { fromMs, toMs })
+    const own = this.#options.stalls?.between(fromMs, toMs) ?? []
+    return withDiskWaits(spans, [...own, ...others], this.#options.node.members.length)
+  }
+
+  #spansHere(question: TraceQuestion): readonly Span[] {
+    const spans: Span[] = []
+    for (const { traceId } of this.#traces.find(question)) {
+      if (spans.length >= spansMax) break
+      spans.push(...this.#traces.get(traceId))
+    }
+    return spans
+  }
+
+  #calls(): Readonly<Record<string, OperatorCall>> {
+    const plain = (value: unknown): Plain => value as Plain
+    return {
+      'telemetry.add': async (argument) => {
+        const { body, format } = checkedDocument('body', otlpBody, argument)
+        const { taken, rejected } = decodeSpans(body, format)
+        await this.add(taken)
+        return rejected
+      },
+      'telemetry.keep': async (argument) => {
+        this.#traces.add(checkedDocument('spans', spansForm, argument) as readonly Span[])
+        return null
+      },
+      'telemetry.find': async (argument) => {
+        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        return plain(isHere ? this.#traces.find(question) : await this.find(question))
+      },
+      'telemetry.spans': async (argument) => {
+        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        return plain(isHere ? this.#spansHere(question) : await this.#spansOf(question))
+      },
+      'telemetry.get': async (argument) => {
+        const { traceId, isHere = false } = checkedDocument('trace', getForm, argument)
+        return plain(isHere ? this.#traces.get(traceId) : await this.get(traceId))
+      },
+      'telemetry.stalls': async (argument) => {
+        const { fromMs, toMs } = checkedDocument('time', timeForm, argument)
+        return plain(this.#options.stalls?.between(fromMs, toMs) ?? [])
+      },
+      'telemetry.choose': async (argument) => {
+        const { ids, mark } = checkedDocument('traces', chooseForm, argument)
+        this.#choose(ids)
+        return plain(this.#chosen.since(mark))
+      },
+      'telemetry.chosen': async (argument) => {
+        this.#learn(checkedDocument('traces', idsForm, argument))
+        return null
+      },
+    }
+  }
+
+  #choose(ids: readonly string[]): void {
+    const news = this.#learn(ids)
+    if (news.length > 0) void this.#others.ask('telemetry.chosen', news)
+  }
+
+  #learn(ids: readonly string[]): readonly string[] {
+    const news = this.#chosen.add(ids)
+    for (const id of news) this.#options.onChosen?.(id)
+    return news
+  }
+
+  /** Of the nodes that answer, each trace has one that keeps it, the same for all who see the same nodes. */
+  #owners(): Rendezvous {
+    const { node } = this.#options
+    const owners = new Rendezvous(this.#hash)
+    for (const { id, isConnected } of node.status().members)
+      if (isConnected || id === node.id) owners.add(String(id))
+    return owners
+  }
+}

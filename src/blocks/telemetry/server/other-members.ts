@@ -1,0 +1,63 @@
+import type { World } from '../../../core/contracts/world.ts'
+import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
+import type { Plain } from '../../../cluster/operating/operator-calls.ts'
+import type { Member } from '../../../cluster/transport/peer-transport.ts'
+import { MemberClients } from '../../../server/http/cluster/member-clients.ts'
+
+export interface OtherMembersOptions {
+  readonly world: World
+  readonly node: ClusterNode
+  readonly clusterId: string
+}
+
+/** A member that takes longer is left out. */
+const timeoutMs = 2_000
+
+/** The other nodes of the cluster, as one node asks them for what each keeps in its memory. */
+export class OtherMembers {
+  readonly #node: ClusterNode
+  readonly #clients: MemberClients
+
+  constructor({ world, node, clusterId }: OtherMembersOptions) {
+    this.#node = node
+    this.#clients = new MemberClients({
+      world,
+      clusterId,
+      members: () => node.members,
+      timeoutMs,
+      credentials: () => ({ nodeKey: node.access.nodeKey }),
+    })
+  }
+
+  /** False: it may not have heard. */
+  async tell(id: number, call: string, argument: unknown): Promise<boolean> {
+    const member = this.#all.find((each) => each.id === id)
+    if (member === undefined) return false
+    try {
+      await this.#clients.call(member, (client) => client.operate(call, argument as Plain))
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** The lists of all, as far as they answer. */
+  async ask<T>(call: string, argument: unknown): Promise<readonly T[]> {
+    const answers = await Promise.allSettled(
+      this.#all.map((member) =>
+        this.#clients.call(member, (client) => client.operate(call, argument as Plain)),
+      ),
+    )
+    return answers.flatMap((answer) =>
+      answer.status === 'fulfilled' ? ((answer.value as unknown as readonly T[] | null) ?? []) : [],
+    )
+  }
+
+  close(): void {
+    this.#clients.close()
+  }
+
+  get #all(): readonly Member[] {
+    return this.#node.members.filter(({ id }) => id !== this.#node.id)
+  }
+}

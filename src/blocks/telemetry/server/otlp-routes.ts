@@ -1,0 +1,125 @@
+import { promisify } from 'node:util'
+import { gunzip } from 'node:zlib'
+import { z } from 'zod'
+import { errorText } from '../../../core/base/error-text.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { rejectedSpans } from '../otlp/otlp-messages.ts'
+import type { OtlpFormat } from '../otlp/otlp-codec.ts'
+import type { HttpContext } from '../../../server/http/http-context.ts'
+import { bytesRoute, jsonRoute, type Route } from '../../../server/http/route.ts'
+
+/** Of a body, unpacked too: reading it takes the node some tenths of a second. */
+const bytesMax = 2 * 1_024 * 1_024
+const unpack = promisify(gunzip)
+
+const formats: Readonly<Record<string, OtlpFormat>> = {
+  'application/x-protobuf': 'protobuf',
+  'application/json': 'json',
+}
+
+/** What programs send of themselves, by OpenTelemetry's protocol (OTLP/HTTP). */
+export function otlpRoutes({ node }: HttpContext): Route[] {
+  return [
+    otlpRoute(node, {
+      at: 'POST /v1/traces',
+      id: 'sendTraces',
+      tag: 'traces',
+      summary: "Takes spans, by OpenTelemetry's protocol",
+      call: 'telemetry.add',
+    }),
+    otlpRoute(node, {
+      at: 'POST /v1/logs',
+      id: 'sendLogs',
+      tag: 'logs',
+      summary: "Takes log lines, by OpenTelemetry's protocol",
+      call: 'telemetry.logs.add',
+    }),
+    otlpRoute(node, {
+      at: 'POST /v1/metrics',
+      id: 'sendFigures',
+      tag: 'figures',
+      summary: "Takes growing sums (as deltas), by OpenTelemetry's protocol",
+      call: 'telemetry.figures.add',
+      refused: ['rejectedDataPoints', 'only growing sums with delta temporality are taken'],
+    }),
+    jsonRoute({
+      at: 'POST /api/v1/traces/chosen',
+      id: 'chooseTraces',
+      isQuiet: true,
+      tag: 'traces',
+      summary: 'Tells of traces that one process keeps whole, and asks for those of others',
+      body: {
+        json: z.strictObject({
+          ids: z.array(z.string().length(32)).max(1_000),
+          mark: z.string().max(64).optional().describe('of the last answer'),
+        }),
+        bytesMax: 64 * 1_024,
+      },
+      answer: { json: z.object({ ids: z.array(z.string()), mark: z.string() }) },
+      handle: ({ body }) => node.operate('telemetry.choose', body),
+    }),
+  ]
+}
+
+interface OtlpRoute {
+  readonly at: `POST /${string}`
+  readonly id: string
+  readonly tag: string
+  readonly summary: string
+  /** The node's own call that takes the body, and answers with how many things in it were not taken. */
+  readonly call: string
+  /** How OTLP names their number in JSON, and why. */
+  readonly refused?: readonly [field: string, reason: string]
+}
+
+function otlpRoute(node: HttpContext['node'], { call, refused, ...route }: OtlpRoute): Route {
+  const [field, errorMessage] = refused ?? ['rejectedSpans', 'ids that are not valid']
+  return bytesRoute({
+    ...route,
+    isQuiet: true,
+    description: 'As protocol buffers or JSON, by the Content-Type; gzip is allowed.',
+    body: { bytesMax },
+    answer: { json: z.object({}) },
+    handle: async ({ body, context }) => {
+      const { headers } = context.req.raw
+      const format = formatOf(headers.get('content-type'))
+      const rejected = await sent(async () =>
+        node.operate(call, { body: await unpacked(body, headers.get('content-encoding')), format }),
+      )
+      const count = Number(rejected)
+      if (format === 'json') return count === 0 ? {} : { partialSuccess: { [field]: count, errorMessage } }
+      const answer = count === 0 ? {} : { partialSuccess: { rejectedSpans: count, errorMessage } }
+      return new Response(Uint8Array.from(rejectedSpans.encode(answer)), {
+        headers: { 'Content-Type': 'application/x-protobuf' },
+      })
+    },
+  })
+}
+
+function formatOf(contentType: string | null): OtlpFormat {
+  const format = formats[contentType?.split(';', 1)[0]?.trim().toLowerCase() ?? '']
+  if (format !== undefined) return format
+  throw invalidArgument('Content-Type', contentType ?? 'absent', Object.keys(formats).join(' or '))
+}
+
+async function unpacked(body: Uint8Array, encoding: string | null): Promise<Uint8Array> {
+  if (encoding === null || encoding === 'identity') return body
+  if (encoding !== 'gzip') throw invalidArgument('Content-Encoding', encoding, 'gzip, or absent')
+  try {
+    return await unpack(body, { maxOutputLength: bytesMax })
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ERR_BUFFER_TOO_LARGE')
+      throw refusal('too-large', `the body is over ${bytesMax} bytes when unpacked`)
+    throw refusal('invalid-argument', `the body cannot be unpacked: ${errorText(error)}`)
+  }
+}
+
+/** A body that is not of its form is the sender's mistake. */
+async function sent<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work()
+  } catch (error) {
+    throw isAlthingError(error, 'corrupt') ? refusal('invalid-argument', error.message) : error
+  }
+}

@@ -1,0 +1,85 @@
+import type { Span } from '../../tracing/span.ts'
+
+/** A trace in a list. */
+export interface TraceSummary {
+  readonly traceId: string
+  /** Of its first operation, as far as it has come. */
+  readonly name: string
+  readonly service: string
+  /** What its first operation is about. */
+  readonly subject?: string
+  readonly startMs: number
+  readonly durationMs: number
+  readonly services: readonly string[]
+  readonly spans: number
+  /** How many of them failed, and with what the first of those that ended. */
+  readonly failed: number
+  readonly error?: string
+  /** False: the span that began it has not come. */
+  readonly hasRoot: boolean
+}
+
+/** Of one span or more. */
+export function summaryOf(spans: readonly Span[]): TraceSummary {
+  const root = spans.find(({ parentId }) => parentId === undefined)
+  const first = root ?? spans.reduce((a, b) => (b.startMs < a.startMs ? b : a))
+  const startMs = spans.reduce((least, span) => Math.min(least, span.startMs), first.startMs)
+  const endMs = spans.reduce((most, span) => Math.max(most, endOf(span)), 0)
+  const failed = spans.filter(({ error }) => error !== undefined)
+  const { traceId, name, service } = first
+  const subject = aboutOf(first)
+  const error = failed.reduce<Span | undefined>(
+    (a, b) => (a && endOf(a) <= endOf(b) ? a : b),
+    undefined,
+  )?.error
+  return {
+    traceId,
+    name,
+    service,
+    ...(subject === undefined ? {} : { subject }),
+    startMs,
+    durationMs: root === undefined ? endMs - startMs : root.durationMs,
+    services: [...new Set(spans.map((span) => span.service))].sort(),
+    spans: spans.length,
+    failed: failed.length,
+    ...(error === undefined ? {} : { error }),
+    hasRoot: root !== undefined,
+  }
+}
+
+/** What an operation is about, where its name does not say so. */
+export function aboutOf({ name, attributes }: Span): string | undefined {
+  const { 'althing.subject': subject, 'http.route': route, 'url.path': path } = attributes
+  const about = String(subject ?? route ?? path ?? '')
+  return name.includes(about) ? undefined : about
+}
+
+function endOf({ startMs, durationMs }: Span): number {
+  return startMs + durationMs
+}
+
+/** Newest first. Parts of one trace that different nodes have become one. */
+export function mergedSummaries(all: readonly TraceSummary[]): TraceSummary[] {
+  const merged = new Map<string, TraceSummary>()
+  for (const summary of all) {
+    const other = merged.get(summary.traceId)
+    merged.set(summary.traceId, other === undefined ? summary : joined(other, summary))
+  }
+  return [...merged.values()].sort((a, b) => b.startMs - a.startMs)
+}
+
+function joined(a: TraceSummary, b: TraceSummary): TraceSummary {
+  const main = b.hasRoot ? b : a
+  const startMs = Math.min(a.startMs, b.startMs)
+  const endMs = Math.max(a.startMs + a.durationMs, b.startMs + b.durationMs)
+  return {
+    ...a,
+    ...b,
+    ...main,
+    startMs,
+    durationMs: main.hasRoot ? main.durationMs : endMs - startMs,
+    services: [...new Set([...a.services, ...b.services])].sort(),
+    spans: a.spans + b.spans,
+    failed: a.failed + b.failed,
+  }
+}

@@ -1,0 +1,97 @@
+import { type AlthingError, asAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
+import type { Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { PartitionCall, TopicLink } from './built-in-log.ts'
+import { encodeQuery } from '../server/log/queries.ts'
+import { isWhole, malformed, methods } from '../../../cluster/client/protocol.ts'
+import { partitionGroupName, topicVerbs } from '../server/topic-calls.ts'
+import { callCluster } from '../../../cluster/client/call.ts'
+import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
+
+/** The topics of a cluster, over one connection to each node. These are not the store's connections, so that no lease waits behind a batch. */
+export class ClusterTopics implements TopicLink {
+  readonly #world: World
+  readonly #pool: EndpointPool
+  readonly #timeoutMs: number
+  /** Where each partition was last said to be led. */
+  readonly #leaders = new Map<string, string>()
+  /** Of group 1: the newest that a node has told. */
+  #index = 0
+
+  constructor(world: World, pool: EndpointPool, timeoutMs: number) {
+    this.#world = world
+    this.#pool = pool
+    this.#timeoutMs = timeoutMs
+  }
+
+  async create(settings: TopicSettings, options: CallOptions = {}): Promise<void> {
+    const { name: topic, partitions } = settings
+    const isNew = await this.#aboutAll(topicVerbs.create, [topic, settings], { ...options, kind: 'change' })
+    if (isNew !== true) return
+    // The topic is there, whatever comes of this. It lets the first append have its whole time, instead of spending it on the first election.
+    const query = encodeQuery({ type: 'state' })
+    await Promise.allSettled(
+      Array.from({ length: partitions }, (_, partition) =>
+        this.ask({ topic, partition }, query, { ...options, kind: 'read' }),
+      ),
+    )
+  }
+
+  async topics(options: CallOptions = {}): Promise<readonly TopicSettings[]> {
+    const topics = await this.#aboutAll(topicVerbs.list, [], { ...options, kind: 'read' })
+    if (!Array.isArray(topics)) throw malformed('list of topics')
+    return topics as TopicSettings[]
+  }
+
+  async remove(topic: string, options: CallOptions = {}): Promise<void> {
+    await this.#aboutAll(topicVerbs.remove, [topic], { ...options, kind: 'change' })
+  }
+
+  async ask({ topic, partition }: Partition, request: Uint8Array, call: PartitionCall): Promise<Uint8Array> {
+    const body = [topicVerbs.ask, this.#index, topic, partition, request]
+    const answer = await this.#call(body, call, partitionGroupName(topic, partition))
+    if (answer instanceof Uint8Array) return answer
+    throw malformed('answer of a partition')
+  }
+
+  async close(): Promise<void> {
+    this.#pool.close()
+  }
+
+  async #aboutAll(verb: number, rest: readonly unknown[], call: PartitionCall): Promise<unknown> {
+    const answer = await this.#call([verb, this.#index, ...rest], call, undefined)
+    const [index, value] = Array.isArray(answer) ? (answer as unknown[]) : []
+    if (!isWhole(index)) throw malformed('answer about topics')
+    this.#index = Math.max(this.#index, index)
+    return value
+  }
+
+  async #call(body: unknown, call: PartitionCall, group: string | undefined): Promise<unknown> {
+    const isMutation = call.kind !== 'read'
+    let mayBeApplied = false
+    const noticed = (error: AlthingError): void => {
+      mayBeApplied ||= error.outcome !== 'none'
+      if (group === undefined || error.code === 'overloaded') return
+      const address = error.details?.['ask']
+      if (typeof address === 'string') this.#leaders.set(group, address)
+      else this.#leaders.delete(group)
+    }
+    try {
+      return await callCluster(this.#world, this.#pool, {
+        method: methods.topics,
+        body,
+        isMutation,
+        isOnce: call.kind === 'change-once',
+        decode: (answer) => answer,
+        options: call,
+        timeoutMs: (call.timeoutMs ?? this.#timeoutMs) + (call.waitMs ?? 0),
+        at: () => (group === undefined ? undefined : this.#leaders.get(group)),
+        noticed,
+      })
+    } catch (error) {
+      // The refusal of the last attempt says nothing of an earlier one.
+      throw isMutation && mayBeApplied ? withOutcome(asAlthingError(error), 'unknown') : error
+    }
+  }
+}

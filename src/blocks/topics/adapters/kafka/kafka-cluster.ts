@@ -1,0 +1,164 @@
+import { AlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import type { Partition } from '../../../../core/contracts/log.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import { noPartition, noTopic } from '../server-log/log-server.ts'
+import { brokerError, kafkaCodes } from './kafka-errors.ts'
+import type { KafkaLibrary } from './kafka-library.ts'
+import { KafkaLink } from './kafka-link.ts'
+import type { BrokerAddress, CheckedKafkaOptions } from './kafka-options.ts'
+
+const linksMax = 1_024
+const idleMsMax = 30_000
+
+export interface Metadata {
+  readonly brokers: readonly (BrokerAddress & { readonly nodeId: number })[]
+  readonly controllerId: number
+  readonly topicMetadata: readonly {
+    readonly topicErrorCode: number
+    readonly topic: string
+    readonly partitionMetadata: readonly { readonly partitionId: number; readonly leader: number }[]
+  }[]
+}
+
+type Work<T> = (link: KafkaLink) => Promise<T>
+
+/** Knows which broker to ask, and lends each request a connection of its own: a read that waits would hold up all others behind it. */
+export class KafkaCluster {
+  readonly library: KafkaLibrary
+  readonly options: CheckedKafkaOptions
+  readonly #world: World
+  readonly #links = new Set<KafkaLink>()
+  readonly #idle = new Map<string, { readonly link: KafkaLink; readonly timer: Timer }[]>()
+  readonly #topics = new Map<string, Promise<Metadata>>()
+  #known: readonly BrokerAddress[]
+  /** Which of them is asked where any will do. */
+  #turn = 0
+  #isClosed = false
+
+  constructor(world: World, library: KafkaLibrary, options: CheckedKafkaOptions) {
+    this.#world = world
+    this.library = library
+    this.options = options
+    this.#known = options.seeds
+  }
+
+  async at<T>(address: BrokerAddress, work: Work<T>): Promise<T> {
+    const key = `${address.host}:${address.port}`
+    const link = this.#takeIdle(key) ?? (await this.#connect(address))
+    try {
+      return await work(link)
+    } finally {
+      this.#giveBack(key, link)
+    }
+  }
+
+  async atAny<T>(work: Work<T>): Promise<T> {
+    const turn = this.#turn
+    try {
+      return await this.at(this.#known[turn % this.#known.length] as BrokerAddress, work)
+    } catch (error) {
+      this.#turn = turn + 1
+      throw error
+    }
+  }
+
+  /** After any failure the next call asks anew who leads. */
+  async atLeader<T>(of: Partition, work: (link: KafkaLink, leader: BrokerAddress) => Promise<T>): Promise<T> {
+    const known = this.#topics.get(of.topic)
+    const asked = known ?? this.topic(of.topic)
+    this.#topics.set(of.topic, asked)
+    try {
+      const { brokers, topicMetadata } = await asked
+      const partition = topicMetadata[0]?.partitionMetadata.find(
+        ({ partitionId }) => partitionId === of.partition,
+      )
+      if (partition === undefined) throw known === undefined ? noPartition(of) : unknownLeader(of)
+      const leader = brokers.find(({ nodeId }) => nodeId === partition.leader)
+      if (leader === undefined) throw unknownLeader(of)
+      return await this.at(leader, (link) => work(link, leader))
+    } catch (error) {
+      if (this.#topics.get(of.topic) === asked) this.#topics.delete(of.topic)
+      throw error
+    }
+  }
+
+  /** Of all topics where none is named. Makes none. */
+  async metadata(topics: readonly string[], broker?: BrokerAddress): Promise<Metadata> {
+    const ask: Work<Metadata> = (link) => link.ask('Metadata', { topics, allowAutoTopicCreation: false })
+    const metadata = await (broker === undefined ? this.atAny(ask) : this.at(broker, ask))
+    this.#known = [...this.options.seeds, ...metadata.brokers]
+    return metadata
+  }
+
+  /** Rejects with `not-found` unless the topic exists. */
+  async topic(name: string): Promise<Metadata> {
+    const metadata = await this.metadata([name])
+    const code = metadata.topicMetadata[0]?.topicErrorCode ?? kafkaCodes.unknownTopic
+    if (code === 0) return metadata
+    if (code === kafkaCodes.unknownTopic) throw noTopic(name)
+    throw brokerError(code, this.library)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const { timer } of [...this.#idle.values()].flat()) timer.cancel()
+    this.#idle.clear()
+    for (const link of this.#links) this.#drop(link)
+  }
+
+  #takeIdle(key: string): KafkaLink | undefined {
+    for (let idle = this.#idle.get(key)?.pop(); idle !== undefined; idle = this.#idle.get(key)?.pop()) {
+      idle.timer.cancel()
+      if (idle.link.isUsable) return idle.link
+      this.#drop(idle.link)
+    }
+    return undefined
+  }
+
+  async #connect(address: BrokerAddress): Promise<KafkaLink> {
+    if (this.#isClosed) throw refusal('closed', 'the log has been closed')
+    if (this.#links.size >= linksMax)
+      throw refusal('overloaded', `${linksMax} connections to Kafka are in use`)
+    const link = new KafkaLink(this.library, address, this.options)
+    this.#links.add(link)
+    try {
+      await link.connect()
+      return link
+    } catch (error) {
+      this.#drop(link)
+      throw error
+    }
+  }
+
+  #giveBack(key: string, link: KafkaLink): void {
+    if (!link.isUsable) {
+      this.#drop(link)
+      return
+    }
+    const idle = this.#idle.get(key) ?? []
+    const timer = this.#world.timers.after(idleMsMax, () => {
+      idle.splice(
+        idle.findIndex((each) => each.link === link),
+        1,
+      )
+      this.#drop(link)
+    })
+    idle.push({ link, timer })
+    this.#idle.set(key, idle)
+  }
+
+  #drop(link: KafkaLink): void {
+    this.#links.delete(link)
+    link.close()
+  }
+}
+
+function unknownLeader({ topic, partition }: Partition): AlthingError {
+  return new AlthingError(
+    'unavailable',
+    `no broker of Kafka is known to lead partition ${partition} of '${topic}'`,
+    {
+      outcome: 'none',
+    },
+  )
+}

@@ -1,0 +1,75 @@
+import { errorText } from '../../../../core/base/error-text.ts'
+import {
+  AlthingError,
+  type ErrorCode,
+  isAlthingError,
+  type Outcome,
+} from '../../../../core/contracts/errors.ts'
+import type { KafkaLibrary } from './kafka-library.ts'
+
+type Meaning = readonly [code: ErrorCode, outcome: Outcome]
+
+/** Kafka's numbers of the errors that the engine acts on. */
+export const kafkaCodes = {
+  offsetOutOfRange: 1,
+  unknownTopic: 3,
+  topicExists: 36,
+  outOfOrderSequence: 45,
+  unknownProducer: 59,
+  unknownGroup: 69,
+} as const
+
+/** By Kafka's numbers. Any other may pass, and may have changed something: a broker that has ceased to lead says so also of records that it has stored. */
+const meanings: readonly (readonly [Meaning, ...number[]])[] = [
+  // The caller says which end was passed.
+  [['future-revision', 'none'], 1],
+  // A broker does not know the topic, the coordinator is another or busy, too few replicas. The next attempt asks where things are.
+  [['unavailable', 'none'], 3, 5, 14, 15, 16, 19, 41, 51, 55],
+  [['too-large', 'none'], 10, 18],
+  [['conflict', 'none'], 17, 36, 45, 59],
+  // Partitions, replicas, settings, a request or a record that the broker does not take; its policy.
+  [['invalid-argument', 'none'], 21, 24, 32, 37, 38, 40, 42, 44, 50, 87],
+  [['permission-denied', 'none'], 29, 30, 31, 53, 73],
+  [['unauthenticated', 'none'], 33, 34, 58],
+  [['incompatible-peer', 'none'], 35, 43, 76],
+  // Another producer has the transactional id, or the broker has ended the transaction.
+  [['stale-token', 'none'], 47, 48, 49, 90],
+]
+
+/** An error number in a broker's answer. */
+export function brokerError(
+  kafkaCode: number,
+  library: KafkaLibrary | undefined,
+  message?: string | null,
+): AlthingError {
+  const text =
+    message ||
+    (library?.errors.errorCodes.find(({ code }) => code === kafkaCode)?.message ?? 'see its protocol')
+  const [code, outcome] = meanings.find((row) => row.includes(kafkaCode))?.[0] ?? ['unavailable', 'unknown']
+  return new AlthingError(code, `Kafka answers with error ${kafkaCode}: ${text}`, {
+    outcome,
+    details: { kafkaCode },
+  })
+}
+
+export function isBrokerError(error: unknown, ...codes: readonly number[]): boolean {
+  return isAlthingError(error) && codes.includes(error.details?.['kafkaCode'] as number)
+}
+
+const libraryErrors: Readonly<Record<string, Meaning>> = {
+  KafkaJSSASLAuthenticationError: ['unauthenticated', 'none'],
+  KafkaJSServerDoesNotSupportApiKey: ['incompatible-peer', 'none'],
+  // A compression other than gzip.
+  KafkaJSNotImplemented: ['incompatible-peer', 'none'],
+}
+
+/** An error of the client library. */
+export function kafkaError(error: unknown): AlthingError {
+  if (isAlthingError(error)) return error
+  const { name, code: kafkaCode } = error as { readonly name?: unknown; readonly code?: unknown }
+  if (typeof kafkaCode === 'number') return brokerError(kafkaCode, undefined, errorText(error))
+  // The library also calls it a failed login when the connection breaks meanwhile.
+  const isBroken = /Closed connection|Connection (error|closed)|timed out/.test(errorText(error))
+  const [code, outcome] = (isBroken ? undefined : libraryErrors[String(name)]) ?? ['unavailable', 'unknown']
+  return new AlthingError(code, `Kafka: ${errorText(error)}`, { outcome, cause: error })
+}

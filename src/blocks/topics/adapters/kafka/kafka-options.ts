@@ -1,0 +1,88 @@
+import { withoutCredentials } from '../../../../core/base/url-text.ts'
+import { parseHostPort } from '../../../../core/contracts/address.ts'
+import { invalidArgument } from '../../../../core/contracts/errors.ts'
+import { checkTimeout } from '../../../../cluster/store/deadline.ts'
+
+export interface KafkaLogOptions {
+  /** `kafka://USER:PASSWORD@HOST:PORT,HOST:PORT` (`kafkas://` with TLS), with `?sasl=plain`, `scram-sha-256` or `scram-sha-512`, and `?replicas=3`. */
+  readonly url: string
+  /** In place of those in the URL, which ends up in logs. */
+  readonly credentials?: { readonly user: string; readonly password: string }
+  /** Options of `tls.connect`, such as `ca`, `cert` and `key`. With them connections use TLS. */
+  readonly tls?: Readonly<Record<string, unknown>>
+  /** How long a call waits, when it does not say itself (default 5000). */
+  readonly timeoutMs?: number
+}
+
+export interface BrokerAddress {
+  readonly host: string
+  readonly port: number
+}
+
+export interface CheckedKafkaOptions {
+  readonly seeds: readonly BrokerAddress[]
+  readonly ssl: Readonly<Record<string, unknown>> | null
+  readonly sasl: { readonly mechanism: string; readonly username: string; readonly password: string } | null
+  /** Of new topics; -1: the brokers' default. */
+  readonly replicas: number
+  readonly timeoutMs: number
+}
+
+const form =
+  "'kafka://HOST:PORT,HOST:PORT' or 'kafkas://USER:PASSWORD@HOST:PORT?sasl=scram-sha-512&replicas=3'"
+const mechanisms = ['plain', 'scram-sha-256', 'scram-sha-512']
+
+/** Throws `invalid-argument`. */
+export function checkKafkaOptions(options: KafkaLogOptions): CheckedKafkaOptions {
+  const { url, tls } = options
+  const timeoutMs = checkTimeout(options)
+  const match = /^(kafkas?):\/\/(?:([^/?#@:]+):([^/?#@]*)@)?([^/?#@]+)\/?(?:\?([^#]*))?$/.exec(url)
+  const [, scheme, user, password = '', hosts = '', query = ''] = match ?? malformed(url)
+  const seeds = hosts.split(',').map((host) => parseHostPort(host) ?? malformed(url))
+  if (seeds.some(({ port }) => port === 0)) malformed(url)
+  const search = new URLSearchParams(query)
+  for (const name of search.keys())
+    if (name !== 'sasl' && name !== 'replicas')
+      throw invalidArgument('url', `?${name}`, 'one of ?sasl, ?replicas')
+  const replicas = search.get('replicas')
+  if (replicas !== null && !/^[1-9]\d?$/.test(replicas))
+    throw invalidArgument('url', `?replicas=${replicas}`, 'a whole number from 1 to 99')
+  const inUrl =
+    user === undefined ? undefined : { user: decoded(user, url), password: decoded(password, url) }
+  return {
+    seeds,
+    ssl: tls ?? (scheme === 'kafkas' ? {} : null),
+    sasl: saslOf(search.get('sasl'), options.credentials ?? inUrl),
+    replicas: Number(replicas ?? -1),
+    timeoutMs,
+  }
+}
+
+/** No mechanism is the default: `plain` shows the password to whoever answers. */
+function saslOf(
+  mechanism: string | null,
+  credentials: KafkaLogOptions['credentials'],
+): CheckedKafkaOptions['sasl'] {
+  if (mechanism === null && credentials === undefined) return null
+  if (mechanism === null || !mechanisms.includes(mechanism))
+    throw invalidArgument(
+      '?sasl',
+      mechanism ?? 'absent',
+      `one of ${mechanisms.join(', ')} where a user is given`,
+    )
+  if (credentials === undefined)
+    throw invalidArgument('user', 'absent', `given with a password for ?sasl=${mechanism}`)
+  return { mechanism, username: credentials.user, password: credentials.password }
+}
+
+function decoded(text: string, url: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    return malformed(url)
+  }
+}
+
+function malformed(url: unknown): never {
+  throw invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, form)
+}

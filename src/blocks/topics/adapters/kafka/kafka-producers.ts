@@ -1,0 +1,123 @@
+import { AlthingError } from '../../../../core/contracts/errors.ts'
+import type { AppendRequest, Partition, ProducerStamp } from '../../../../core/contracts/log.ts'
+import type { LogCall } from '../server-log/log-calls.ts'
+import { keyOf } from '../server-log/log-server.ts'
+import { Turns } from '../server-log/turns.ts'
+import type { KafkaCluster } from './kafka-cluster.ts'
+import { isBrokerError, kafkaCodes } from './kafka-errors.ts'
+
+const rememberedMax = 10_000
+/** Kafka's sequences have 31 bits, and begin again at 0. */
+export const sequences = 2 ** 31
+
+/** Who a producer is to the brokers. */
+export interface ProducerIdentity {
+  readonly producerId: string
+  readonly producerEpoch: number
+  readonly transactionalId?: string
+}
+
+/** Sends one batch, and resolves with its offset. `acks: 'none'` waits as `'leader'` does: the next request may take another connection, and must not overtake it. */
+export async function produce(
+  cluster: KafkaCluster,
+  to: Partition,
+  { records, acks = 'quorum', compression }: AppendRequest,
+  sender: (ProducerIdentity & { readonly firstSequence: number }) | undefined,
+  call: LogCall,
+): Promise<number> {
+  const bufferOf = (bytes: Uint8Array | undefined): Buffer | null =>
+    bytes === undefined ? null : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const messages = records.map(({ key, value, headers }) => ({
+    key: bufferOf(key),
+    value: bufferOf(value),
+    headers,
+  }))
+  const fields = {
+    ...sender,
+    // A sequence that the leader alone has seen would be missing on the next.
+    acks: acks === 'quorum' || sender !== undefined ? -1 : 1,
+    timeout: Math.ceil(cluster.options.timeoutMs / 2),
+    compression: compression === 'gzip' ? 1 : 0,
+    topicData: [
+      {
+        topic: to.topic,
+        partitions: [{ partition: to.partition, firstSequence: sender?.firstSequence ?? -1, messages }],
+      },
+    ],
+  }
+  const { topics } = await cluster.atLeader(to, (link) =>
+    call.change(() => link.ask<{ topics: [{ partitions: [{ baseOffset: string }] }] }>('Produce', fields)),
+  )
+  return Number(topics[0].partitions[0].baseOffset)
+}
+
+/** The last append of a producer to a partition, as Kafka knows it. */
+interface LastAppend {
+  readonly stamp: ProducerStamp
+  readonly identity: ProducerIdentity
+  readonly firstSequence: number
+  readonly count: number
+  state: 'unsent' | 'doubtful' | 'stored'
+}
+
+/** Turns stamps into Kafka's producer ids and sequences, which may have no gaps. A repeated stamp is sent as it was, and the broker recognises it. */
+export class KafkaProducers {
+  readonly #cluster: KafkaCluster
+  readonly #turns = new Turns()
+  readonly #last = new Map<string, LastAppend>()
+
+  constructor(cluster: KafkaCluster) {
+    this.#cluster = cluster
+  }
+
+  append(to: Partition, request: AppendRequest, call: LogCall): Promise<number> {
+    const { producer } = request
+    return this.#turns.take(keyOf(to), call.signal, () =>
+      producer === undefined
+        ? produce(this.#cluster, to, request, undefined, call)
+        : this.#stamped(to, request, producer, call),
+    )
+  }
+
+  async #stamped(
+    to: Partition,
+    request: AppendRequest,
+    stamp: ProducerStamp,
+    call: LogCall,
+  ): Promise<number> {
+    const key = `${keyOf(to)}:${stamp.id}`
+    const append = await this.#next(this.#last.get(key), stamp, request.records.length)
+    this.#last.delete(key)
+    this.#last.set(key, append)
+    if (this.#last.size > rememberedMax) this.#last.delete(this.#last.keys().next().value as string)
+    const { identity, firstSequence, state } = append
+    try {
+      const offset = await produce(this.#cluster, to, request, { ...identity, firstSequence }, call)
+      append.state = 'stored'
+      return offset
+    } catch (cause) {
+      if (state === 'unsent' && call.outcome === 'unknown') append.state = 'doubtful'
+      if (!isBrokerError(cause, kafkaCodes.outOfOrderSequence, kafkaCodes.unknownProducer)) throw cause
+      // The broker has forgotten the producer. Under a new id it would not recognise what it has stored.
+      const retryable = state === 'unsent'
+      if (retryable) this.#last.delete(key)
+      throw new AlthingError('unavailable', 'Kafka has forgotten this producer', { cause, retryable })
+    }
+  }
+
+  async #next(last: LastAppend | undefined, stamp: ProducerStamp, count: number): Promise<LastAppend> {
+    if (last?.stamp.epoch === stamp.epoch && last.stamp.sequence === stamp.sequence) return last
+    const common = { stamp: { ...stamp }, count, state: 'unsent' } as const
+    if (last?.state === 'stored')
+      return {
+        ...common,
+        identity: last.identity,
+        firstSequence: (last.firstSequence + last.count) % sequences,
+      }
+    // After an append of unknown outcome the next sequence is unknown too.
+    const { producerId, producerEpoch } = await this.#cluster.atAny((link) =>
+      link.ask<ProducerIdentity>('InitProducerId', { transactionalId: null, transactionTimeout: 0 }),
+    )
+    return { ...common, identity: { producerId, producerEpoch }, firstSequence: 0 }
+  }
+}

@@ -1,0 +1,223 @@
+import { InOrder } from '../../../core/base/in-order.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { GroupId } from '../../../cluster/replication/group-id.ts'
+import type { GroupShellOptions } from '../../../cluster/replication/group-shell.ts'
+import { type CopyStart, openCopy } from '../../../cluster/replication/replicated-group.ts'
+import type { NodeStorage } from '../../../cluster/storage/node-storage.ts'
+import { groupKeys, groupsMax } from '../../../cluster/groups/group-descriptor.ts'
+import { SystemStore } from '../../../cluster/node/system-store.ts'
+import { defaultTimeoutMs, type Settle, withDeadline } from '../../../cluster/store/deadline.ts'
+import type { GroupCopy } from '../../../cluster/store/group-copy.ts'
+import { StoreHost } from '../../../cluster/store/store-host.ts'
+import { BuiltInLog, type PartitionCall } from './built-in-log.ts'
+import { PartitionHost, type PartitionOptions } from '../server/log/partition-host.ts'
+import { ReadPacer } from '../server/log/read-pacer.ts'
+import { logModel, TopicCatalog } from '../server/log/topic-catalog.ts'
+
+export interface LocalTopicsOptions
+  extends Pick<GroupShellOptions, 'snapshotEntries' | 'snapshotBytes' | 'snapshotAgeMs'> {
+  readonly world: World
+  readonly node: NodeStorage
+  readonly durability: 'memory' | 'disk'
+  readonly log?: PartitionOptions | undefined
+  failed(error: AlthingError): void
+}
+
+/** A store of its own keeps the list of topics: a program may read and delete every key of group 1. */
+const listGroup: GroupId = 2
+const diskLow = 'the disk is all but full: trim or remove topics, or make room on the disk'
+
+/** The topics of the embedded engine: each partition is a group of one, on the write-ahead log of the store. */
+export class LocalTopics {
+  readonly #options: LocalTopicsOptions
+  readonly #list: StoreHost
+  readonly #system: SystemStore
+  readonly #catalog: TopicCatalog
+  readonly #pacer: ReadPacer
+  readonly #hosts = new Map<GroupId, PartitionHost>()
+  /** Topics are made and removed one after the other. */
+  readonly #changes = new InOrder()
+  #isClosed = false
+
+  /** Rejects with `corrupt` or `disk-failed`. */
+  static async open(options: LocalTopicsOptions): Promise<LocalTopics> {
+    const { world } = options
+    const list = await runAlone(options, listGroup, undefined, (start) => StoreHost.open(start, { world }))
+    return new LocalTopics(options, list)
+  }
+
+  private constructor(options: LocalTopicsOptions, list: StoreHost) {
+    this.#list = list
+    this.#options = options
+    this.#pacer = new ReadPacer(options.world)
+    this.#system = new SystemStore(list)
+    this.#catalog = new TopicCatalog(this.#system)
+  }
+
+  /** Runs the partitions that the list names. Rejects with `corrupt` or `disk-failed`. */
+  start(): Promise<void> {
+    return this.#change(async () => {})
+  }
+
+  openLog(): Log {
+    const { world, durability } = this.#options
+    const calls = new Set<() => void>()
+    const call = <T>(options: PartitionCall, start: (settle: Settle<T>) => void): Promise<T> => {
+      const outcome = options.kind === 'read' ? undefined : 'unknown'
+      const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
+      let end = (): void => {}
+      return withDeadline<T>(world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
+        end = () => settle.reject(new AlthingError('closed', 'the log has been closed', { outcome }))
+        calls.add(end)
+        if (this.#isClosed) settle.reject(closed())
+        else start(settle)
+      }).finally(() => calls.delete(end))
+    }
+    const change = (options: CallOptions | undefined, work: () => Promise<void>): Promise<void> =>
+      call<void>({ ...options, kind: 'change' }, ({ resolve, reject }) => {
+        this.#change(work).then(resolve, reject)
+      })
+    const link = {
+      create: (settings: TopicSettings, options?: CallOptions) =>
+        change(options, () => this.#create(settings)),
+      remove: (name: string, options?: CallOptions) => change(options, () => this.#remove(name)),
+      topics: (options?: CallOptions) =>
+        call<readonly TopicSettings[]>({ ...options, kind: 'read' }, ({ resolve }) =>
+          resolve(this.#catalog.all.map(({ settings }) => ({ ...settings }))),
+        ),
+      ask: (partition: Partition, request: Uint8Array, options: PartitionCall) =>
+        call<Uint8Array>(options, (settle) => this.#ask(partition, request, settle)),
+      close: async () => {
+        for (const end of calls) end()
+      },
+    }
+    return new BuiltInLog(world, link, durability)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const host of [this.#list, ...this.#hosts.values()]) host.close()
+    await this.#changes.idle
+  }
+
+  #ask(partition: Partition, request: Uint8Array, settle: Settle<Uint8Array>): void {
+    const { node } = this.#options
+    const ask = (): void => {
+      try {
+        this.#hostOf(partition).ask(request, (error, answer) => {
+          if (answer !== undefined) settle.resolve(answer)
+          else settle.reject(this.#whyNot(partition) ?? error)
+        })
+      } catch (error) {
+        settle.reject(error)
+      }
+    }
+    if (this.#catalog.has(partition.topic) && this.#isStarting(partition)) this.#changes.idle.then(ask, ask)
+    else if (node.space.isLow) node.lookAtSpace().then(ask, ask)
+    else ask()
+  }
+
+  #isStarting({ topic, partition }: Partition): boolean {
+    return !this.#hosts.has(this.#catalog.named(topic).groups[partition] ?? 0)
+  }
+
+  #hostOf(partition: Partition): PartitionHost {
+    const host = this.#hosts.get(this.#catalog.groupOf(partition))
+    if (host === undefined) throw refusal('unavailable', `topic ${partition.topic} could not be started`)
+    host.refuseGrowth(this.#options.node.space.isLow ? diskLow : undefined)
+    return host
+  }
+
+  /** A copy knows only that it was closed under the call. */
+  #whyNot({ topic }: Partition): AlthingError | undefined {
+    const outcome = 'unknown'
+    if (this.#isClosed) return new AlthingError('closed', 'the store has been closed', { outcome })
+    if (this.#catalog.has(topic)) return undefined
+    return new AlthingError('not-found', `topic ${topic} has been removed`, { outcome })
+  }
+
+  async #create(settings: TopicSettings): Promise<void> {
+    if (this.#catalog.has(settings.name)) {
+      await this.#catalog.update(settings)
+      return
+    }
+    if (this.#hosts.size + settings.partitions > groupsMax)
+      throw refusal('conflict', `there are ${this.#hosts.size} partitions already, and may be ${groupsMax}`)
+    const first = this.#system.get<number>(groupKeys.counter)?.value ?? listGroup + 1
+    const groups = Array.from({ length: settings.partitions }, (_, i) => first + i)
+    await this.#system.change([
+      { key: groupKeys.counter, value: first + groups.length },
+      this.#catalog.change(settings.name, { settings, groups }),
+    ])
+  }
+
+  async #remove(name: string): Promise<void> {
+    this.#catalog.named(name)
+    await this.#system.change([this.#catalog.change(name, undefined)])
+  }
+
+  /** The list first, and the groups after it: a process that dies in between does the rest at its next start. */
+  #change(work: () => Promise<void>): Promise<void> {
+    return this.#changes.run(async () => {
+      if (this.#isClosed) throw closed()
+      await work()
+      await this.#reconcile()
+    })
+  }
+
+  async #reconcile(): Promise<void> {
+    const { node } = this.#options
+    const wanted = this.#catalog.all.flatMap(({ groups }) => groups)
+    for (const [id, { restored }] of [...node.groups]) {
+      if (restored.initialConfiguration.model !== logModel || wanted.includes(id)) continue
+      this.#hosts.get(id)?.close()
+      this.#hosts.delete(id)
+      await node.removeGroup(id)
+    }
+    for (const id of wanted) if (!this.#hosts.has(id)) await this.#run(id)
+  }
+
+  async #run(id: GroupId): Promise<void> {
+    const { world, log } = this.#options
+    const options = { ...log, world, pacer: this.#pacer, settings: () => this.#catalog.settingsOf(id) }
+    const host = await runAlone(this.#options, id, logModel, (start) => PartitionHost.open(start, options))
+    if (this.#isClosed) {
+      host.close()
+      throw closed()
+    }
+    this.#hosts.set(id, host)
+  }
+}
+
+/** Makes the group of one if it is new, and resolves when it has applied its log. */
+async function runAlone<Copy extends GroupCopy>(
+  options: LocalTopicsOptions,
+  id: GroupId,
+  model: string | undefined,
+  open: (start: CopyStart) => Promise<Copy>,
+): Promise<Copy> {
+  const { world, node, snapshotEntries, snapshotBytes, snapshotAgeMs } = options
+  const opened = node.groups.get(id) ?? (await node.createGroup(id, { voters: [1], model }))
+  const ready = createDeferred<void>()
+  const failed = (error: AlthingError): void => {
+    ready.reject(error)
+    options.failed(error)
+  }
+  const observer = { leaderReady: () => ready.resolve(), failed }
+  const replication = { world, raft: { id: 1 }, keepEntries: 0, observer }
+  const copy = await openCopy(opened, { ...replication, snapshotEntries, snapshotBytes, snapshotAgeMs }, open)
+  copy.group.start()
+  await ready.promise.catch((error: unknown) => {
+    copy.close()
+    throw error
+  })
+  return copy
+}
+
+function closed(): AlthingError {
+  return refusal('closed', 'the store has been closed')
+}

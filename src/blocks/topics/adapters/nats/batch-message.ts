@@ -1,0 +1,98 @@
+import { BinaryReader, BinaryWriter } from '../../../../core/contracts/binary.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
+import type { AppendRequest } from '../../../../core/contracts/log.ts'
+import { writeBatch } from '../../model/batch.ts'
+import type { StoredMessage } from '../../../../engines/nats/nats-library.ts'
+
+/**
+ * A partition after one message of its stream. An append is one message, so it is stored whole or not at all. JetStream numbers messages and not records: an offset is the sum
+ * of the records in all messages before. To keep that sum short, each message carries the latest position that its writer knew. Writers never wait for each other.
+ */
+export interface Position {
+  readonly sequence: number
+  /** The offset of the next record. */
+  readonly next: number
+  /** Of all batches ever. */
+  readonly bytes: number
+  readonly start: number
+}
+
+export const origin: Position = { sequence: 0, next: 0, bytes: 0, start: 0 }
+
+/** An append, or a trim, which has no records. */
+export interface BatchMessage {
+  readonly sequence: number
+  readonly timeMs: number
+  readonly known: Position
+  readonly count: number
+  /** The start is this offset or a later one from here on. */
+  readonly start: number
+  readonly batch: Uint8Array
+}
+
+const format = 1
+
+/** The bytes to publish, and how many of them are the batch. */
+export function encodeMessage(
+  known: Position,
+  start: number,
+  { records, compression = 'none' }: AppendRequest,
+): { readonly data: Uint8Array; readonly batchBytes: number } {
+  const writer = new BinaryWriter(4_096)
+  writer.byte(format)
+  for (const number of [known.sequence, known.next, known.bytes, known.start, records.length, start])
+    writer.uint(number)
+  const headBytes = writer.length
+  if (records.length > 0) writeBatch(writer, records, compression)
+  return { data: writer.finish(), batchBytes: writer.length - headBytes }
+}
+
+/** Throws `incompatible-peer` or `corrupt`. */
+export function decodeMessage({ seq, time, data }: StoredMessage): BatchMessage {
+  const reader = new BinaryReader(data, 'a message of a topic')
+  if (reader.byte() !== format)
+    throw refusal(
+      'incompatible-peer',
+      `message ${seq} of a topic's stream was not written by this version of Althing`,
+    )
+  const known = { sequence: reader.uint(), next: reader.uint(), bytes: reader.uint(), start: reader.uint() }
+  return {
+    sequence: seq,
+    timeMs: time.getTime(),
+    known,
+    count: reader.uint(),
+    start: reader.uint(),
+    batch: reader.rest(),
+  }
+}
+
+export function after(before: Position, count: number, bytes: number, start: number): Position {
+  return {
+    sequence: before.sequence + 1,
+    next: before.next + count,
+    bytes: before.bytes + bytes,
+    start: Math.max(before.start, start),
+  }
+}
+
+export function afterMessage(before: Position, { count, batch, start }: BatchMessage): Position {
+  return after(before, count, batch.byteLength, start)
+}
+
+/**
+ * The position before the first of consecutive messages, if a position that they carry touches them. Its `start` may be that of a later position among them, which changes
+ * nothing for the position after the last.
+ */
+export function positionBefore(run: readonly BatchMessage[]): Position | undefined {
+  const first = (run[0] as BatchMessage).sequence
+  const anchor = [origin, ...run.map((message) => message.known)].find(
+    ({ sequence }) => sequence >= first - 1 && sequence < first + run.length,
+  )
+  if (anchor === undefined) return undefined
+  let { next, bytes } = anchor
+  for (const { count, batch } of run.slice(0, anchor.sequence - first + 1)) {
+    next -= count
+    bytes -= batch.byteLength
+  }
+  return { sequence: first - 1, next, bytes, start: anchor.start }
+}

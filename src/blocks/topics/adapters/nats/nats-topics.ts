@@ -1,0 +1,188 @@
+import type {
+  AppendRequest,
+  Log,
+  LogCapabilities,
+  Partition,
+  PartitionState,
+  ReadReply,
+  ReadRequest,
+  TopicSettings,
+} from '../../../../core/contracts/log.ts'
+import { type LogCall, LogCalls } from '../server-log/log-calls.ts'
+import { beforeStart, keyOf, type LogServer, noPartition, pastEnd } from '../server-log/log-server.ts'
+import { ServerLog } from '../server-log/server-log.ts'
+import { Turns } from '../server-log/turns.ts'
+import { WaitingReads } from '../server-log/waiting-reads.ts'
+import { natsError } from '../../../../engines/nats/nats-errors.ts'
+import type { StreamInfo } from '../../../../engines/nats/nats-library.ts'
+import { PartitionStream, type View } from './partition-stream.ts'
+import { type NatsAccess, TopicStreams } from './topic-streams.ts'
+
+/** A writer that has paused for longer looks at the stream first, so that the position in its message is a recent one. */
+const freshMs = 100
+
+/** The topics beside a store in NATS, over the store's connection. */
+export function natsLog(nats: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Log {
+  return new ServerLog(new LogCalls(nats.world, timeoutMs, natsError), new NatsTopics(nats, durability))
+}
+
+interface Look extends View {
+  readonly stream: PartitionStream
+  readonly known: Known
+  readonly info: StreamInfo
+}
+
+interface Known {
+  readonly stream: PartitionStream
+  /** A server that was away may have lost messages, and have others at their sequences. */
+  readonly lost: AbortSignal
+  appendedMs: number
+}
+
+class NatsTopics implements LogServer {
+  readonly capabilities: LogCapabilities
+  readonly #nats: NatsAccess
+  readonly #streams: TopicStreams
+  readonly #waiting: WaitingReads
+  readonly #turns = new Turns()
+  readonly #partitions = new Map<string, Known>()
+  readonly #subscriptions = new Map<string, { unsubscribe(): void }>()
+
+  constructor(nats: NatsAccess, durability: LogCapabilities['durability']) {
+    this.capabilities = {
+      durability,
+      idempotence: true,
+      fencing: false,
+      transactions: 'none',
+      compaction: false,
+      retentionBySize: true,
+      restoresOffsets: false,
+    }
+    this.#nats = nats
+    this.#streams = new TopicStreams(nats)
+    this.#waiting = new WaitingReads(nats.world)
+  }
+
+  create(topic: TopicSettings, call: LogCall): Promise<void> {
+    return this.#streams.create(topic, call)
+  }
+
+  topics(): Promise<readonly TopicSettings[]> {
+    return this.#streams.list()
+  }
+
+  remove(topic: string, call: LogCall): Promise<void> {
+    return this.#streams.remove(topic, call)
+  }
+
+  append(to: Partition, request: AppendRequest, call: LogCall): Promise<number> {
+    const { world, connection } = this.#nats
+    const key = keyOf(to)
+    return this.#turns.take(key, call.signal, async () => {
+      const known = this.#known(key)
+      const isFresh = known !== undefined && world.clock.monotonicMs() - known.appendedMs < freshMs
+      const partition = isFresh ? known : (await this.#look(to)).known
+      partition.appendedMs = -Infinity
+      const offset = await partition.stream.append(request, call)
+      partition.appendedMs = world.clock.monotonicMs()
+      if (!connection.isClosed()) connection.publish(this.#streams.noticesOf(to))
+      return offset
+    })
+  }
+
+  read(from: Partition, request: Required<ReadRequest>, { signal }: LogCall): Promise<ReadReply> {
+    const { offset, bytesMax, waitMs } = request
+    const key = keyOf(from)
+    if (waitMs > 0 && !this.#subscriptions.has(key)) {
+      // The server has it before the look that follows on the same connection.
+      const callback = (): void => this.#waiting.wake(key)
+      this.#subscriptions.set(
+        key,
+        this.#nats.connection.subscribe(this.#streams.noticesOf(from), { callback }),
+      )
+    }
+    return this.#waiting.read(key, request, signal, async () => {
+      const look = await this.#look(from)
+      const { start, next } = look.end
+      if (offset < start) throw beforeStart(from, offset, start)
+      if (offset > next) throw pastEnd(from, offset, next)
+      return offset === next
+        ? { records: [], next, highWatermark: next }
+        : await look.stream.read(look, offset, bytesMax)
+    })
+  }
+
+  async state(of: Partition): Promise<PartitionState> {
+    const { end, info } = await this.#look(of)
+    const leader = info.cluster?.leader
+    return {
+      start: end.start,
+      highWatermark: end.next,
+      bytes: info.state.bytes,
+      ...(leader && { leader }),
+      open: [],
+    }
+  }
+
+  async offsetAt(of: Partition, timeMs: number): Promise<number> {
+    const look = await this.#look(of)
+    const found = await look.stream.firstThat(look, ({ message }) => message.timeMs >= timeMs)
+    return Math.max(look.end.start, found?.before.next ?? look.end.next)
+  }
+
+  async trim(of: Partition, offset: number, call: LogCall): Promise<void> {
+    const look = await this.#look(of)
+    if (offset > look.end.next) throw pastEnd(of, offset, look.end.next)
+    await look.stream.trim(look, offset, call)
+  }
+
+  /** A stream's own `max_age` would delete its last message too, and with it the partition's offset. */
+  async applyRetention({ name }: TopicSettings, call: LogCall): Promise<void> {
+    const {
+      partitions,
+      retentionMs = Infinity,
+      retentionBytes = Infinity,
+    } = await this.#streams.settings(name)
+    const oldestMs = this.#nats.world.clock.wallMs() - retentionMs
+    for (let partition = 0; partition < partitions; partition++) {
+      const look = await this.#look({ topic: name, partition })
+      const { end, stream } = look
+      const kept = await stream.firstThat(look, ({ before, message }) => {
+        const fits = end.bytes - before.bytes <= retentionBytes || before.next + message.count === end.next
+        return fits && message.timeMs >= oldestMs
+      })
+      const offset = kept?.before.next ?? end.next
+      if (offset > end.start) await stream.trim(look, offset, call)
+    }
+  }
+
+  close(): Promise<void> {
+    if (!this.#nats.connection.isClosed()) for (const each of this.#subscriptions.values()) each.unsubscribe()
+    return Promise.resolve()
+  }
+
+  async #look(at: Partition): Promise<Look> {
+    const key = keyOf(at)
+    const info = await this.#streams.info(at)
+    if (info === undefined) {
+      this.#partitions.delete(key)
+      this.#subscriptions.get(key)?.unsubscribe()
+      this.#subscriptions.delete(key)
+      throw noPartition(at)
+    }
+    const subject = String(info.config['subjects'])
+    let known = this.#known(key)
+    if (known?.stream.subject !== subject) {
+      const stream = new PartitionStream(this.#nats, this.#streams.nameOf(at), subject)
+      known = { stream, lost: this.#nats.lost(), appendedMs: -Infinity }
+      this.#partitions.set(key, known)
+    }
+    const { stream } = known
+    return { ...(await stream.view(info.state.first_seq, info.state.last_seq)), stream, known, info }
+  }
+
+  #known(key: string): Known | undefined {
+    const known = this.#partitions.get(key)
+    return known?.lost.aborted === false ? known : undefined
+  }
+}

@@ -1,0 +1,199 @@
+import { AlthingError, isAlthingError } from '../../../../core/contracts/errors.ts'
+import type { AppendRequest, LogRecord, ReadReply } from '../../../../core/contracts/log.ts'
+import { readBatch } from '../../model/batch.ts'
+import type { LogCall } from '../server-log/log-calls.ts'
+import {
+  after,
+  afterMessage,
+  type BatchMessage,
+  decodeMessage,
+  encodeMessage,
+  origin,
+  type Position,
+  positionBefore,
+} from './batch-message.ts'
+import { digestOf, type NatsAccess } from './topic-streams.ts'
+
+const publishMs = 2_000
+/** Messages that are asked for at once. */
+const fetchesMax = 32
+const bookmarksMax = 64
+/** Messages that one read takes. */
+const readMessagesMax = 1_024
+
+/** A message and where it is. */
+export interface Placed {
+  readonly message: BatchMessage
+  readonly before: Position
+}
+
+/** The stream as one look found it. */
+export interface View {
+  /** The sequence of its first message. */
+  readonly first: number
+  readonly end: Position
+  /** Where the look had to fetch it. */
+  readonly last?: Placed
+}
+
+/** The stream of one partition, from its making to its removal; see `batch-message.ts`. */
+export class PartitionStream {
+  readonly subject: string
+  readonly #nats: NatsAccess
+  readonly #name: string
+  /** The latest that this client knows. */
+  #end = origin
+  /** Where reads have ended, by their offsets: the next read of a reader needs no search. */
+  readonly #bookmarks = new Map<number, Position>()
+
+  constructor(nats: NatsAccess, name: string, subject: string) {
+    this.#nats = nats
+    this.#name = name
+    this.subject = subject
+  }
+
+  /** `first` and `last`: the sequences that the server has just told. */
+  async view(first: number, last: number): Promise<View> {
+    if (last === this.#end.sequence) return { first, end: this.#end }
+    if (last === 0) return { first, end: origin }
+    const placed = await this.#place(last)
+    const end = afterMessage(placed.before, placed.message)
+    // Also where it is an earlier one: the server may have lost messages.
+    this.#end = end
+    return { first, end, last: placed }
+  }
+
+  /** Resolves with the offset of the first record. */
+  async append(request: AppendRequest, call: LogCall, known = this.#end, start = 0): Promise<number> {
+    const { records, producer } = request
+    const { data, batchBytes } = encodeMessage(known, start, request)
+    const stamp = producer && { msgID: `${digestOf(producer.id)}.${producer.epoch}.${producer.sequence}` }
+    const options = { timeout: publishMs, retries: 1, ...stamp }
+    const { seq, duplicate } = await call.change(() =>
+      this.#nats.attempt(() => this.#nats.client.publish(this.subject, data, options)),
+    )
+    if (seq === known.sequence + 1 && !duplicate) {
+      this.#end = after(known, records.length, batchBytes, start)
+      return known.next
+    }
+    const { before, message } = await this.#place(seq)
+    if (seq > this.#end.sequence) this.#end = afterMessage(before, message)
+    return before.next
+  }
+
+  /** Of an offset from the start on, and before the end. */
+  async read(view: View, offset: number, bytesMax: number): Promise<ReadReply> {
+    const records: LogRecord[] = []
+    let [position, messages] = await this.#begin(view, offset)
+    const last = Math.min(view.end.sequence, position.sequence + readMessagesMax)
+    const bytesEnd = position.bytes + bytesMax
+    for (;;) {
+      for (const message of messages) {
+        if (message.count > 0)
+          readBatch(message.batch, { offset: position.next, timeMs: message.timeMs }, offset, records)
+        position = afterMessage(position, message)
+        if (position.bytes >= bytesEnd) break
+      }
+      if (position.bytes >= bytesEnd || position.sequence >= last) break
+      const usualBytes = 1 + (view.end.bytes - position.bytes) / (view.end.sequence - position.sequence)
+      const count = Math.min(
+        fetchesMax,
+        last - position.sequence,
+        Math.ceil((bytesEnd - position.bytes) / usualBytes),
+      )
+      messages = (await this.#fetch(position.sequence + 1, count, view.last?.message)).map(
+        (each) => each ?? gone(),
+      )
+    }
+    this.#bookmark(position)
+    return { records, next: position.next, highWatermark: view.end.next }
+  }
+
+  /** The first message that passes the test, which all later ones pass too. */
+  async firstThat(view: View, test: (placed: Placed) => boolean): Promise<Placed | undefined> {
+    let found: Placed | undefined
+    let [low, high] = [Math.max(1, view.first), view.end.sequence]
+    // The first is the likeliest answer for retention, and for a reader from the start.
+    for (let probe = low; low <= high; probe = Math.floor((low + high) / 2)) {
+      const placed = await this.#place(probe)
+      if (test(placed)) [found, high] = [placed, probe - 1]
+      else low = probe + 1
+    }
+    return found
+  }
+
+  /** Tells the new start in a message, and then purges those before it. The position in that message touches what stays, so offsets can always be summed up. */
+  async trim(view: View, offset: number, call: LogCall): Promise<void> {
+    if (offset <= view.end.start) return
+    const kept = (await this.firstThat(view, holds(offset)))?.message.sequence ?? view.end.sequence + 1
+    await this.append({ records: [] }, call, view.end, offset)
+    if (kept <= view.first) return
+    await call.change(() =>
+      this.#nats.attempt(() =>
+        this.#nats.manager.streams.purge(this.#name, { seq: kept, filter: this.subject }),
+      ),
+    )
+  }
+
+  /** The position from which a read goes on, and the message there if it is at hand. */
+  async #begin(view: View, offset: number): Promise<[Position, BatchMessage[]]> {
+    if (view.last !== undefined && view.last.before.next <= offset)
+      return [view.last.before, [view.last.message]]
+    const bookmark = this.#bookmarks.get(offset)
+    if (bookmark !== undefined && bookmark.sequence >= view.first - 1) return [bookmark, []]
+    const { before, message } = (await this.firstThat(view, holds(offset))) ?? gone()
+    return [before, [message]]
+  }
+
+  #bookmark(position: Position): void {
+    this.#bookmarks.delete(position.next)
+    this.#bookmarks.set(position.next, position)
+    if (this.#bookmarks.size > bookmarksMax)
+      this.#bookmarks.delete(this.#bookmarks.keys().next().value as number)
+  }
+
+  /** Fetches the messages around one until a known position touches them: earlier ones, or later ones where those are purged. */
+  async #place(sequence: number): Promise<Placed> {
+    const message = (await this.#fetch(sequence, 1))[0] ?? gone()
+    const run = [message]
+    let hasEarlier = true
+    for (let count = 1; ; count = Math.min(2 * count, fetchesMax)) {
+      const lowest = (run[0] as BatchMessage).sequence
+      const position = positionBefore(run)
+      if (position !== undefined)
+        return { message, before: run.slice(0, sequence - lowest).reduce(afterMessage, position) }
+      const from: number = hasEarlier ? Math.max(1, lowest - count) : lowest + run.length
+      const more = await this.#fetch(from, hasEarlier ? lowest - from : count)
+      const missing: number = hasEarlier ? more.lastIndexOf(undefined) : more.indexOf(undefined)
+      if (hasEarlier) run.unshift(...(more.slice(missing + 1) as BatchMessage[]))
+      else if (missing === 0) gone()
+      else run.push(...(more.slice(0, missing < 0 ? count : missing) as BatchMessage[]))
+      hasEarlier &&= missing < 0
+    }
+  }
+
+  #fetch(from: number, length: number, atHand?: BatchMessage): Promise<(BatchMessage | undefined)[]> {
+    const { manager } = this.#nats
+    const fetchOne = async (seq: number): Promise<BatchMessage | undefined> => {
+      if (seq === atHand?.sequence) return atHand
+      const stored = await this.#nats
+        .attempt(() => manager.streams.getMessage(this.#name, { seq }))
+        .catch((error: unknown) =>
+          isAlthingError(error, 'not-found') ? gone() : Promise.reject(error as Error),
+        )
+      if (stored === null) return undefined
+      return stored.subject === this.subject ? decodeMessage(stored) : gone()
+    }
+    return Promise.all(Array.from({ length }, (_, index) => fetchOne(from + index)))
+  }
+}
+
+/** Whether the message has a record at this offset or a later one, or follows one that has. */
+function holds(offset: number): (placed: Placed) => boolean {
+  return ({ before, message }) => before.next + message.count > offset
+}
+
+/** The next attempt finds the stream as it is now. */
+function gone(): never {
+  throw new AlthingError('unavailable', "a message of the topic's stream was deleted while it was read")
+}

@@ -1,0 +1,91 @@
+import { withoutCredentials } from '../../../core/base/url-text.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import { type ClientSecurity, pemContentsOf } from '../../../engines/open/client-security.ts'
+import { natsSecurityOf } from '../../../engines/open/nats-security.ts'
+import {
+  engineKindOf,
+  type EngineOptions,
+  isKafkaUrl,
+  quietWorld,
+  simulatedPlaceOf,
+  timeoutMsOf,
+} from '../../../engines/open/open-engine.ts'
+
+/** Where topics are kept, with the login for that server. Only a cluster is shown the login in the environment. */
+export interface LogPlace extends ClientSecurity {
+  readonly url: string
+}
+
+/** A server that keeps the topics for a store on another. */
+export interface PairedLog {
+  openLog(): Promise<Log>
+  /** After its logs. */
+  close(): Promise<void>
+}
+
+const logins = ['token', 'user', 'password', 'secret', 'tls'] as const
+const form =
+  "'kafka://HOST:PORT,HOST:PORT', 'redis://HOST:PORT', 'nats://HOST:PORT,HOST:PORT' or 'althing://HOST:PORT,HOST:PORT'"
+
+/** Connects, so that a wrong address or login shows at once. Rejects as `open` does. */
+export async function openPairedLog(
+  given: string | LogPlace,
+  { world, timeout, awaitStore }: EngineOptions,
+): Promise<PairedLog> {
+  const place = typeof given === 'object' && given !== null ? given : { url: given }
+  assertKnownOptions(place, ['url', ...logins])
+  const { url, ...security } = place
+  const options = { ...security, world, timeout, awaitStore }
+  if (typeof url !== 'string') throw invalidArgument('log', url, form)
+  if (isKafkaUrl(url) && simulatedPlaceOf(options) === undefined) return await pairKafka(url, options)
+  if (!/^(althing|kafkas?|nats|rediss?|valkeys?):/.test(url))
+    throw invalidArgument('log', withoutCredentials(url), form)
+  const store = await storeAt(url, options)
+  return { openLog: () => store.openLog?.() as Promise<Log>, close: () => store.close() }
+}
+
+/** The login in the environment is meant for the store, or for a cluster. NATS would take it too. */
+async function storeAt(url: string, options: EngineOptions): Promise<Store> {
+  const simulated = simulatedPlaceOf(options)
+  if (simulated !== undefined && /^(kafka|nats)/.test(url))
+    return await simulated.openStore(url, { timeoutMs: timeoutMsOf(options) })
+  if (url.startsWith('nats:')) {
+    const settings = { url, timeoutMs: timeoutMsOf(options), connect: natsSecurityOf(url, options, {}) }
+    const { openNatsStore } = await import('../../../engines/nats/open-nats-store.ts')
+    return await openNatsStore(options.world ?? quietWorld('.'), settings)
+  }
+  if (!url.startsWith('althing:')) refuseFields(options, logins, 'Redis takes its login in the URL')
+  return (await engineKindOf(url).open(url, options)).store
+}
+
+function refuseFields(options: ClientSecurity, fields: readonly (keyof ClientSecurity)[], why: string): void {
+  const field = fields.find((each) => options[each] !== undefined)
+  if (field !== undefined) throw invalidArgument(`log.${field}`, 'given', `absent: ${why}`)
+}
+
+async function pairKafka(url: string, options: EngineOptions): Promise<PairedLog> {
+  const { user, password, tls, world = quietWorld('.') } = options
+  refuseFields(options, ['token', 'secret'], 'Kafka takes user, password and tls')
+  if ((user === undefined) !== (password === undefined))
+    throw invalidArgument(
+      'log.password',
+      user === undefined ? 'given' : 'absent',
+      'given together with log.user',
+    )
+  const settings = {
+    url,
+    timeoutMs: timeoutMsOf(options),
+    credentials: user === undefined || password === undefined ? undefined : { user, password },
+    tls: tls && {
+      ...pemContentsOf(tls),
+      ...(tls.serverName !== undefined && { servername: tls.serverName }),
+    },
+  }
+  const { openKafkaLog } = await import('./kafka/open-kafka-log.ts')
+  const openLog = (): Promise<Log> => openKafkaLog(world, settings)
+  await (await openLog()).close()
+  return { openLog, close: () => Promise.resolve() }
+}

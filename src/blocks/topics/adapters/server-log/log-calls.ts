@@ -1,0 +1,113 @@
+import { backoffMs } from '../../../../core/base/backoff.ts'
+import { AlthingError, type Outcome, withOutcome } from '../../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../../core/contracts/store.ts'
+import { pause } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { withDeadline } from '../../../../cluster/store/deadline.ts'
+import { callBackoff } from '../../../../engines/polling/calls.ts'
+import { translatedError } from '../../../../engines/translated-error.ts'
+
+/** Says what an error of a client library means. Outcome `none` where the server surely did nothing. */
+export type Translate = (error: unknown) => AlthingError
+
+/** One call of a log, through all its attempts. */
+export class LogCall {
+  readonly #over = new AbortController()
+  readonly #translate: Translate
+  #changes = 0
+
+  constructor(translate: Translate) {
+    this.#translate = translate
+  }
+
+  /** Fires when nobody waits for the answer any more. */
+  get signal(): AbortSignal {
+    return this.#over.signal
+  }
+
+  get outcome(): Outcome {
+    return this.#changes === 0 ? 'none' : 'unknown'
+  }
+
+  abandon(): void {
+    this.#over.abort()
+  }
+
+  /** Everything that may change the server is sent through this. It sends nothing once the caller has been told an outcome. */
+  async change<T>(send: () => Promise<T>): Promise<T> {
+    if (this.signal.aborted) throw new AlthingError('aborted', 'nobody waits for the answer any more')
+    this.#changes++
+    try {
+      return await send()
+    } catch (cause) {
+      const error = translatedError(cause, this.#translate)
+      if (error.outcome === 'none') this.#changes--
+      throw error
+    }
+  }
+}
+
+/** `'change'` may be sent again although it may have been done; `'single change'` may not. */
+export type CallKind = 'read' | 'change' | 'single change'
+
+/** The calls of one log: their time limits, their retries, and their end when the log is closed. */
+export class LogCalls {
+  readonly world: World
+  /** Of a call that does not say how long it waits. */
+  readonly timeoutMs: number
+  readonly #translate: Translate
+  readonly #pending = new Set<() => void>()
+  #isClosed = false
+
+  constructor(world: World, timeoutMs: number, translate: Translate) {
+    this.world = world
+    this.timeoutMs = timeoutMs
+    this.#translate = translate
+  }
+
+  /** Repeats `attempt` until it succeeds, fails for good, or its time is over. */
+  async run<T>(kind: CallKind, options: CallOptions, attempt: (call: LogCall) => Promise<T>): Promise<T> {
+    const call = new LogCall(this.#translate)
+    const outcome = (): Outcome | undefined => (kind === 'read' ? undefined : call.outcome)
+    const closed = (): AlthingError =>
+      new AlthingError('closed', 'the log has been closed', { outcome: outcome() })
+    if (this.#isClosed) throw closed()
+    let last: AlthingError | undefined
+    const attempts = async (): Promise<T> => {
+      for (let failures = 0; ; failures++) {
+        try {
+          return await attempt(call)
+        } catch (cause) {
+          last = translatedError(cause, this.#translate)
+        }
+        const mayRepeat = last.retryable && (kind !== 'single change' || call.outcome === 'none')
+        if (mayRepeat)
+          await pause(this.world, backoffMs(this.world.random, callBackoff, failures), call.signal)
+        if (!mayRepeat || call.signal.aborted) throw withOutcome(last, call.outcome)
+      }
+    }
+    const timeoutMs = options.timeoutMs ?? this.timeoutMs
+    const bound = { timeoutMs, outcome, lastError: () => last, abandoned: () => call.abandon() }
+    let close = (): void => undefined
+    try {
+      return await withDeadline<T>(this.world, options, bound, (settle) => {
+        close = () => {
+          call.abandon()
+          settle.reject(closed())
+        }
+        this.#pending.add(close)
+        attempts().then(
+          (value) => settle.resolve(value),
+          (error: unknown) => settle.reject(error),
+        )
+      })
+    } finally {
+      this.#pending.delete(close)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const close of this.#pending) close()
+  }
+}

@@ -1,0 +1,67 @@
+import { type AlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import type {
+  AppendRequest,
+  LogCapabilities,
+  NativeTransactions,
+  Partition,
+  PartitionState,
+  ReadReply,
+  ReadRequest,
+  TopicSettings,
+} from '../../../../core/contracts/log.ts'
+import type { LogCall } from './log-calls.ts'
+
+/**
+ * An outside server that keeps topics. Each method is one attempt, with arguments that are checked already; `ServerLog` makes a `Log` of them.
+ *
+ *     ServerLog -- checks --> LogCalls: time limits, retries --> LogServer --> Redis, NATS, Kafka
+ *         '------ RetentionUpkeep ----------^
+ */
+export interface LogServer {
+  readonly capabilities: LogCapabilities
+  readonly native?: NativeTransactions
+  create(topic: TopicSettings, call: LogCall): Promise<void>
+  /** In any order. */
+  topics(): Promise<readonly TopicSettings[]>
+  remove(topic: string, call: LogCall): Promise<void>
+  /** Resolves with the offset of the first record. */
+  append(to: Partition, request: AppendRequest, call: LogCall): Promise<number>
+  /** `waitMs` is at most a second. After a wait it may answer without a second look. */
+  read(from: Partition, request: Required<ReadRequest>, call: LogCall): Promise<ReadReply>
+  state(of: Partition): Promise<PartitionState>
+  offsetAt(of: Partition, timeMs: number): Promise<number>
+  trim(of: Partition, offset: number, call: LogCall): Promise<void>
+  /** Where the server does not delete old records by itself. Goes by the settings that the server has now: others may have changed them. */
+  applyRetention?(topic: TopicSettings, call: LogCall): Promise<void>
+  close(): Promise<void>
+}
+
+export function keyOf({ topic, partition }: Partition): string {
+  return `${topic}:${partition}`
+}
+
+export function noTopic(topic: string): AlthingError {
+  return refusal('not-found', `there is no topic '${topic}'`)
+}
+
+export function noPartition({ topic, partition }: Partition): AlthingError {
+  return refusal('not-found', `there is no topic '${topic}' with a partition ${partition}`)
+}
+
+export function otherPartitions({ name, partitions }: TopicSettings, found: number): AlthingError {
+  return refusal('conflict', `the topic '${name}' has ${found} partitions, not ${partitions}`)
+}
+
+export function beforeStart(of: Partition, offset: number, start: number): AlthingError {
+  return refusal('compacted', `${nameOf(of)} starts at offset ${start}, after ${offset}`, { start })
+}
+
+export function pastEnd(of: Partition, offset: number, highWatermark: number): AlthingError {
+  return refusal('future-revision', `${nameOf(of)} ends at offset ${highWatermark}, before ${offset}`, {
+    highWatermark,
+  })
+}
+
+export function nameOf({ topic, partition }: Partition): string {
+  return `partition ${partition} of the topic '${topic}'`
+}

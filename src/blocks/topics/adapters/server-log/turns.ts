@@ -1,0 +1,27 @@
+import { refusal } from '../../../../core/contracts/errors.ts'
+
+const waitingMax = 10_000
+
+/** Work with the same key is done one after the other. Beyond 10,000 that wait, more is refused with `overloaded`. */
+export class Turns {
+  readonly #last = new Map<string, Promise<unknown>>()
+  #waiting = 0
+
+  /** `work` is left out when its signal has fired by its turn. */
+  async take<T>(key: string, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    if (this.#waiting >= waitingMax) throw refusal('overloaded', `${waitingMax} appends wait already`)
+    const begin = async (): Promise<T> => {
+      if (signal.aborted) throw refusal('aborted', 'nobody waits for the answer any more')
+      return await work()
+    }
+    const turn = this.#last.get(key)?.then(begin, begin) ?? begin()
+    this.#last.set(key, turn)
+    this.#waiting++
+    try {
+      return await turn
+    } finally {
+      this.#waiting--
+      if (this.#last.get(key) === turn) this.#last.delete(key)
+    }
+  }
+}

@@ -1,0 +1,255 @@
+import { detached } from '../../core/base/async-context.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { Log, TopicSettings } from '../../core/contracts/log.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { keepingAlive, pause, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { Feed } from './feed.ts'
+import { GroupMember } from './group-member.ts'
+import { notOwned, type Span } from './group-offset.ts'
+import type { MessageFormat } from './message-format.ts'
+import { isOutage, outagePauses } from './outages.ts'
+import type { OwnedPartition } from './owned-partition.ts'
+import { offsetOf, timeMsOf } from './positions.ts'
+import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
+import type { GroupKeys } from './topic-keys.ts'
+import { callOptionNames, type ConsumeSettings } from './topic-options.ts'
+import type { GroupBatch, GroupMessage, SeekTarget } from './topic-types.ts'
+import type { Transactions, TransactionWork } from './transactions.ts'
+
+export interface ConsumerParts<Data> {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly catalog: TopicCatalog
+  readonly transactions: Transactions
+  readonly program: string
+  readonly keys: GroupKeys
+  readonly wanted: WantedTopic
+  readonly format: MessageFormat<Data>
+  readonly settings: ConsumeSettings
+  readonly signal: AbortSignal | undefined
+}
+
+const seekTimeoutMs = 60_000
+
+/**
+ * A member of a group. It joins at once, and joins again by itself after an outage. It serves one loop; leaving that loop closes it. After `break` or a
+ * throw the message at work is not finished, and comes again unless it was committed.
+ */
+export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data>>, AsyncDisposable {
+  /** Resolves when it has left the group, with the error that ended it, if any. Never rejects. */
+  readonly closed: Promise<unknown>
+  readonly #parts: ConsumerParts<Data>
+  readonly #feed: Feed<GroupMessage<Data>>
+  readonly #leaving = sharedAbortController()
+  readonly #ready = createDeferred<void>()
+  #settled = createDeferred<void>()
+  #member: GroupMember<Data> | undefined
+  #hasLoop = false
+
+  constructor(parts: ConsumerParts<Data>) {
+    this.#parts = parts
+    this.#feed = new Feed(parts.world, () => this.#close())
+    this.#ready.promise.catch(() => {})
+    const { signal } = parts
+    const drain = (): void => this.#leave()
+    if (signal?.aborted === true) drain()
+    signal?.addEventListener('abort', drain)
+    this.closed = detached(() => this.#run()).finally(() => signal?.removeEventListener('abort', drain))
+  }
+
+  /** The topic. */
+  get name(): string {
+    return this.#parts.keys.topic
+  }
+
+  /** Resolves when it has joined and has its first partitions. */
+  get ready(): Promise<void> {
+    return this.#ready.promise
+  }
+
+  /** The partitions that it has now. */
+  get partitions(): readonly number[] {
+    return [...(this.#member?.owned.keys() ?? [])].sort((a, b) => a - b)
+  }
+
+  [Symbol.asyncIterator](): AsyncIterableIterator<GroupMessage<Data>> {
+    this.#beginLoop()
+    return this.#feed.messages()
+  }
+
+  /** The same messages, as many of one partition as there are, up to `batchSize`. */
+  batches(): AsyncIterableIterator<GroupBatch<Data>> {
+    this.#beginLoop()
+    return this.#feed.batches(this.#parts.settings.batchSize, (messages) => {
+      const { partition, lost } = messages[0] as GroupMessage<Data>
+      return { partition, messages, lost }
+    })
+  }
+
+  /** The group goes on after this message or batch. Rejects with `stale-token` when the partition has left this consumer. */
+  async commit(work: GroupMessage<Data> | GroupBatch<Data>, options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, callOptionNames)
+    const span = spanOf(work)
+    await this.#ownerOf(work).commit(span, options)
+  }
+
+  /**
+   * Commits the message or batch together with all that `run` does through `tx`, or nothing. `run` may be called again, so it should have no other effects.
+   * If this rejects, the message comes again, unless you repeat its transaction or commit it before you ask for the next.
+   */
+  async transaction<Result>(
+    work: GroupMessage<Data> | GroupBatch<Data>,
+    run: TransactionWork<Result>,
+    options: CallOptions = {},
+  ): Promise<Result> {
+    assertKnownOptions(options, callOptionNames)
+    if (typeof run !== 'function') throw invalidArgument('run', run, 'a function')
+    const span = spanOf(work)
+    return await this.#ownerOf(work).transaction(span, run, options)
+  }
+
+  /** Moves one partition of this consumer, or by time all of them, and commits that. Messages from before can no longer be committed. */
+  async seek(to: SeekTarget, options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, callOptionNames)
+    checkSeekTarget(to)
+    const { world, catalog, keys } = this.#parts
+    const { timeoutMs = seekTimeoutMs } = options
+    const limit = new WaitLimit()
+      .endWith(options.signal)
+      .endWith(this.#leaving.signal, ({ reason }) => reason)
+      .endAfter(world, timeoutMs, () => refusal('timeout', `the seek took longer than ${timeoutMs} ms`))
+    const within = <T>(step: Promise<T>): Promise<T> =>
+      untilAborted(step, limit.signal, ({ reason }) => reason)
+    try {
+      while (this.#member?.isSettled !== true) await within(this.#settled.promise)
+      const { owned } = this.#member
+      const log = await catalog.log()
+      const position = 'time' in to ? to : { offsets: { [to.partition]: to.offset } }
+      const moves = ('time' in to ? this.partitions : [to.partition]).map(async (partition) => {
+        const owner = owned.get(partition)
+        if (owner === undefined)
+          throw refusal('conflict', `partition ${partition} does not belong to this consumer`, { partition })
+        const offset = await offsetOf(log, { topic: keys.topic, partition }, position, {
+          signal: limit.signal,
+        })
+        if (!(await owner.moveTo(offset))) throw notOwned(keys, partition)
+      })
+      await within(Promise.all(moves))
+    } finally {
+      limit.dispose()
+    }
+  }
+
+  /** Ends the loop after the message at work, commits, and leaves the group. Do not await it inside the loop. */
+  async drain(): Promise<void> {
+    this.#leave()
+    await keepingAlive(this.#parts.world, this.closed)
+  }
+
+  /** Commits what is finished and leaves the group, without waiting for the message at work. Idempotent. */
+  close(): Promise<void> {
+    return this.#close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#close()
+  }
+
+  async #close(): Promise<void> {
+    this.#leave()
+    for (const owned of this.#member?.owned.values() ?? []) void owned.leaveNow()
+    await keepingAlive(this.#parts.world, this.closed)
+  }
+
+  #leave(error?: unknown): void {
+    const reason = error ?? refusal('closed', 'the consumer was closed')
+    this.#feed.end(error)
+    this.#ready.reject(reason)
+    this.#leaving.abort(reason)
+  }
+
+  async #run(): Promise<unknown> {
+    const { world, catalog, keys } = this.#parts
+    const { signal } = this.#leaving
+    const backoff = new Backoff(world.random, outagePauses)
+    let { wanted } = this.#parts
+    while (!signal.aborted) {
+      try {
+        const topic = await catalog.find(keys.topic, wanted, { signal })
+        // A topic that is removed under the consumer stays removed.
+        wanted = { ...wanted, create: false }
+        await this.#beMember(await catalog.log(), topic, () => backoff.reset())
+      } catch (error) {
+        if (signal.aborted) break
+        if (!isOutage(error) && !isAlthingError(error, 'lost') && !isAlthingError(error, 'lease-not-found')) {
+          this.#leave(error)
+          return error
+        }
+        const fields = { topic: keys.topic, group: keys.group, error: String(error) }
+        world.logger.log('warn', 'the consumer is out of its group, and joins again', fields)
+        await pause(world, backoff.nextMs(), signal, true)
+      }
+    }
+    return undefined
+  }
+
+  async #beMember(log: Log, topic: TopicSettings, onSuccess: () => void): Promise<void> {
+    const { keeper, settings } = this.#parts
+    const leaving = this.#leaving.signal
+    const lease = await keeper.keep(settings.ttlMs, { signal: leaving })
+    const onSettled = (): void => {
+      onSuccess()
+      this.#ready.resolve()
+      this.#settled.resolve()
+      this.#settled = createDeferred()
+    }
+    this.#member = new GroupMember({
+      ...this.#parts,
+      log,
+      topic,
+      lease,
+      leaving,
+      feed: this.#feed,
+      onSettled,
+    })
+    await this.#member.run()
+  }
+
+  #beginLoop(): void {
+    if (this.#hasLoop)
+      throw refusal('conflict', 'a consumer serves one loop; call consume() again for another')
+    this.#hasLoop = true
+  }
+
+  #ownerOf({ partition, lost }: GroupMessage<Data> | GroupBatch<Data>): OwnedPartition<Data> {
+    const owned = this.#member?.owned.get(partition)
+    // Each tenure has a signal of its own.
+    if (owned?.lost !== lost) throw notOwned(this.#parts.keys, partition)
+    return owned
+  }
+}
+
+function spanOf(work: GroupMessage<unknown> | GroupBatch<unknown>): Span {
+  const isOfGroup = typeof work === 'object' && work?.lost instanceof AbortSignal
+  const messages = !isOfGroup ? [] : 'messages' in work ? work.messages : [work]
+  const [first, last] = [messages[0]?.offset, messages.at(-1)?.offset]
+  if (typeof first === 'number' && typeof last === 'number') return { first, last }
+  throw invalidArgument('message', work, 'a message or batch of this consumer')
+}
+
+function checkSeekTarget(to: SeekTarget): void {
+  if (typeof to !== 'object' || to === null)
+    throw invalidArgument('to', to, '{ partition, offset } or { time }')
+  assertKnownOptions(to, 'time' in to ? ['time'] : ['partition', 'offset'])
+  if ('time' in to) return void timeMsOf('time', to)
+  wholeNumber('partition', to.partition, 0)
+  wholeNumber('offset', to.offset, 0)
+}

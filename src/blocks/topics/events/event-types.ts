@@ -1,0 +1,105 @@
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { CallOptions, Store } from '../../../core/contracts/store.ts'
+import { checkedName } from '../../../core/block/names.ts'
+import { declareType } from '../../../core/messages/types/declared-types.ts'
+import {
+  MessageType,
+  type MessageTypeOptions,
+  type TypedData,
+} from '../../../core/messages/types/message-type.ts'
+
+/** The kinds of events by name, each with its schema, its version and the upgrades of older versions. */
+export type EventTypes = Readonly<Record<string, MessageTypeOptions<unknown>>>
+
+export type NewEvent<Types extends EventTypes> = {
+  [Type in keyof Types & string]: {
+    readonly type: Type
+    readonly data: Types[Type] extends MessageTypeOptions<infer Data> ? Data : never
+  }
+}[keyof Types & string]
+
+/** An event as it is read: in today's form. */
+export type StreamEvent<Types extends EventTypes> = NewEvent<Types> & {
+  readonly stream: string
+  /** Its number in the stream, from 1. */
+  readonly version: number
+  /** The `id` of its append. */
+  readonly id: string
+  /** Of its append, by the writer's clock. */
+  readonly timeMs: number
+}
+
+/** The events of one append: one message of the topic. */
+export interface Append {
+  readonly stream: string
+  /** Of the first event. */
+  readonly version: number
+  readonly id: string
+  readonly timeMs: number
+  readonly events: readonly TypedData[]
+}
+
+export function lastVersionOf({ version, events }: Append): number {
+  return version + events.length - 1
+}
+
+/** Checks events on their way in, and upgrades them on their way out. Each kind is the message type `TOPIC.KIND`. */
+export class EventCodec<Types extends EventTypes> {
+  readonly #types = new Map<string, MessageType>()
+  readonly #declared = new Set<MessageType>()
+  readonly #store: Store
+
+  constructor(store: Store, topic: string, types: Types) {
+    const isObject = typeof types === 'object' && types !== null && !Array.isArray(types)
+    if (!isObject || Object.keys(types).length === 0)
+      throw invalidArgument('types', types, 'an object with one or more kinds of events')
+    this.#store = store
+    for (const [name, options] of Object.entries(types)) {
+      assertKnownOptions(options, ['schema', 'version', 'from'])
+      this.#types.set(name, new MessageType(`${topic}.${checkedName('type', name)}`, options))
+    }
+  }
+
+  /** Throws `invalid-argument`, or `conflict` where a type has changed without a new version. */
+  async encode(events: readonly NewEvent<Types>[], call: CallOptions): Promise<TypedData[]> {
+    if (!Array.isArray(events)) throw invalidArgument('events', events, 'a list of events')
+    const encoded: TypedData[] = []
+    const used = new Set<MessageType>()
+    for (const event of events as readonly NewEvent<Types>[]) {
+      const type = this.#types.get(event?.type)
+      if (type === undefined)
+        throw invalidArgument('type', event?.type, `one of ${[...this.#types.keys()].join(', ')}`)
+      encoded.push({ ...(await type.encode(event.data)), type: event.type })
+      if (!this.#declared.has(type)) used.add(type)
+    }
+    for (const type of used) {
+      await declareType(this.#store, type, call)
+      this.#declared.add(type)
+    }
+    return encoded
+  }
+
+  /** The events above version `after`. Throws `incompatible-peer` for a kind or version that this program does not know. */
+  async decode(append: Append, after: number): Promise<StreamEvent<Types>[]> {
+    const { stream, id, timeMs } = append
+    const decoded = []
+    for (const [i, { type: name = '', ...stored }] of append.events.entries()) {
+      const version = append.version + i
+      if (version <= after) continue
+      const type = this.#types.get(name)
+      if (type === undefined) throw unknownType(name, stream, version)
+      decoded.push({ type: name, data: await type.decode(stored), stream, version, id, timeMs })
+    }
+    return decoded as StreamEvent<Types>[]
+  }
+}
+
+function unknownType(type: string, stream: string, version: number): AlthingError {
+  const message = `event ${version} of stream ${stream} has the type ${type}, which this program does not know: add it to types`
+  return new AlthingError('incompatible-peer', message, {
+    outcome: 'none',
+    retryable: true,
+    details: { type, stream, version },
+  })
+}

@@ -1,0 +1,223 @@
+import { withAnySignal } from '../../../core/base/any-signal.ts'
+import { type ByteString, prefixRange } from '../../../core/base/bytes.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { failureText } from '../../../core/base/failure-text.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { abortedError, pause, pollUntil } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { checkedName, leaseTtlMs } from '../../../core/block/names.ts'
+import { Runner, type Subject } from '../runner.ts'
+import type { TopicAccess } from '../topic-access.ts'
+import { readGroup } from '../group-view.ts'
+import type { Topic } from '../topic.ts'
+import { GroupKeys } from '../topic-keys.ts'
+import { callOptionNames } from '../topic-options.ts'
+import type { TopicTransaction } from '../transaction-draft.ts'
+import type { Append, EventCodec, EventTypes, StreamEvent } from './event-types.ts'
+import { ProjectionKeys } from './read-model.ts'
+import type { Streams } from './streams.ts'
+
+/** The keys of one version of a projection. */
+export interface ProjectionState extends Pick<TopicTransaction, 'get' | 'delete'> {
+  put(key: string, value: unknown): void
+  /** For work outside the store: fires when the projection stops, or another process takes over. */
+  readonly signal: AbortSignal
+}
+
+export interface ProjectionOptions<Types extends EventTypes> {
+  /** A new version starts empty, at the first event, beside the others. Default 1. */
+  readonly version?: number
+  /** Gets each stream's events in order. Its changes of `state` happen exactly once; anything else that it does, at least once. */
+  apply(event: StreamEvent<Types>, state: ProjectionState): unknown
+}
+
+export interface StartOptions {
+  /** After the death of this process, others take over within this time. Default '10s'. */
+  readonly ttl?: Duration
+  /** Stops it. */
+  readonly signal?: AbortSignal
+}
+
+export interface ProjectionParts<Types extends EventTypes> {
+  readonly access: TopicAccess
+  readonly topic: Topic<Append>
+  readonly prefix: ByteString
+  readonly codec: EventCodec<Types>
+  readonly streams: Streams
+}
+
+/** Each may read and write two keys beside its position, before the transaction must be split. */
+const eventsPerTransaction = 20
+const sweepEveryMs = 1_000
+const lookEveryMs = 20
+
+/**
+ * One version of a read model. Its processes share the partitions as a consumer group. The topic may hold an append twice, so offsets only say where
+ * to read on: what counts is each stream's position, which is committed with the state.
+ */
+export class Projection<Types extends EventTypes = EventTypes> {
+  readonly name: string
+  readonly version: number
+  /** Its consumer group, for `topic.lag`. */
+  readonly group: string
+  readonly #parts: ProjectionParts<Types>
+  readonly #options: ProjectionOptions<Types>
+  readonly #keys: ProjectionKeys
+
+  constructor(parts: ProjectionParts<Types>, name: string, options: ProjectionOptions<Types>) {
+    assertKnownOptions(options, ['version', 'apply'])
+    if (typeof options.apply !== 'function') throw invalidArgument('apply', options.apply, 'a function')
+    this.#keys = new ProjectionKeys(parts.prefix, name)
+    this.name = name
+    this.version = wholeNumber('version', options.version ?? 1, 1, 1e6)
+    this.group = checkedName('projection', `projection.${name}.${this.version}`)
+    this.#parts = parts
+    this.#options = options
+  }
+
+  /** Runs it in this process, from where it was. The first version that ever starts becomes the live one. */
+  start(options: StartOptions = {}): Runner {
+    assertKnownOptions(options, ['ttl', 'signal'])
+    const ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
+    const what = `version ${this.version} of projection '${this.name}'`
+    return new Runner(this.#parts.access, what, options.signal, (signal, progressed, subject) =>
+      this.#run(ttlMs, signal, progressed, subject),
+    )
+  }
+
+  /** Resolves when some process has applied all events that were acknowledged before this call. Default `timeoutMs`: no limit. */
+  async caughtUp(options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, callOptionNames)
+    const { access, topic, streams } = this.#parts
+    const { timeoutMs = Infinity } = options
+    if (timeoutMs !== Infinity) wholeNumber('timeoutMs', timeoutMs, 1, 2 ** 31 - 1)
+    await access.whileOpen(options.signal, async (signal) => {
+      await Promise.all((await streams.pending({ signal })).kvs.map((kv) => streams.finish(kv, { signal })))
+      const ends = (await topic.describe({ signal })).partitions.map(({ end }) => end)
+      const isThere = async (): Promise<boolean> => {
+        const { offsets } = await readGroup(access.store, this.#groupKeys, { signal })
+        return ends.every((end, partition) => (offsets.get(partition) ?? 0) >= end)
+      }
+      if (await pollUntil(access.world, isThere, { everyMs: lookEveryMs, timeoutMs, signal })) return
+      if (signal.aborted) throw abortedError(signal)
+      throw refusal('timeout', `projection '${this.name}' has not caught up within ${timeoutMs} ms`)
+    })
+  }
+
+  /** Waits as {@link caughtUp} does, then makes this version the one that `readModel` reads. */
+  async promote(options: CallOptions = {}): Promise<void> {
+    await this.caughtUp(options)
+    const then = [putJson(this.#keys.live, this.version)]
+    await this.#parts.access.store.txn({ then }, { signal: options.signal })
+  }
+
+  /** Deletes this version's state and position. Rejects with `conflict` while it is live, or runs anywhere. */
+  async remove(options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, callOptionNames)
+    const { store } = this.#parts.access
+    const group = this.#groupKeys
+    const [live] = await readKeys(store, [this.#keys.live], options)
+    const { members, planRevision } = await readGroup(store, group, options)
+    const compare = [writtenAt(this.#keys.live, live?.modRevision ?? 0), writtenAt(group.plan, planRevision)]
+    const prefixes = [this.#keys.of(this.version), group.prefix]
+    const then = prefixes.map((prefix) => ({ op: 'delete' as const, ...prefixRange(prefix) }))
+    const isLive = live !== undefined && recordIn(live) === this.version
+    if (!isLive && members.length === 0 && (await store.txn({ compare, then }, options)).succeeded) return
+    const reason = isLive ? 'is live; promote another first' : 'is running; stop it first'
+    throw refusal('conflict', `version ${this.version} of projection '${this.name}' ${reason}`)
+  }
+
+  get #groupKeys(): GroupKeys {
+    return new GroupKeys(this.#parts.topic.name, this.group)
+  }
+
+  async #run(ttl: number, signal: AbortSignal, progressed: () => void, subject: Subject): Promise<void> {
+    const { access, topic, codec } = this.#parts
+    const { live } = this.#keys
+    await access.store.txn({ compare: [isAbsent(live)], then: [putJson(live, this.version)] }, { signal })
+    const consumer = topic.consume(this.group, { ttl, signal, commitEvery: '50ms' })
+    const over = new AbortController()
+    void this.#sweep(over.signal)
+    try {
+      for await (const { messages, lost } of consumer.batches()) {
+        const events: StreamEvent<Types>[] = []
+        for (const { data } of messages) for (const event of await codec.decode(data, 0)) events.push(event)
+        await withAnySignal([signal, lost], async (either) => {
+          for (let at = 0; at < events.length; at += eventsPerTransaction)
+            await this.#commit(events.slice(at, at + eventsPerTransaction), either, subject)
+        })
+        progressed()
+      }
+    } finally {
+      over.abort()
+      await consumer.close()
+    }
+  }
+
+  async #commit(events: readonly StreamEvent<Types>[], signal: AbortSignal, subject: Subject): Promise<void> {
+    try {
+      await this.#parts.access.transaction((tx) => this.#apply(events, tx, signal, subject), { signal })
+    } catch (error) {
+      if (events.length === 1 || !isAlthingError(error, 'too-large')) throw error
+      const half = events.length >> 1
+      await this.#commit(events.slice(0, half), signal, subject)
+      await this.#commit(events.slice(half), signal, subject)
+    }
+  }
+
+  async #apply(
+    events: readonly StreamEvent<Types>[],
+    tx: TopicTransaction,
+    signal: AbortSignal,
+    subject: Subject,
+  ): Promise<void> {
+    const keyOf = (key: string): string => this.#keys.state(this.version, key)
+    const positionOf = ({ stream }: StreamEvent<Types>): string => this.#keys.position(this.version, stream)
+    const state: ProjectionState = {
+      get: (key) => tx.get(keyOf(key)),
+      put: (key, value) => tx.put(keyOf(key), value),
+      delete: (key) => tx.delete(keyOf(key)),
+      signal,
+    }
+    // All at once; the transaction remembers them.
+    await Promise.all(events.map((event) => tx.get(positionOf(event))))
+    for (const event of events) {
+      const position = (await tx.get<number>(positionOf(event))) ?? 0
+      if (event.version <= position) continue
+      if (event.version > position + 1) throw missingEvent(event.stream, position + 1)
+      try {
+        await this.#options.apply(event, state)
+      } catch (error) {
+        Object.assign(subject, { stream: event.stream, version: event.version })
+        throw error
+      }
+      tx.put(positionOf(event), event.version)
+    }
+  }
+
+  /** Publishes the appends of writers that died: those that were there at the last look too. */
+  async #sweep(signal: AbortSignal): Promise<void> {
+    const { access, streams } = this.#parts
+    let lookedAt = 0
+    while (!signal.aborted) {
+      try {
+        const { revision, kvs } = await streams.pending({ signal })
+        for (const kv of kvs) if (kv.modRevision <= lookedAt) await streams.finish(kv, { signal })
+        lookedAt = revision
+      } catch (error) {
+        access.world.logger.log('debug', 'stored events reach their topic later', {
+          error: failureText(error),
+        })
+      }
+      await pause(access.world, sweepEveryMs, signal)
+    }
+  }
+}
+
+function missingEvent(stream: string, version: number): AlthingError {
+  const message = `event ${version} of stream ${stream} is not in the topic: it was trimmed, or the group's offsets were moved past it`
+  return new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+}

@@ -1,0 +1,78 @@
+import type { ByteString } from '../../../core/base/bytes.ts'
+import { bytesFromText } from '../../../core/base/bytes.ts'
+import { failureText } from '../../../core/base/failure-text.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { unchangedJson } from '../../../core/contracts/values.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { writtenAt } from '../../../core/block/key-operations.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import { jsonCodec } from '../../../core/store/codecs.ts'
+import type { TopicAccess } from '../topic-access.ts'
+
+export interface SnapshotOptions {
+  /** Of the fold: a stream has one snapshot for each name. */
+  readonly name: string
+  /** Raise it whenever the fold changes: snapshots of other versions are ignored. Default 1. */
+  readonly version?: number
+  /** A load that has folded so many events saves a snapshot. Default 100. */
+  readonly every?: number
+}
+
+/** A stream's state after its event of this version. */
+export interface Loaded<State> {
+  readonly state: State
+  /** 0: the stream has no events. */
+  readonly version: number
+}
+
+interface SnapshotRecord<State> extends Loaded<State> {
+  readonly fold: number
+}
+
+/** The snapshot of one stream and fold, for one load. */
+export class Snapshot<State> {
+  readonly #parts: Pick<TopicAccess, 'store' | 'world'>
+  readonly #key: ByteString
+  readonly #fold: number
+  readonly #every: number
+  #found: SnapshotRecord<State> | undefined
+  #revision = 0
+
+  constructor(
+    parts: Pick<TopicAccess, 'store' | 'world'>,
+    prefix: ByteString,
+    stream: string,
+    options: SnapshotOptions,
+  ) {
+    assertKnownOptions(options, ['name', 'version', 'every'])
+    const { name, version = 1, every = 100 } = options
+    this.#parts = parts
+    this.#key = `${prefix}snapshots/${keySegment('snapshot.name', name)}/${keySegment('stream', stream)}`
+    this.#fold = wholeNumber('snapshot.version', version, 1, 1e6)
+    this.#every = wholeNumber('snapshot.every', every, 1, 1e6)
+  }
+
+  async read(call: CallOptions): Promise<Loaded<State> | undefined> {
+    const [kv] = (await this.#parts.store.range({ key: this.#key }, call)).kvs
+    this.#revision = kv?.modRevision ?? 0
+    this.#found = kv && (jsonCodec.decode(kv.value) as SnapshotRecord<State>)
+    return this.#found?.fold === this.#fold ? this.#found : undefined
+  }
+
+  /** Never rejects: without a snapshot, loads are only slower. */
+  async saveIfDue(loaded: Loaded<State>, folded: number, call: CallOptions): Promise<void> {
+    // During a release, old programs leave the snapshots of new ones alone.
+    if (folded < this.#every || (this.#found?.fold ?? 0) > this.#fold) return
+    const { store, world } = this.#parts
+    const key = this.#key
+    try {
+      const value = bytesFromText(unchangedJson('value', { ...loaded, fold: this.#fold }, 'store'))
+      await store.txn({ compare: [writtenAt(key, this.#revision)], then: [{ op: 'put', key, value }] }, call)
+    } catch (error) {
+      const level = isAlthingError(error) && error.retryable ? 'debug' : 'warn'
+      world.logger.log(level, 'a snapshot was not saved', { key, error: failureText(error) })
+    }
+  }
+}

@@ -1,0 +1,211 @@
+// The store decides the order of a stream, and the topic keeps its history. An append takes three steps:
+//
+//   1. One store transaction raises the version in `heads/STREAM` and puts the events into `pending/STREAM`. They now count.
+//   2. The events are published as one message.
+//   3. The head gets the message's offset, and the pending key is deleted.
+//
+// Anyone may finish steps 2 and 3 for a writer that died, and the next append waits for them. So this needs no transactions of the log. The
+// topic may hold a message twice, but the first copies of a stream's messages are in order.
+import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { failureText } from '../../../core/base/failure-text.ts'
+import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
+import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { CallOptions, KeyValue, Store, WriteOptions } from '../../../core/contracts/store.ts'
+import { pollUntil } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import type { Codec } from '../../../core/store/codecs.ts'
+import { boundedJson } from '../../../core/messages/bounded-json.ts'
+import type { Topic } from '../topic.ts'
+import { type Append, lastVersionOf } from './event-types.ts'
+
+export interface StreamParts {
+  readonly store: Store
+  readonly world: World
+  readonly topic: Topic<Append>
+  /** Of all keys of this event store. */
+  readonly prefix: ByteString
+  /** The log, once the topic exists. */
+  log(call: CallOptions): Promise<Log>
+}
+
+/** Where an append is: the version of its first event, and its offset. */
+type Link = readonly [version: number, offset: number]
+
+interface LinkedAppend extends Append {
+  /** In the first append of a block: the block before. So a reader follows one link for every {@link blockLinks} appends. */
+  readonly before?: readonly Link[]
+}
+
+interface HeadRecord {
+  readonly version: number
+  readonly partition: number
+  /** The newest block of published appends, oldest first. */
+  readonly block: readonly Link[]
+}
+
+/** A stream at one revision. */
+export interface Head extends HeadRecord {
+  readonly stream: string
+  readonly revision: number
+  readonly pending?: LinkedAppend
+}
+
+const blockLinks = 16
+/** Time for a writer to publish its own append, before the next one does it. */
+const patience = { everyMs: 10, timeoutMs: 500 }
+
+export class Streams {
+  readonly #parts: StreamParts
+
+  constructor(parts: StreamParts) {
+    this.#parts = parts
+  }
+
+  async head(stream: string, call: CallOptions): Promise<Head> {
+    const [head, pending] = await readKeys(this.#parts.store, this.#keysOf(stream), call)
+    if (head === undefined) return { stream, revision: 0, version: 0, partition: 0, block: [] }
+    const found = { ...recordIn<HeadRecord>(head), stream, revision: head.modRevision }
+    return pending === undefined ? found : { ...found, pending: recordIn<LinkedAppend>(pending) }
+  }
+
+  /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
+  async append(append: Append, { fence, ...call }: WriteOptions): Promise<number> {
+    boundedJson('events', append.events)
+    const { stream, id } = append
+    const expected = append.version - 1
+    for (;;) {
+      const head = await this.#headToFollow(stream, expected, call).catch(unchanged)
+      if (head.version !== expected) {
+        const made = await this.#appendAfter(head, expected, call).catch(unchanged)
+        if (made?.id === id && made.version === append.version) return lastVersionOf(made)
+        throw wrongVersion(stream, expected, head.version)
+      }
+      const committed = await this.#commit(head, append, { ...call, fence })
+      if (committed === undefined) continue
+      await this.#publish(committed, call).catch((error: unknown) => {
+        const fields = { stream, error: failureText(error) }
+        this.#parts.world.logger.log('debug', 'stored events reach their topic later', fields)
+      })
+      return committed.version
+    }
+  }
+
+  /** The appends that hold events above version `after`, oldest first. Reads no message of another stream. */
+  async *appendsAfter(head: Head, after: number, call: CallOptions): AsyncGenerator<Append> {
+    const published = (head.pending?.version ?? head.version + 1) - 1
+    const blocks = published > after ? [head.block] : []
+    for (let first = blocks[0]?.[0]; first !== undefined && first[0] > after + 1; first = blocks[0]?.[0])
+      blocks.unshift((await this.#fetch(head, first, call)).before ?? [])
+    for (const block of blocks) {
+      const wanted = block.filter((_, i) => (block[i + 1]?.[0] ?? Infinity) > after + 1)
+      yield* await Promise.all(wanted.map((link) => this.#fetch(head, link, call)))
+    }
+    if (head.pending !== undefined && head.version > after) yield head.pending
+  }
+
+  /** The appends that are not in the topic yet, and the store's revision. */
+  pending(call: CallOptions): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
+    const range = prefixRange(`${this.#parts.prefix}pending/`)
+    return readWholeRange(this.#parts.store, { ...range, keysOnly: true }, call)
+  }
+
+  /** Publishes one of {@link pending}, unless its writer has done so. */
+  async finish({ key, modRevision }: KeyValue, call: CallOptions): Promise<void> {
+    const head = await this.head(nameOfSegment(key.slice(key.lastIndexOf('/') + 1)), call)
+    if (head.revision === modRevision) await this.#publish(head, call)
+  }
+
+  /** The head without a pending append, or one of another version than expected. */
+  async #headToFollow(stream: string, expected: number, call: CallOptions): Promise<Head> {
+    // A topic that cannot be made refuses the append here, before it counts.
+    await this.#parts.log(call)
+    let head: Head
+    const isDecided = async (): Promise<boolean> => {
+      head = await this.head(stream, call)
+      return head.pending === undefined || head.version !== expected
+    }
+    while (!(await pollUntil(this.#parts.world, isDecided, { ...patience, signal: call.signal })))
+      await this.#publish(head!, call)
+    return head!
+  }
+
+  async #appendAfter(head: Head, version: number, call: CallOptions): Promise<Append | undefined> {
+    for await (const append of this.appendsAfter(head, version, call)) return append
+    return undefined
+  }
+
+  /** `undefined` when another writer was faster. */
+  async #commit(head: Head, append: Append, call: WriteOptions): Promise<Head | undefined> {
+    const { stream, partition, block } = head
+    const [headKey, pendingKey] = this.#keysOf(stream)
+    const record: HeadRecord = { version: lastVersionOf(append), partition, block }
+    const pending: LinkedAppend = block.length < blockLinks ? append : { ...append, before: block }
+    const { succeeded, revision } = await writeTxn(
+      this.#parts.store,
+      {
+        compare: [writtenAt(headKey, head.revision)],
+        then: [putJson(headKey, record), putJson(pendingKey, pending)],
+      },
+      call,
+    )
+    return succeeded ? { ...record, stream, revision, pending } : undefined
+  }
+
+  async #publish({ stream, revision, version, block, pending }: Head, call: CallOptions): Promise<void> {
+    if (pending === undefined) return
+    const { store, topic } = this.#parts
+    const { partition, offset } = await topic.publish(pending, { key: stream, ...call })
+    const link: Link = [pending.version, offset as number]
+    const record: HeadRecord = { version, partition, block: pending.before ? [link] : [...block, link] }
+    const [headKey, pendingKey] = this.#keysOf(stream)
+    const then = [putJson(headKey, record), deleteKey(pendingKey)]
+    await store.txn({ compare: [writtenAt(headKey, revision)], then }, call)
+  }
+
+  async #fetch(
+    { stream, partition }: Head,
+    [version, offset]: Link,
+    call: CallOptions,
+  ): Promise<LinkedAppend> {
+    const log = await this.#parts.log(call)
+    const topic = this.#parts.topic.name
+    const { records, next } = await log.read(
+      { topic, partition },
+      { offset, bytesMax: 1, waitMs: 1_000 },
+      call,
+    )
+    if (records.length === 0 && next <= offset)
+      throw refusal('unavailable', `offset ${offset} of ${topic}/${partition} cannot be read yet`)
+    const append = objectFromBytes<LinkedAppend>(records[0]?.value ?? new Uint8Array())
+    if (append?.stream === stream && append.version === version) return append as LinkedAppend
+    const message = `event ${version} of stream ${stream} is not at offset ${offset} of ${topic}/${partition}: the topic has lost messages`
+    throw new AlthingError('corrupt', message, { outcome: 'none', details: { stream, version } })
+  }
+
+  #keysOf(stream: string): readonly [head: ByteString, pending: ByteString] {
+    const name = keySegment('stream', stream)
+    return [`${this.#parts.prefix}heads/${name}`, `${this.#parts.prefix}pending/${name}`]
+  }
+}
+
+/** For failures before the append is tried: whatever else they may have changed, its events were not stored. */
+function unchanged(error: unknown): never {
+  throw isAlthingError(error) ? withOutcome(error, 'none') : error
+}
+
+function wrongVersion(stream: string, expected: number, actual: number): AlthingError {
+  const message = `stream ${stream} is at version ${actual}, not ${expected}: load it and decide again`
+  return refusal('conflict', message, { stream, expected, actual })
+}
+
+/** Only Althing writes a topic of events, so a long number in an old event stays a number. */
+export const appendCodec: Codec<Append> = {
+  encode: jsonBytes,
+  decode: (bytes) => parseExactJson(textFromBytes(bytes)) as Append,
+}

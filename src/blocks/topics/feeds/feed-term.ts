@@ -1,0 +1,222 @@
+import { isUtf8 } from 'node:buffer'
+import {
+  type ByteString,
+  bytesFromByteString,
+  byteStringFromText,
+  type KeySpan,
+  textFromByteString,
+} from '../../../core/base/bytes.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { logLimits } from '../../../core/contracts/log.ts'
+import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { ExclusiveHold } from '../../../core/block/exclusive-hold.ts'
+import { staleToken } from '../../../core/block/fencing.ts'
+import { putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { inChunks } from '../../../core/messages/in-chunks.ts'
+import type { TopicAccess } from '../topic-access.ts'
+import type { Topic } from '../topic.ts'
+import type { NewTopicMessage } from '../topic-types.ts'
+import { readAhead } from './read-ahead.ts'
+import { ownPrefix } from './user-prefix.ts'
+
+export interface FeedTermParts {
+  readonly access: TopicAccess
+  readonly topic: Topic<Uint8Array | undefined>
+  readonly range: KeySpan
+  readonly fromRevision: number | undefined
+  readonly lingerMs: number
+  /** Of the saved position. */
+  readonly key: ByteString
+  readonly hold: ExclusiveHold
+  /** Ends the term. */
+  readonly signal: AbortSignal
+  progressed(): void
+}
+
+/** Changes are published in the order of revision, then key. So a revision may be larger than a transaction. */
+interface Position {
+  /** The changes up to this revision are in the topic. Absent: unknown, so topic and range must be compared. */
+  readonly revision?: number
+  /** Of the last revision, only those up to this key. */
+  readonly key?: ByteString
+}
+
+export interface SavedPosition extends Position {
+  /** Of the term that may move it. */
+  readonly token: number
+}
+
+interface Change {
+  readonly key: ByteString
+  readonly revision: number
+  /** Absent: the key was deleted. */
+  readonly value?: Uint8Array
+}
+
+const chunkLimits = { countMax: 1_000, bytesMax: 2 * 1024 * 1024 }
+/** Leaves room for the headers. */
+const changeBytesMax = logLimits.batchBytesMax - 1_000
+const progressMs = 10_000
+/** A quiet range saves its position when the store is this far ahead, so that a restart does not find its revision compacted. */
+const idleRevisions = 100
+
+/** The work of the one process that publishes a feed, until it loses that role. */
+export class FeedTerm {
+  readonly #parts: FeedTermParts
+  #position: Position = {}
+
+  constructor(parts: FeedTermParts) {
+    this.#parts = parts
+  }
+
+  async run(): Promise<void> {
+    const { access, range, lingerMs, signal, progressed } = this.#parts
+    await this.#claim()
+    if (this.#position.revision === undefined)
+      await this.#reconcile(await readWholeRange(access.store, range, { signal }))
+    const { revision = 0, key } = this.#position
+    const isNew = (change: Change): boolean => change.revision > revision || change.key > (key ?? '')
+    const fromRevision = key === undefined ? revision + 1 : revision
+    const watch = access.store.watch({ ...range, fromRevision, progressMs, signal })
+    // What happens during one commit shares the next.
+    for await (const batches of readAhead(watch, bytesOfBatch, chunkLimits.bytesMax)) {
+      const changes: Change[] = []
+      let reached = 0
+      for (const batch of batches) {
+        if (batch.kind === 'events') for (const event of batch.events) changes.push(changeOf(event))
+        if (batch.kind === 'resync') {
+          await this.#follow(changes.splice(0).filter(isNew), reached)
+          await this.#reconcile(batch)
+        }
+        if (batch.kind !== 'created') reached = batch.revision
+      }
+      await this.#follow(changes.filter(isNew), reached)
+      progressed()
+      if (lingerMs > 0 && changes.length > 0) await pause(access.world, lingerMs, signal)
+    }
+  }
+
+  /** `all`: the changes from the position up to `revision`. */
+  async #follow(all: readonly Change[], revision: number): Promise<void> {
+    const changes = all.filter(isUsers)
+    if (changes.length > 0 || revision >= (this.#position.revision ?? 0) + idleRevisions)
+      await this.#publish(changes, revision, (last) => ({ revision: last.revision, key: last.key }))
+  }
+
+  /** Writes its token into the position, so that no transaction of an earlier term can commit any more. */
+  async #claim(): Promise<void> {
+    const { access, hold, key, fromRevision, signal } = this.#parts
+    const first = fromRevision === undefined ? {} : { revision: fromRevision - 1 }
+    for (;;) {
+      const [found] = await readKeys(access.store, [key], { signal })
+      this.#position = found === undefined ? first : recordIn<SavedPosition>(found)
+      const compare = [writtenAt(key, found?.modRevision ?? 0)]
+      const then = [putJson(key, this.#saved(this.#position))]
+      if ((await hold.txn({ compare, then }, { signal })).succeeded) return
+    }
+  }
+
+  /** Publishes what the topic lacks of the range's content. Only the topic knows which keys were deleted meanwhile. */
+  async #reconcile(content: { readonly revision: number; readonly kvs: readonly KeyValue[] }): Promise<void> {
+    const { topic, range, signal } = this.#parts
+    const published = new Map<ByteString, number>()
+    for await (const message of topic.read({ until: 'end', signal })) {
+      const key = byteStringFromText(message.key ?? '')
+      if (message.data === undefined) published.delete(key)
+      else if (key >= range.key && key < range.end) published.set(key, Number(message.headers['revision']))
+    }
+    const changes: Change[] = []
+    for (const kv of content.kvs) {
+      if (published.get(kv.key) !== kv.modRevision) changes.push(changeOf({ type: 'put', kv }))
+      published.delete(kv.key)
+    }
+    for (const key of published.keys()) changes.push({ key, revision: content.revision })
+    await this.#publish(changes.filter(isUsers), content.revision, () => ({}))
+    this.#parts.progressed()
+  }
+
+  /** `halfWay`: the position after some of the changes. */
+  async #publish(
+    all: readonly Change[],
+    revision: number,
+    halfWay: (last: Change) => Position,
+  ): Promise<void> {
+    const changes: Change[] = []
+    for (const change of all.toSorted((a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1)))
+      if (fits(change)) changes.push(change)
+      else await this.#assertReplaced(change)
+    const chunks = [...inChunks(changes, bytesOf, chunkLimits)]
+    const last = chunks.pop() ?? []
+    for (const chunk of chunks) await this.#commit(chunk, halfWay(chunk.at(-1) as Change))
+    await this.#commit(last, { revision })
+  }
+
+  async #commit(changes: readonly Change[], position: Position): Promise<void> {
+    const { access, topic, hold, key, signal } = this.#parts
+    const messages = changes.map(messageOf)
+    const saved = this.#saved(position)
+    if ((await access.catalog.log()).capabilities.transactions === 'markers')
+      await access.transaction(
+        async (tx) => {
+          if ((await tx.get<SavedPosition>(key))?.token !== saved.token) throw staleToken(hold.fence)
+          for (const { data, ...options } of messages) tx.publish(topic, data, options)
+          tx.put(key, saved)
+        },
+        { signal },
+      )
+    else {
+      if (!hold.isHeld) throw staleToken(hold.fence)
+      await topic.publishMany(messages, { signal })
+      await hold.txn({ then: [putJson(key, saved)] }, { signal })
+    }
+    this.#position = position
+  }
+
+  /** A change that no message can hold stops the feed, until its key is mended. */
+  async #assertReplaced({ key, revision }: Change): Promise<void> {
+    const { access, signal } = this.#parts
+    const { kvs } = await access.store.range({ key, keysOnly: true }, { signal })
+    const name = Buffer.from(key, 'latin1').toString()
+    const message = `${name} does not fit a message, which needs a key in UTF-8 and at most ${changeBytesMax} bytes`
+    if (kvs[0]?.modRevision === revision)
+      throw refusal('too-large', `${message}; change or delete it`, { key: name, limit: changeBytesMax })
+    access.world.logger.log('warn', 'a feed leaves out a change that was replaced', {
+      revision,
+      error: message,
+    })
+  }
+
+  #saved(position: Position): SavedPosition {
+    return { ...position, token: this.#parts.hold.fence.token }
+  }
+}
+
+function changeOf(event: WatchEvent): Change {
+  if (event.type === 'delete') return { key: event.key, revision: event.modRevision }
+  return { key: event.kv.key, revision: event.kv.modRevision, value: event.kv.value }
+}
+
+function isUsers({ key }: Change): boolean {
+  return !key.startsWith(ownPrefix)
+}
+
+function bytesOf({ key, value }: Change): number {
+  return key.length + (value?.length ?? 0)
+}
+
+/** A resync holds the whole range, so nothing is read past it. */
+function bytesOfBatch(batch: WatchBatch): number {
+  if (batch.kind === 'resync') return Infinity
+  const events = batch.kind === 'events' ? batch.events : []
+  return events.reduce<number>((sum, event) => sum + bytesOf(changeOf(event)), logLimits.recordOverheadBytes)
+}
+
+function fits(change: Change): boolean {
+  return bytesOf(change) <= changeBytesMax && isUtf8(bytesFromByteString(change.key))
+}
+
+function messageOf({ key, revision, value }: Change): NewTopicMessage<Uint8Array | undefined> {
+  return { data: value, key: textFromByteString(key), headers: { revision: String(revision) } }
+}

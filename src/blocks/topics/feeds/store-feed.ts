@@ -1,0 +1,80 @@
+import { anySignal, LinkedSignal } from '../../../core/base/any-signal.ts'
+import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { keySegment, leaseTtlMs } from '../../../core/block/names.ts'
+import { holdRole } from '../../../core/block/role.ts'
+import { bytesCodec } from '../../../core/store/codecs.ts'
+import { Runner } from '../runner.ts'
+import type { TopicAccess } from '../topic-access.ts'
+import { topicPrefix } from '../topic-keys.ts'
+import { checkTopicOptions } from '../topic-options.ts'
+import type { TopicOptions } from '../topic-types.ts'
+import { FeedTerm } from './feed-term.ts'
+import { checkUserPrefix } from './user-prefix.ts'
+
+/** `partitions`, `retention` and `compact` count when the topic is made. */
+export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact'> {
+  /** The keys that start with it are published, except those under `/althing/`. */
+  readonly prefix: string
+  /** A new feed begins with the changes from this revision, and not with the content. If that revision is compacted, the content counts. */
+  readonly fromRevision?: number
+  /** After the death of the process that publishes, another takes over within this time. Default '10s'. */
+  readonly ttl?: Duration
+  /** The pause after each batch. Under steady writes, a longer one costs less and delays changes by as much. Default none. */
+  readonly linger?: Duration
+  /** Stops it. */
+  readonly signal?: AbortSignal
+}
+
+/** Publishes a range of the store, whenever no other process does. */
+export function startFeed(access: TopicAccess, name: string, options: FeedOptions): Runner {
+  assertKnownOptions(options, [
+    'prefix',
+    'fromRevision',
+    'partitions',
+    'retention',
+    'compact',
+    'ttl',
+    'linger',
+    'signal',
+  ])
+  const { prefix, fromRevision, ttl = '10s', linger = 0, signal, ...wanted } = options
+  checkUserPrefix(prefix)
+  checkTopicOptions(wanted)
+  if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
+  const { store, world, catalog } = access
+  // This handle never makes the topic. It is compacted only so that it takes messages without data.
+  const topic = access.topic<Uint8Array | undefined>(name, {
+    codec: bytesCodec,
+    compact: true,
+    create: false,
+  })
+  const keys = `${topicPrefix(name)}feeds/${keySegment('prefix', prefix)}/`
+  const what = `the feed of ${prefix} into '${name}'`
+  const role = { store, world, ttlMs: leaseTtlMs('ttl', ttl), key: `${keys}runner`, what }
+  const feed = {
+    access,
+    topic,
+    fromRevision,
+    lingerMs: durationArgument('linger', linger),
+    range: prefixRange(byteStringFromText(prefix)),
+    key: `${keys}position`,
+  }
+  return new Runner(access, what, signal, async (stopped, progressed) => {
+    await catalog.find(name, wanted, { signal: stopped })
+    // The role would swallow the failure of a term.
+    const over = new LinkedSignal([stopped])
+    await holdRole({ ...role, keeper: access.keeper() }, over.signal, async (hold) => {
+      const term = new FeedTerm({ ...feed, hold, progressed, signal: anySignal([over.signal, hold.lost]) })
+      await term.run().then(
+        () => over.abort(hold.lost.reason),
+        (error: unknown) => over.abort(error),
+      )
+    })
+    over.release()
+    over.signal.throwIfAborted()
+  })
+}

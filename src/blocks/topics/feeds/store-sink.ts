@@ -1,0 +1,64 @@
+import type { Duration } from '../../../core/base/duration.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { limitsOf } from '../../../core/contracts/store.ts'
+import { checkedName, leaseTtlMs } from '../../../core/block/names.ts'
+import { bytesCodec } from '../../../core/store/codecs.ts'
+import { inChunks } from '../../../core/messages/in-chunks.ts'
+import { Runner } from '../runner.ts'
+import type { TopicAccess } from '../topic-access.ts'
+import type { TopicMessage } from '../topic-types.ts'
+import type { TopicTransaction } from '../transaction-draft.ts'
+import { checkUserPrefix, ownPrefix } from './user-prefix.ts'
+
+export interface SinkOptions {
+  /** A message is stored under this prefix followed by its key. */
+  readonly prefix: string
+  /** Its consumer group. Default: `sink.` followed by the prefix. */
+  readonly group?: string
+  /** After the death of this process, others take over within this time. Default '10s'. */
+  readonly ttl?: Duration
+  /** Stops it. */
+  readonly signal?: AbortSignal
+}
+
+type Message = TopicMessage<Uint8Array | undefined>
+
+/** Keeps the newest message of each key in the store. The keys are committed with the group's offset. */
+export function startSink(access: TopicAccess, name: string, options: SinkOptions): Runner {
+  assertKnownOptions(options, ['prefix', 'group', 'ttl', 'signal'])
+  const { prefix, group = `sink.${prefix}` } = options
+  checkUserPrefix(prefix)
+  checkedName('group', group)
+  const ttl = leaseTtlMs('ttl', options.ttl ?? '10s')
+  // Its producers make the topic: they know its partitions.
+  const topic = access.topic<Message['data']>(name, { codec: bytesCodec, create: false })
+  const { txnOperationsMax, txnBytesMax } = limitsOf(access.store.capabilities)
+  const limits = { countMax: Math.floor(txnOperationsMax * 0.8), bytesMax: txnBytesMax / 2 }
+  const bytesOf = ({ key = '', data }: Message): number =>
+    Buffer.byteLength(prefix + key) + (data?.length ?? 0)
+  return new Runner(
+    access,
+    `the sink of '${name}' into ${prefix}`,
+    options.signal,
+    async (signal, progressed) => {
+      const consumer = topic.consume(group, { ttl, signal })
+      for await (const batch of consumer.batches())
+        for (const messages of inChunks(batch.messages, bytesOf, limits)) {
+          const write = (tx: TopicTransaction): void =>
+            messages.forEach((each) => keep(access, tx, prefix, each))
+          await consumer.transaction({ ...batch, messages }, write, { signal })
+          progressed()
+        }
+    },
+  )
+}
+
+function keep({ store, world }: TopicAccess, tx: TopicTransaction, prefix: string, message: Message): void {
+  const { topic, partition, offset, data } = message
+  const key = prefix + message.key
+  const isTooLong = Buffer.byteLength(key) > limitsOf(store.capabilities).keyBytesMax
+  if (message.key === undefined || isTooLong || key.startsWith(ownPrefix))
+    world.logger.log('warn', 'a sink skips a message without a usable key', { topic, partition, offset })
+  else if (data === undefined) tx.delete(key)
+  else tx.put(key, data, bytesCodec)
+}

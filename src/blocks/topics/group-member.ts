@@ -1,0 +1,209 @@
+import { LinkedSignal } from '../../core/base/any-signal.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { Log, TopicSettings } from '../../core/contracts/log.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { isAbsent, putJson, writtenAt } from '../../core/block/key-operations.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import { lostError } from '../../core/leases/loss-cause.ts'
+import { randomId } from '../../core/block/names.ts'
+import { followRange } from '../../core/block/range-follower.ts'
+import { assign } from './assignment.ts'
+import type { Feed } from './feed.ts'
+import { GroupOffset } from './group-offset.ts'
+import { type GroupView, readGroup } from './group-view.ts'
+import type { MessageFormat } from './message-format.ts'
+import { throughOutages } from './outages.ts'
+import { OwnedPartition } from './owned-partition.ts'
+import { allPartitions, offsetOf } from './positions.ts'
+import type { GroupKeys, MemberRecord, OffsetRecord, OwnerRecord, PlanRecord } from './topic-keys.ts'
+import type { ConsumeSettings } from './topic-options.ts'
+import type { GroupMessage } from './topic-types.ts'
+import type { Transactions } from './transactions.ts'
+
+export interface MemberParts<Data> {
+  readonly store: Store
+  readonly world: World
+  readonly log: Log
+  readonly topic: TopicSettings
+  readonly keys: GroupKeys
+  readonly program: string
+  readonly format: MessageFormat<Data>
+  readonly settings: ConsumeSettings
+  readonly transactions: Transactions
+  readonly feed: Feed<GroupMessage<Data>>
+  readonly lease: KeptLease
+  /** The member is to leave. */
+  readonly leaving: AbortSignal
+  /** It has every partition that the plan gives it. */
+  onSettled(): void
+}
+
+/** How long a member that leaves waits for the store to take its last commits. */
+const lastCommitMs = 5_000
+const releaseMs = 1_000
+
+/**
+ * One membership in a group, for the life of one lease. There is no coordinator. Whenever the group changes, each member reads it, mends the plan if that
+ * is out of date, gives up the partitions that the plan takes from it, and claims those of its own that are free.
+ */
+export class GroupMember<Data> {
+  readonly owned = new Map<number, OwnedPartition<Data>>()
+  readonly #parts: MemberParts<Data>
+  readonly #id: string
+  /** Fires with the reason why the membership ends. */
+  readonly #over: LinkedSignal
+  #changed = createDeferred<void>()
+  #planned: readonly number[] | undefined
+
+  constructor(parts: MemberParts<Data>) {
+    this.#parts = parts
+    this.#id = randomId(parts.world)
+    this.#over = new LinkedSignal([parts.leaving, parts.lease.lost])
+    this.#over.signal.addEventListener('abort', () => this.#changed.resolve())
+    parts.lease.onLost((reason) => this.#loseAll(reason))
+  }
+
+  get isSettled(): boolean {
+    return this.#planned?.every((partition) => this.owned.get(partition)?.isLeaving === false) === true
+  }
+
+  /** Resolves when it has left, and rejects with why it ended otherwise. Either way the lease is given up. */
+  async run(): Promise<void> {
+    const { world, lease, leaving } = this.#parts
+    const { signal } = this.#over
+    try {
+      await throughOutages(world, signal, () => this.#join())
+      this.#watch()
+      while (!signal.aborted) {
+        this.#changed = createDeferred()
+        await throughOutages(world, signal, () => this.#reconcile())
+        if (this.isSettled) this.#parts.onSettled()
+        await this.#changed.promise
+      }
+    } catch (error) {
+      this.#over.abort(error)
+    }
+    if (leaving.aborted) await this.#handOverAll()
+    this.#loseAll(signal.reason)
+    await lease.release({ timeoutMs: releaseMs }).catch(() => {})
+    if (!leaving.aborted) throw signal.reason
+  }
+
+  async #join(): Promise<void> {
+    const { store, keys, lease, program, settings } = this.#parts
+    const record: MemberRecord = { program, assignment: settings.assignment }
+    const { signal } = this.#over
+    await store.txn({ then: [putJson(keys.of('members', this.#id), record, lease.id)] }, { signal })
+  }
+
+  /** Offsets lie between the two ranges, and change far too often to be watched. */
+  #watch(): void {
+    const { store, world, keys } = this.#parts
+    const { signal } = this.#over
+    const ownersAndPlan = { key: keys.range('owners').key, end: `${keys.plan}\u0000` }
+    for (const range of [keys.range('members'), ownersAndPlan])
+      followRange({ store, world, range, signal, onState: () => this.#changed.resolve() }).catch(
+        (error: unknown) => this.#over.abort(error),
+      )
+  }
+
+  async #reconcile(): Promise<void> {
+    const { lease } = this.#parts
+    const { view, plan } = await this.#agreedView()
+    const planned = allPartitions(this.#parts.topic).filter(
+      (partition) => plan.owners[partition] === this.#id,
+    )
+    this.#planned = planned
+    for (const [partition, owned] of this.owned) {
+      if (view.owners.get(partition)?.createRevision !== owned.token)
+        owned.lose(lostError('removed', `the owner key of partition ${partition} was deleted`))
+      else if (!planned.includes(partition)) void owned.leave()
+    }
+    // A claim that timed out may have arrived since. It is taken up, and given back if the plan has moved on.
+    const claimed = [...view.owners].filter(([, kv]) => kv.lease === lease.id).map(([partition]) => partition)
+    const free = planned.filter((partition) => !view.owners.has(partition))
+    const wanted = [...claimed, ...free].filter((partition) => !this.owned.has(partition))
+    const claims = await Promise.allSettled(wanted.map((partition) => this.#claim(partition, view)))
+    for (const claim of claims) if (claim.status === 'rejected') throw claim.reason
+    if (wanted.length > 0) this.#changed.resolve()
+  }
+
+  /** The group, once it has all its offsets and a plan for its present members. */
+  async #agreedView(): Promise<{ readonly view: GroupView; readonly plan: PlanRecord }> {
+    const { store, keys, topic } = this.#parts
+    const call = { signal: this.#over.signal }
+    for (;;) {
+      const view = await readGroup(store, keys, call)
+      const members = view.members.map(({ id }) => id)
+      const [oldest] = view.members
+      if (oldest === undefined || !members.includes(this.#id))
+        throw lostError('removed', `the member was removed from group '${keys.group}'`)
+      const missing = allPartitions(topic).filter((partition) => !view.offsets.has(partition))
+      const { plan } = view
+      if (missing.length > 0) await this.#begin(missing)
+      else if (plan?.members.join() === members.join() && plan.owners.length === topic.partitions)
+        return { view, plan }
+      else {
+        const owners = assign(oldest.assignment, members, topic.partitions, plan?.owners)
+        const then = [putJson(keys.plan, { members, owners } satisfies PlanRecord)]
+        await store.txn({ compare: [writtenAt(keys.plan, view.planRevision)], then }, call)
+      }
+    }
+  }
+
+  /** Stores where the group begins, in every partition at once: otherwise `'end'` would move on until a partition's first commit. */
+  async #begin(partitions: readonly number[]): Promise<void> {
+    const { store, log, keys, settings } = this.#parts
+    const call = { signal: this.#over.signal }
+    const then = await Promise.all(
+      partitions.map(async (partition) => {
+        const offset = await offsetOf(log, { topic: keys.topic, partition }, settings.from, call)
+        return putJson(keys.of('offsets', partition), { offset } satisfies OffsetRecord)
+      }),
+    )
+    await store.txn({ compare: then.map(({ key }) => isAbsent(key)), then }, call)
+  }
+
+  async #claim(partition: number, view: GroupView): Promise<void> {
+    const { store, keys, lease, topic } = this.#parts
+    const { signal } = this.#over
+    const key = keys.of('owners', partition)
+    const reads = [key, keys.of('offsets', partition)].map((each) => ({ op: 'range', key: each }) as const)
+    const { replies } = await store.txn(
+      {
+        compare: [isAbsent(key), writtenAt(keys.plan, view.planRevision)],
+        then: [putJson(key, { member: this.#id } satisfies OwnerRecord, lease.id), ...reads],
+        else: reads,
+      },
+      { signal },
+    )
+    const [owner, stored] = replies
+      .slice(-2)
+      .map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+    if (owner?.lease !== lease.id) return
+    const parts = { ...this.#parts, of: { topic: topic.name, partition }, token: owner.createRevision }
+    const offset = new GroupOffset(parts, stored)
+    await offset.takeOver({ signal })
+    if (signal.aborted) return await offset.close()
+    const onEnd = (error: unknown): void => {
+      this.owned.delete(partition)
+      if (error !== undefined) this.#over.abort(error)
+      this.#changed.resolve()
+    }
+    this.owned.set(partition, new OwnedPartition({ ...parts, partitions: topic.partitions, offset, onEnd }))
+  }
+
+  async #handOverAll(): Promise<void> {
+    const owned = [...this.owned.values()]
+    const left = Promise.all(owned.map((each) => each.leave()))
+    await Promise.all(owned.map((each) => each.workEnded))
+    await settledWithin(this.#parts.world, left, lastCommitMs)
+  }
+
+  #loseAll(reason: unknown): void {
+    this.#planned = undefined
+    for (const owned of this.owned.values()) owned.lose(reason)
+  }
+}

@@ -1,0 +1,171 @@
+import { InOrder } from '../../core/base/in-order.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Log, NativeTransactions, NativeWriter, Partition } from '../../core/contracts/log.ts'
+import type { CallOptions, Compare, KeyValue, Store } from '../../core/contracts/store.ts'
+import { fenceCompare } from '../../core/block/fencing.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import type { GroupKeys, OffsetRecord } from './topic-keys.ts'
+import type { Changes } from './transaction-draft.ts'
+import type { Transactions } from './transactions.ts'
+
+export interface GroupOffsetParts {
+  readonly store: Store
+  readonly log: Log
+  readonly transactions: Transactions
+  readonly keys: GroupKeys
+  readonly of: Partition
+  /** The create revision of the owner key. */
+  readonly token: number
+}
+
+/** The offsets of the first and last message of a transaction. */
+export interface Span {
+  readonly first: number
+  readonly last: number
+}
+
+/**
+ * A group's offset in one partition, as its owner writes it: one write at a time. Each compares the owner's token, and the revision of the write before.
+ * So a write that timed out cannot arrive later and move the offset back. Methods reject with `stale-token` once the partition has another owner.
+ */
+export class GroupOffset {
+  readonly #parts: GroupOffsetParts
+  readonly #key: string
+  readonly #ownerKey: string
+  #stored: OffsetRecord = { offset: 0 }
+  #revision = 0
+  #native: { readonly writer: NativeWriter; offset: number } | undefined
+  readonly #writes = new InOrder()
+
+  constructor(parts: GroupOffsetParts, stored: KeyValue | undefined) {
+    this.#parts = parts
+    this.#key = parts.keys.of('offsets', parts.of.partition)
+    this.#ownerKey = parts.keys.of('owners', parts.of.partition)
+    this.#learn(stored)
+  }
+
+  get committed(): number {
+    return Math.max(this.#stored.offset, this.#native?.offset ?? 0)
+  }
+
+  /** Before reading. Where the group uses the log's own transactions, this fences the former owner there and learns its offset. */
+  async takeOver(call: CallOptions): Promise<void> {
+    const { log, keys, of } = this.#parts
+    if (this.#stored.isNative !== true || log.native === undefined) return
+    const writer = await log.native.writer(keys.group, of, call)
+    this.#native = { writer, offset: writer.committed ?? 0 }
+  }
+
+  /** Never moves it back. `offset` is asked for when the write has its turn, so calls that wait together cost one write. */
+  advance(offset: () => number, call: CallOptions): Promise<void> {
+    return this.#writes.run(async () => {
+      const wanted = offset()
+      while (wanted > this.#stored.offset) await this.#tryWrite({ ...this.#stored, offset: wanted }, call)
+    })
+  }
+
+  moveTo(offset: number, call: CallOptions): Promise<void> {
+    return this.#writes.run(() => this.#write({ offset }, call))
+  }
+
+  /** Commits the changes together with the offset. False: a comparison failed, and nothing was changed. */
+  commitWith({ appends, compare, then }: Changes, span: Span, call: CallOptions): Promise<boolean> {
+    return this.#writes.run(async () => {
+      this.assertUncommitted(span)
+      const record = { ...this.#stored, offset: span.last + 1 }
+      const revision = await this.#parts.transactions.commit(
+        { appends, compare: [...this.#guard(), ...compare], then: [putJson(this.#key, record), ...then] },
+        call,
+      )
+      if (revision === undefined) await this.#refresh(call)
+      else [this.#stored, this.#revision] = [record, revision]
+      return revision !== undefined
+    })
+  }
+
+  commitNatively(
+    transactions: NativeTransactions,
+    appends: Changes['appends'],
+    span: Span,
+    call: CallOptions,
+  ): Promise<void> {
+    return this.#writes.run(async () => {
+      this.assertUncommitted(span)
+      const native = this.#native ?? (await this.#turnNative(transactions, call))
+      await native.writer.commit(appends, span.last + 1, call)
+      native.offset = span.last + 1
+    })
+  }
+
+  assertUncommitted({ first }: Span): void {
+    if (this.committed <= first) return
+    const { of } = this.#parts
+    const message = `the message at offset ${first} of partition ${of.partition} has been committed already`
+    throw refusal('conflict', message, { ...of, offset: first })
+  }
+
+  /** Frees the partition. */
+  release(call: CallOptions): Promise<void> {
+    const [isOwner] = this.#guard()
+    const request = { compare: [isOwner], then: [deleteKey(this.#ownerKey)] }
+    return this.#writes.run(async () => void (await this.#parts.store.txn(request, call)))
+  }
+
+  async close(): Promise<void> {
+    await this.#writes.run(async () => await this.#native?.writer.close()).catch(() => {})
+  }
+
+  /** The mark in the store comes before the first native commit, so every later owner asks the log too. */
+  async #turnNative(
+    transactions: NativeTransactions,
+    call: CallOptions,
+  ): Promise<{ readonly writer: NativeWriter; offset: number }> {
+    const writer = await transactions.writer(this.#parts.keys.group, this.#parts.of, call)
+    const native = { writer, offset: 0 }
+    this.#native = native
+    const { offset } = this.#stored
+    if ((writer.committed ?? 0) > offset) {
+      // The group was moved back since. Only a writer that was taken by the present owner may tell the log.
+      await this.#refresh(call)
+      await writer.commit([], offset, call)
+    }
+    await this.#write({ offset, isNative: true }, call)
+    return native
+  }
+
+  async #write(record: OffsetRecord, call: CallOptions): Promise<void> {
+    for (let isWritten = false; !isWritten; ) isWritten = await this.#tryWrite(record, call)
+  }
+
+  async #tryWrite(record: OffsetRecord, call: CallOptions): Promise<boolean> {
+    const request = { compare: this.#guard(), then: [putJson(this.#key, record)] }
+    const { succeeded, revision } = await this.#parts.store.txn(request, call)
+    if (succeeded) [this.#stored, this.#revision] = [record, revision]
+    else await this.#refresh(call)
+    return succeeded
+  }
+
+  async #refresh(call: CallOptions): Promise<void> {
+    const { store, keys, of, token } = this.#parts
+    const [owner, stored] = await readKeys(store, [this.#ownerKey, this.#key], call)
+    if (owner?.createRevision !== token) throw notOwned(keys, of.partition)
+    this.#learn(stored)
+  }
+
+  #learn(stored: KeyValue | undefined): void {
+    this.#stored = stored === undefined ? { offset: 0 } : recordIn<OffsetRecord>(stored)
+    this.#revision = stored?.modRevision ?? 0
+  }
+
+  #guard(): [Compare, Compare] {
+    return [
+      fenceCompare({ key: this.#ownerKey, token: this.#parts.token }),
+      writtenAt(this.#key, this.#revision),
+    ]
+  }
+}
+
+export function notOwned({ topic, group }: GroupKeys, partition: number): AlthingError {
+  const message = `partition ${partition} of '${topic}' has left this consumer; its uncommitted messages come again`
+  return refusal('stale-token', message, { topic, group, partition })
+}

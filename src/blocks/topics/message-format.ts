@@ -1,0 +1,127 @@
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { parseExactJson } from '../../core/base/exact-json.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { logLimits, type NewRecord, type TopicSettings } from '../../core/contracts/log.ts'
+import { recordBytes } from '../../core/contracts/log-arguments.ts'
+import { isTraced } from '../../core/contracts/tracing.ts'
+import { valueJson } from '../../core/contracts/values.ts'
+import type { Random } from '../../core/contracts/world.ts'
+import type { Codec } from '../../core/store/codecs.ts'
+import { currentTraceparent } from '../../core/messages/message.ts'
+import { acceptedData } from '../../core/messages/types/checked-data.ts'
+import { partitionOfKey } from './murmur2.ts'
+import { checkedPartition } from './positions.ts'
+import type { NewTopicMessage, TopicOptions } from './topic-types.ts'
+
+/** A message that was checked and encoded. */
+export interface Outgoing {
+  readonly record: NewRecord
+  readonly bytes: number
+  readonly message: NewTopicMessage<unknown>
+}
+
+/** Only an asynchronous schema makes anybody wait. */
+export type Soon<T> = T | Promise<T>
+
+export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
+  return values.some((value) => value instanceof Promise) ? Promise.all(values) : (values as readonly T[])
+}
+
+const loneSurrogate = /\p{Surrogate}/u
+
+const json: Codec<unknown> = {
+  encode: (data) => {
+    const text = valueJson('data', data, 'shared')
+    if (text === '') throw invalidArgument('data', data, 'a JSON value')
+    // Takes small buffers from a pool, which TextEncoder does not.
+    return Buffer.from(text)
+  },
+  // Producers on .NET may begin with a byte order mark.
+  decode: (bytes) => parseExactJson(textFromBytes(hasBom(bytes) ? bytes.subarray(3) : bytes), 'shared'),
+}
+
+function hasBom(bytes: Uint8Array): boolean {
+  return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf
+}
+
+/** Turns the messages of one handle into records and back, and chooses their partitions. */
+export class MessageFormat<Data> {
+  readonly #options: TopicOptions<Data>
+  readonly #codec: Codec<Data>
+  #turn: number
+
+  constructor(options: TopicOptions<Data>, random: Random) {
+    this.#options = options
+    this.#codec = options.codec ?? (json as Codec<Data>)
+    this.#turn = options.partitioner === 'round-robin' ? random.integer(0, logLimits.partitionsMax) : 0
+  }
+
+  /** Fails with `invalid-argument` or `too-large`. */
+  encode(message: NewTopicMessage<Data>): Soon<Outgoing> {
+    const { schema, compact } = this.#options
+    if (message.data === undefined && compact === true) return this.forgetting(message)
+    if (schema === undefined) return outgoing(message, this.#bytesOf(message.data))
+    const result = schema['~standard'].validate(message.data)
+    if (result instanceof Promise) return result.then((late) => this.#checked(message, acceptedData(late)))
+    return this.#checked(message, acceptedData(result))
+  }
+
+  /** A record without a value. */
+  forgetting(message: NewTopicMessage<unknown>): Outgoing {
+    if (message.key === undefined) throw invalidArgument('key', undefined, 'the key to forget')
+    return outgoing(message, undefined)
+  }
+
+  /** Data may be a promise itself, so it comes in a box. */
+  decode(value: Uint8Array | undefined): Soon<{ readonly data: Data }> {
+    if (value === undefined) return { data: undefined as Data }
+    const data = this.#codec.decode(value)
+    const result = this.#options.schema?.['~standard'].validate(data)
+    if (result === undefined) return { data }
+    if (result instanceof Promise) return result.then((late) => ({ data: acceptedData(late) }))
+    return { data: acceptedData(result) }
+  }
+
+  /** `undefined`: any will do. Throws `invalid-argument`. */
+  partitionOf({ record, message }: Outgoing, topic: TopicSettings): number | undefined {
+    const { partitioner = 'key' } = this.#options
+    if (topic.compact === true && record.key === undefined)
+      throw invalidArgument('key', undefined, `given, because '${topic.name}' is compacted`)
+    if (message.partition !== undefined) return checkedPartition('partition', message.partition, topic)
+    if (partitioner === 'round-robin') return this.#turn++ % topic.partitions
+    if (partitioner === 'key')
+      return record.key === undefined ? undefined : partitionOfKey(record.key, topic.partitions)
+    const chosen = partitioner(message as NewTopicMessage<Data>, topic.partitions)
+    return checkedPartition("the partitioner's result", chosen, topic)
+  }
+
+  #checked(message: NewTopicMessage<Data>, data: Data): Outgoing {
+    return outgoing({ ...message, data }, this.#bytesOf(data))
+  }
+
+  #bytesOf(data: Data): Uint8Array {
+    const bytes = this.#codec.encode(data)
+    if (bytes instanceof Uint8Array) return bytes
+    throw invalidArgument("the codec's result", bytes, 'a Uint8Array')
+  }
+}
+
+function outgoing(message: NewTopicMessage<unknown>, value: Uint8Array | undefined): Outgoing {
+  const { key } = message
+  if (key !== undefined && (typeof key !== 'string' || loneSurrogate.test(key)))
+    throw invalidArgument('key', key, 'well-formed text')
+  const record = { key: key === undefined ? undefined : Buffer.from(key), value, headers: headersOf(message) }
+  const bytes = recordBytes(record)
+  if (bytes <= logLimits.batchBytesMax) return { record, bytes, message }
+  const text = `the message has ${bytes} bytes, but may have at most ${logLimits.batchBytesMax}`
+  throw refusal('too-large', text, { limit: logLimits.batchBytesMax })
+}
+
+function headersOf({ headers }: NewTopicMessage<unknown>): NewRecord['headers'] {
+  const traceparent = isTraced() ? currentTraceparent() : undefined
+  if (headers === undefined) return traceparent === undefined ? undefined : { traceparent }
+  const isObject = Object.prototype.toString.call(headers) === '[object Object]'
+  if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
+    throw invalidArgument('headers', headers, 'an object whose values are texts')
+  return traceparent === undefined ? { ...headers } : { traceparent, ...headers }
+}

@@ -1,0 +1,93 @@
+// Transactions have no coordinator. A writer's decision is a key in the store, and anybody who needs it writes the markers.
+import { prefixRange } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Log, Partition, TransactionMarker } from '../../core/contracts/log.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { deleteKey, isAbsent, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { storeIdKey, writerKeys, writersPrefix } from './topic-keys.ts'
+
+/** The last transaction that a writer committed; number 0 before the first. */
+export interface Decision {
+  readonly transaction: number
+  readonly partitions: readonly Partition[]
+}
+
+/**
+ * An id that says where the writer's transactions are decided. Programs on other stores may read the same log: they find no key of the writer, and must not take it for dead.
+ * A store in memory leaves nobody behind who could tell, so its writers name none.
+ */
+export async function newWriterId(store: Store, world: World, call: CallOptions): Promise<string> {
+  const id = randomId(world, 12)
+  if (store.capabilities.durability === 'memory') return id
+  const read = { op: 'range', key: storeIdKey } as const
+  const request = {
+    compare: [isAbsent(storeIdKey)],
+    then: [putJson(storeIdKey, id.slice(0, 12)), read],
+    else: [read],
+  }
+  const reply = (await store.txn(request, call)).replies.at(-1)
+  return `${recordIn<string>((reply?.op === 'range' ? reply.kvs[0] : undefined) as KeyValue)}@${id}`
+}
+
+/** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */
+export async function resolveOpenTransactions(
+  { store, world, log }: { readonly store: Store; readonly world: Pick<World, 'logger'>; readonly log: Log },
+  of: Partition,
+  signal: AbortSignal,
+): Promise<void> {
+  if (log.capabilities.transactions !== 'markers') return
+  try {
+    for (const { producer, transaction } of (await log.state(of, { signal })).open) {
+      const keys = writerKeys(producer)
+      const [alive, decision, own] = await readKeys(store, [keys.alive, keys.decision, storeIdKey], {
+        signal,
+      })
+      const decidedIn = /^(\w+)@/.exec(producer)?.[1]
+      if (decidedIn !== undefined && (own === undefined || recordIn<string>(own) !== decidedIn)) continue
+      const isCommitted = decision !== undefined && recordIn<Decision>(decision).transaction === transaction
+      if (!isCommitted && alive !== undefined) continue
+      const outcome = isCommitted ? 'commit' : 'abort'
+      await writeMarkers(log, [of], { producer, transaction, outcome }, { signal })
+    }
+  } catch (error) {
+    const level = isAlthingError(error, 'permission-denied') ? 'warn' : 'debug'
+    world.logger.log(level, 'an open transaction cannot be ended for now', { ...of, error: String(error) })
+  }
+}
+
+export async function writeMarkers(
+  log: Log,
+  partitions: readonly Partition[],
+  marker: TransactionMarker,
+  call?: CallOptions,
+): Promise<void> {
+  await Promise.all(
+    partitions.map(async (of) => {
+      try {
+        await log.endTransaction?.(of, marker, call)
+      } catch (error) {
+        // Its topic was removed.
+        if (!isAlthingError(error, 'not-found')) throw error
+      }
+    }),
+  )
+}
+
+/** Deletes the decisions of dead writers. The markers come first: without its decision, a transaction counts as aborted. */
+export async function sweepDecisions(store: Store, log: Log, call: CallOptions): Promise<void> {
+  const { kvs } = await readWholeRange(store, prefixRange(writersPrefix), call)
+  const keys = new Set(kvs.map(({ key }) => key))
+  for (const kv of kvs) {
+    const producer = decodeURIComponent(kv.key.slice(writersPrefix.length).split('/')[0] as string)
+    const { alive, decision } = writerKeys(producer)
+    if (kv.key !== decision || keys.has(alive)) continue
+    const { transaction, partitions } = recordIn<Decision>(kv)
+    // Its markers belong in another log than this program's.
+    if (partitions.length > 0 && log.capabilities.transactions !== 'markers') continue
+    await writeMarkers(log, partitions, { producer, transaction, outcome: 'commit' }, call)
+    await store.txn({ then: [deleteKey(decision)] }, call)
+  }
+}

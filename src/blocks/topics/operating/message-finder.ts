@@ -1,0 +1,155 @@
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Log, LogRecord, Partition } from '../../../core/contracts/log.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { Position } from './typed-position.ts'
+
+/** A message as JSON: text where the bytes are UTF-8, base64 where they are not. */
+export interface MessageView {
+  readonly partition: number
+  readonly offset: number
+  readonly timeMs: number
+  readonly key?: string | undefined
+  readonly keyBase64?: string | undefined
+  readonly value?: string | undefined
+  readonly valueBase64?: string | undefined
+  /** Of the whole value. Absent: the message has none. */
+  readonly valueBytes?: number | undefined
+  readonly headers?: Readonly<Record<string, string>> | undefined
+  /** Its key, value or headers are longer than shown. */
+  readonly isCut?: boolean | undefined
+}
+
+export interface MessagePage {
+  /** The oldest first. */
+  readonly messages: readonly MessageView[]
+  /** Where the next page begins. Only for one partition, and only if there is more. */
+  readonly next?: number | undefined
+}
+
+export interface MessageSearch {
+  /** `'end'`: the newest messages. */
+  readonly from: Position
+  readonly limit: number
+  /** Of the value, of the key, and of the headers together. */
+  readonly bytes: number
+}
+
+const readBytesMax = 128 * 1024
+/** Reads that bring no message, for one partition: aborted transactions and compaction leave long gaps. */
+const emptyReadsMax = 32
+const togetherMax = 8
+
+/** Looks into partitions without joining a group. It holds one page and a few reads in memory. */
+export class MessageFinder {
+  readonly #log: Log
+  readonly #search: MessageSearch
+  readonly #call: CallOptions
+
+  constructor(log: Log, search: MessageSearch, call: CallOptions) {
+    this.#log = log
+    this.#search = search
+    this.#call = call
+  }
+
+  /** Messages of several partitions come in the order of their times. */
+  async find(partitions: readonly Partition[]): Promise<MessagePage> {
+    const [only] = partitions
+    if (only !== undefined && partitions.length === 1) return await this.#page(only)
+    const { from, limit } = this.#search
+    let messages: MessageView[] = []
+    for (let at = 0; at < partitions.length; at += togetherMax) {
+      const pages = await Promise.all(partitions.slice(at, at + togetherMax).map((each) => this.#page(each)))
+      messages = [...messages, ...pages.flatMap((page) => page.messages)].sort((a, b) => a.timeMs - b.timeMs)
+      messages = from === 'end' ? messages.slice(-limit) : messages.slice(0, limit)
+    }
+    return { messages }
+  }
+
+  async #page(of: Partition): Promise<MessagePage> {
+    const { from, limit } = this.#search
+    const { start, highWatermark, open } = await this.#log.state(of, this.#call)
+    const end = open[0]?.offset ?? highWatermark
+    if (from === 'end') return { messages: await this.#newest(of, start, end) }
+    const asked =
+      from === 'start'
+        ? start
+        : 'offset' in from
+          ? from.offset
+          : await this.#log.offsetAt(of, from.time, this.#call)
+    const { messages, next } = await this.#read(of, Math.max(start, asked), end, limit)
+    return { messages, next: next < end ? next : undefined }
+  }
+
+  /** A log is read forwards only, so this steps back, further each time that a step finds nothing. */
+  async #newest(of: Partition, start: number, end: number): Promise<readonly MessageView[]> {
+    const { limit } = this.#search
+    let found: readonly MessageView[] = []
+    for (let before = end, step = limit, steps = 0; steps < emptyReadsMax; steps++) {
+      if (before <= start || found.length >= limit) break
+      const from = Math.max(start, before - step)
+      const { messages, next } = await this.#read(of, from, before, limit)
+      if (next < before) {
+        // The step was too long: there are newer messages than these.
+        step = Math.ceil((before - from) / 2)
+        continue
+      }
+      found = [...messages, ...found]
+      before = from
+      if (messages.length === 0) step *= 4
+    }
+    return found.slice(-limit)
+  }
+
+  async #read(of: Partition, from: number, end: number, limit: number) {
+    const messages: MessageView[] = []
+    let next = from
+    for (let emptyReads = 0; next < end && messages.length < limit && emptyReads < emptyReadsMax; ) {
+      const reply = await this.#readOnce(of, next)
+      if (reply.records.length === 0) emptyReads++
+      const wanted = reply.records.filter(({ offset }) => offset < end)
+      const rest = wanted.splice(limit - messages.length)
+      for (const record of wanted) messages.push(viewOf(of.partition, record, this.#search.bytes))
+      next = rest[0]?.offset ?? reply.next
+    }
+    return { messages, next }
+  }
+
+  async #readOnce(of: Partition, offset: number): Promise<{ records: readonly LogRecord[]; next: number }> {
+    try {
+      return await this.#log.read(of, { offset, bytesMax: readBytesMax }, this.#call)
+    } catch (error) {
+      if (!isAlthingError(error, 'compacted')) throw error
+      return { records: [], next: (await this.#log.state(of, this.#call)).start }
+    }
+  }
+}
+
+function viewOf(partition: number, record: LogRecord, bytesMax: number): MessageView {
+  const { offset, timeMs, key, value, headers = {} } = record
+  const [keyText, keyBase64] = shown(key, bytesMax)
+  const [valueText, valueBase64] = shown(value, bytesMax)
+  let room = bytesMax
+  const kept = Object.entries(headers).filter(([name, text]) => (room -= name.length + text.length + 1) >= 0)
+  const isCut = room < 0 || Math.max(key?.byteLength ?? 0, value?.byteLength ?? 0) > bytesMax
+  return {
+    ...{ partition, offset, timeMs, key: keyText, keyBase64, value: valueText, valueBase64 },
+    valueBytes: value?.byteLength,
+    headers: kept.length === 0 ? undefined : Object.fromEntries(kept),
+    isCut: isCut || undefined,
+  }
+}
+
+function shown(
+  bytes: Uint8Array | undefined,
+  bytesMax: number,
+): [text?: string | undefined, base64?: string] {
+  if (bytes === undefined) return []
+  const part = bytes.subarray(0, bytesMax)
+  try {
+    // As a stream, the decoder leaves out a character that the cut went through.
+    const stream = part.byteLength < bytes.byteLength
+    return [new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(part, { stream })]
+  } catch {
+    return [undefined, Buffer.from(part).toString('base64')]
+  }
+}

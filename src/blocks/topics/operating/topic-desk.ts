@@ -1,0 +1,200 @@
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import { checkTopic, checkTopicName } from '../../../core/contracts/log-arguments.ts'
+import { byteCount } from '../../../core/contracts/byte-size.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { jsonFrom } from '../../../core/block/operation-fields.ts'
+import { bytesCodec } from '../../../core/store/codecs.ts'
+import { allPartitions, checkedPartition, offsetOf } from '../positions.ts'
+import type { Topic } from '../topic.ts'
+import { TopicCatalog } from '../topic-catalog.ts'
+import { topicRequirements, TopicService } from '../topic-service.ts'
+import type { OffsetChange, Published } from '../topic-types.ts'
+import { MessageFinder, type MessagePage } from './message-finder.ts'
+import { reportTopics, type TopicReport, TopicReporter } from './topic-report.ts'
+import { type Position, positionFrom } from './typed-position.ts'
+
+interface TypedSettings {
+  readonly name: string
+  /** `none` lifts a limit. */
+  readonly retentionTime: string | undefined
+  readonly retentionSize: string | undefined
+  readonly compact: boolean | undefined
+}
+
+interface TypedMessage {
+  readonly name: string
+  readonly data: string
+  readonly encoding: 'json' | 'text' | 'base64'
+  readonly key: string | undefined
+  readonly header: readonly string[] | undefined
+  readonly partition: number | undefined
+}
+
+/** Some partitions of a topic. */
+interface Choice {
+  readonly name: string
+  /** Absent: all. */
+  readonly partition: number | undefined
+}
+
+const pageBytesMax = 4 * 1024 * 1024
+const base64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
+
+/** One call of an operator. It has a log of its own, opened with the caller's rights. Only `create` makes a topic. */
+export class TopicDesk {
+  readonly #desk: Desk
+  readonly #call: CallOptions
+  readonly #catalog: TopicCatalog
+  readonly #log: Log
+  #service: TopicService | undefined
+
+  static async serve<T>(desk: Desk, call: CallOptions, work: (topics: TopicDesk) => Promise<T>): Promise<T> {
+    const { store, world, openLog = store.openLog?.bind(store) } = desk
+    const catalog = new TopicCatalog(openLog, world.logger)
+    const topics = new TopicDesk(desk, call, catalog, await catalog.log())
+    try {
+      return await work(topics)
+    } finally {
+      await topics.#service?.close()
+      await catalog.close()
+    }
+  }
+
+  private constructor(desk: Desk, call: CallOptions, catalog: TopicCatalog, log: Log) {
+    this.#desk = desk
+    this.#call = call
+    this.#catalog = catalog
+    this.#log = log
+  }
+
+  list(): Promise<TopicReport[]> {
+    return reportTopics({ ...this.#desk, log: this.#log }, this.#call)
+  }
+
+  async show(name: string): Promise<TopicReport> {
+    const source = { ...this.#desk, log: this.#log }
+    return await new TopicReporter(source, await this.#settings(name), this.#call).report()
+  }
+
+  /** Whether it is new. Rejects with `conflict` when it exists with other settings. */
+  async create(typed: TypedSettings & { readonly partitions: number }): Promise<boolean> {
+    const wanted = this.#changed({ name: typed.name, partitions: typed.partitions }, typed)
+    const found = (await this.#log.topics(this.#call)).find(({ name }) => name === wanted.name)
+    if (found === undefined) await this.#log.create(wanted, this.#call)
+    else if (JSON.stringify(checkTopic(found, this.#log.capabilities)) !== JSON.stringify(wanted)) {
+      const problem = `topic '${found.name}' exists with other settings; configure changes all but the number of partitions`
+      throw refusal('conflict', problem)
+    }
+    return found === undefined
+  }
+
+  async configure(typed: TypedSettings): Promise<TopicSettings> {
+    const wanted = this.#changed(await this.#settings(typed.name), typed)
+    await this.#log.create(wanted, this.#call)
+    return wanted
+  }
+
+  async publish({ name, data, encoding, key, header, partition }: TypedMessage): Promise<Published> {
+    if (encoding === 'json') jsonFrom('data', data)
+    if (encoding === 'base64' && !base64.test(data)) throw invalidArgument('data', data, 'base64')
+    // As typed: parsing would round large numbers.
+    const bytes =
+      encoding === 'base64' ? Buffer.from(data, 'base64') : Buffer.from(data.replace(/^\uFEFF/, ''))
+    const headers = header && Object.fromEntries(header.map(headerFrom))
+    return await this.#topic(name).publish(bytes, { ...this.#call, key, headers, partition })
+  }
+
+  async messages(
+    search: Choice & { readonly from: string; readonly limit: number; readonly bytes: number },
+  ): Promise<MessagePage> {
+    const { limit, bytes } = search
+    if (limit * bytes > pageBytesMax)
+      throw invalidArgument(
+        'bytes',
+        bytes,
+        `at most ${Math.floor(pageBytesMax / limit)} for ${limit} messages`,
+      )
+    const [from, partitions] = await this.#place('from', search.from, search)
+    return await new MessageFinder(this.#log, { from, limit, bytes }, this.#call).find(partitions)
+  }
+
+  async resetOffsets(choice: Choice, group: string, to: string, dryRun: boolean): Promise<OffsetChange[]> {
+    const offsets = await this.#offsets('to', to, choice)
+    return await this.#topic(choice.name).resetOffsets(group, { ...this.#call, to: { offsets }, dryRun })
+  }
+
+  removeGroup(name: string, group: string): Promise<void> {
+    return this.#topic(name).removeGroup(group, this.#call)
+  }
+
+  /** How the start of each partition moves. */
+  async trim(choice: Choice, before: string, dryRun: boolean): Promise<OffsetChange[]> {
+    const offsets = await this.#offsets('before', before, choice)
+    const changes = await Promise.all(
+      Object.entries(offsets).map(async ([named, offset]) => {
+        const partition = Number(named)
+        const { start } = await this.#log.state({ topic: choice.name, partition }, this.#call)
+        return { partition, from: start, to: Math.max(start, offset) }
+      }),
+    )
+    if (!dryRun) await this.#topic(choice.name).trim({ offsets }, this.#call)
+    return changes
+  }
+
+  async remove(name: string): Promise<void> {
+    // Groups of a topic that this log lacks may belong to another log, and must stay.
+    await this.#settings(name)
+    await this.#topic(name).remove(this.#call)
+  }
+
+  #settings(name: string): Promise<TopicSettings> {
+    return this.#catalog.find(checkTopicName(name), { create: false }, this.#call)
+  }
+
+  /** The store is as good as the programs that use the topic have accepted. */
+  #topic(name: string): Topic<Uint8Array> {
+    const { store, world } = this.#desk
+    const openLog = (): Promise<Log> => this.#catalog.log()
+    this.#service ??= new TopicService({ store, world, openLog, accept: topicRequirements.needs })
+    return this.#service.topic(name, { create: false, codec: bytesCodec })
+  }
+
+  #changed(topic: TopicSettings, { retentionTime: time, retentionSize: size, compact }: TypedSettings) {
+    const changed: { -readonly [Name in keyof TopicSettings]: TopicSettings[Name] } = { ...topic }
+    if (time !== undefined)
+      changed.retentionMs =
+        time === 'none' ? undefined : Math.round(durationArgument('retentionTime', time, 1))
+    if (size !== undefined)
+      changed.retentionBytes = size === 'none' ? undefined : byteCount('retentionSize', size)
+    return checkTopic({ ...changed, compact: compact ?? topic.compact }, this.#log.capabilities)
+  }
+
+  async #place(field: string, typed: string, { name, partition }: Choice): Promise<[Position, Partition[]]> {
+    const position = positionFrom(field, typed, this.#desk.world.clock.wallMs())
+    const topic = await this.#settings(name)
+    const chosen =
+      partition === undefined ? allPartitions(topic) : [checkedPartition('partition', partition, topic)]
+    if (typeof position === 'object' && 'offset' in position && chosen.length > 1)
+      throw invalidArgument('partition', partition, 'given with an offset, since each partition has its own')
+    return [position, chosen.map((each) => ({ topic: name, partition: each }))]
+  }
+
+  async #offsets(field: string, typed: string, choice: Choice): Promise<Record<number, number>> {
+    const [position, partitions] = await this.#place(field, typed, choice)
+    const offsets = partitions.map(async (of) => {
+      const isOffset = typeof position === 'object' && 'offset' in position
+      const at = isOffset ? { offsets: { [of.partition]: position.offset } } : position
+      return [of.partition, await offsetOf(this.#log, of, at, this.#call)] as const
+    })
+    return Object.fromEntries(await Promise.all(offsets))
+  }
+}
+
+function headerFrom(typed: string): [name: string, value: string] {
+  const at = typed.indexOf('=')
+  if (at < 1) throw invalidArgument('header', typed, 'of the form NAME=VALUE')
+  return [typed.slice(0, at), typed.slice(at + 1)]
+}

@@ -1,0 +1,236 @@
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import type { CallOptions, Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { readKeys } from '../../../core/block/key-operations.ts'
+import { storedNames } from '../../../core/messages/stored-names.ts'
+import { lagOf } from '../group-overview.ts'
+import { type GroupView, readGroup } from '../group-view.ts'
+import { allPartitions } from '../positions.ts'
+import { GroupKeys, groupsPrefix, writerKeys } from '../topic-keys.ts'
+
+export interface PartitionReport {
+  readonly partition: number
+  /** Why it does not answer. Then nothing else is known of it. */
+  readonly problem?: string | undefined
+  readonly leader?: string | undefined
+  readonly bytes?: number | undefined
+  readonly start?: number | undefined
+  readonly end?: number | undefined
+  /** Readers wait at a transaction that has been open for five seconds or more. */
+  readonly heldUp?:
+    | {
+        readonly producer: string
+        readonly program?: string | undefined
+        readonly offset: number
+        readonly sinceMs: number
+      }
+    | undefined
+}
+
+export interface GroupPartition {
+  readonly partition: number
+  /** The id of the member that reads it. */
+  readonly owner?: string | undefined
+  /** Where the group goes on. Absent: it has committed nothing. */
+  readonly offset?: number | undefined
+  /** Absent while the partition does not answer. */
+  readonly lag?: number | undefined
+  /** When the oldest unread message was published. */
+  readonly unreadSinceMs?: number | undefined
+  /** Offsets that were deleted before the group read them. */
+  readonly missed?: number | undefined
+}
+
+export interface GroupReport {
+  readonly name: string
+  readonly members: readonly {
+    readonly id: string
+    readonly program: string
+    readonly partitions: readonly number[]
+  }[]
+  readonly lag: number
+  readonly unreadSinceMs?: number | undefined
+  readonly partitions: readonly GroupPartition[]
+}
+
+/** Sums are over the partitions that answer. Messages are counted in offsets, so gaps count too. */
+export interface TopicReport {
+  readonly name: string
+  readonly retentionMs?: number | undefined
+  readonly retentionBytes?: number | undefined
+  readonly compact: boolean
+  readonly messages: number
+  readonly bytes?: number | undefined
+  /** Of the group that is furthest behind. */
+  readonly lag?: number | undefined
+  readonly unreadSinceMs?: number | undefined
+  readonly partitions: readonly PartitionReport[]
+  readonly groups: readonly GroupReport[]
+  /** Why its groups are not shown. */
+  readonly problem?: string | undefined
+}
+
+export interface ReportSource {
+  readonly store: Store
+  readonly world: Pick<World, 'clock'>
+  readonly log: Log
+}
+
+/** A partition that takes longer counts as silent, so that the others can be shown. */
+const partitionTimeoutMs = 2_000
+const heldUpMs = 5_000
+const togetherMax = 16
+/** Reads that find only a gap, before the age of a message is given up. */
+const emptyReadsMax = 4
+
+/** Every topic that the caller may read. */
+export async function reportTopics(source: ReportSource, call: CallOptions): Promise<TopicReport[]> {
+  const topics = await source.log.topics(call)
+  const unlessDenied = (error: unknown): [] => {
+    if (isAlthingError(error, 'permission-denied')) return []
+    throw error
+  }
+  const reports: TopicReport[] = []
+  for (let at = 0; at < topics.length; at += togetherMax) {
+    const some = topics.slice(at, at + togetherMax)
+    const found = some.map((topic) => new TopicReporter(source, topic, call).report().catch(unlessDenied))
+    reports.push(...(await Promise.all(found)).flat())
+  }
+  return reports
+}
+
+/** Finds out once what is stuck in a topic, and since when. It only reads. */
+export class TopicReporter {
+  readonly #source: ReportSource
+  readonly #topic: TopicSettings
+  readonly #call: CallOptions
+
+  constructor(source: ReportSource, topic: TopicSettings, call: CallOptions) {
+    this.#source = source
+    this.#topic = topic
+    this.#call = call
+  }
+
+  async report(): Promise<TopicReport> {
+    const { name, retentionMs, retentionBytes, compact = false } = this.#topic
+    // The offsets first: read later, they could be past the ends.
+    const { views, problem } = await this.#groupViews()
+    const partitions = await Promise.all(allPartitions(this.#topic).map((each) => this.#partition(each)))
+    const groups: GroupReport[] = []
+    for (const [group, view] of views) groups.push(await this.#group(group, view, partitions))
+    const sizes = partitions.flatMap(({ bytes }) => bytes ?? [])
+    return {
+      ...{ name, retentionMs, retentionBytes, compact, partitions, groups, problem },
+      messages: sum(partitions.map(({ start = 0, end = 0 }) => end - start)),
+      bytes: sizes.length === 0 ? undefined : sum(sizes),
+      lag: groups.length === 0 ? undefined : Math.max(...groups.map(({ lag }) => lag)),
+      unreadSinceMs: oldest(groups),
+    }
+  }
+
+  async #groupViews(): Promise<{ views: [string, GroupView][]; problem?: string }> {
+    const { store } = this.#source
+    const { name } = this.#topic
+    const views: [string, GroupView][] = []
+    try {
+      for (const group of await storedNames(store, groupsPrefix(name), this.#call))
+        views.push([group, await readGroup(store, new GroupKeys(name, group), this.#call)])
+      return { views }
+    } catch (error) {
+      if (!isAlthingError(error, 'permission-denied')) throw error
+      return { views, problem: error.message }
+    }
+  }
+
+  async #partition(partition: number): Promise<PartitionReport> {
+    const of = { topic: this.#topic.name, partition }
+    try {
+      const { start, highWatermark: end, bytes, leader, open } = await this.#source.log.state(of, this.#brief)
+      const report = { partition, leader, bytes, start, end }
+      if (open[0] === undefined) return report
+      const offset = Math.max(start, open[0].offset)
+      const sinceMs = offset < end ? await this.#heldSinceMs(of, offset) : undefined
+      if (sinceMs === undefined) return report
+      const { producer } = open[0]
+      return { ...report, heldUp: { producer, program: await this.#programOf(producer), offset, sinceMs } }
+    } catch (cause) {
+      const error = asAlthingError(cause)
+      if (error.code === 'permission-denied' || error.code === 'aborted') throw error
+      return { partition, problem: error.message }
+    }
+  }
+
+  /** `undefined` for a writer that has ended, and for a caller who may not read its key. */
+  async #programOf(producer: string): Promise<string | undefined> {
+    const [alive] = await readKeys(this.#source.store, [writerKeys(producer).alive], this.#call).catch(
+      () => [],
+    )
+    return (alive && objectFromBytes<{ program: string }>(alive.value)?.program) || undefined
+  }
+
+  /** Records of an open transaction cannot be read, so their time is searched, to the second. `undefined`: they are young. */
+  async #heldSinceMs(of: Partition, offset: number): Promise<number | undefined> {
+    const { log, world } = this.#source
+    const isBefore = async (timeMs: number): Promise<boolean> =>
+      (await log.offsetAt(of, timeMs, this.#brief)) > offset
+    let [low, high] = [0, Math.max(0, Math.floor(world.clock.wallMs()) - heldUpMs)]
+    if (!(await isBefore(high))) return undefined
+    while (high - low > 1_000) {
+      const middle = Math.floor((low + high) / 2)
+      if (await isBefore(middle)) high = middle
+      else low = middle
+    }
+    return high
+  }
+
+  async #group(name: string, view: GroupView, states: readonly PartitionReport[]): Promise<GroupReport> {
+    const partitions = await Promise.all(states.map((state) => this.#groupPartition(view, state)))
+    const members = view.members.map(({ id, program }) => {
+      const owned = partitions.filter(({ owner }) => owner === id)
+      return { id, program, partitions: owned.map(({ partition }) => partition) }
+    })
+    const lag = sum(partitions.map((each) => each.lag ?? 0))
+    return { name, members, lag, unreadSinceMs: oldest(partitions), partitions }
+  }
+
+  async #groupPartition(view: GroupView, state: PartitionReport): Promise<GroupPartition> {
+    const { partition, start = 0, end = 0, heldUp } = state
+    const { owner, committed: offset, lag = 0 } = lagOf(view, [{ partition, start, end }]).partitions[0] ?? {}
+    if (state.problem !== undefined) return { partition, owner, offset }
+    const timeMs = lag === 0 ? undefined : await this.#timeAt(partition, end - lag)
+    const missed = offset !== undefined && offset < start ? start - offset : undefined
+    const unreadSinceMs = timeMs ?? (lag === 0 ? undefined : heldUp?.sinceMs)
+    return { partition, owner, offset, lag, unreadSinceMs, missed }
+  }
+
+  /** Of the first message from `offset` on, if it can be read. */
+  async #timeAt(partition: number, from: number): Promise<number | undefined> {
+    const of = { topic: this.#topic.name, partition }
+    for (let offset = from, reads = 0; reads < emptyReadsMax; reads++) {
+      // A trim may have come between. The lag is worth showing without its age.
+      const reply = await this.#source.log
+        .read(of, { offset, bytesMax: 1 }, this.#brief)
+        .catch(() => undefined)
+      if (reply === undefined || reply.records.length > 0 || reply.next === offset)
+        return reply?.records[0]?.timeMs
+      offset = reply.next
+    }
+    return undefined
+  }
+
+  get #brief(): CallOptions {
+    const { timeoutMs = partitionTimeoutMs } = this.#call
+    return { ...this.#call, timeoutMs: Math.min(timeoutMs, partitionTimeoutMs) }
+  }
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+function oldest(all: readonly { readonly unreadSinceMs?: number | undefined }[]): number | undefined {
+  const times = all.flatMap(({ unreadSinceMs }) => unreadSinceMs ?? [])
+  return times.length === 0 ? undefined : Math.min(...times)
+}

@@ -1,0 +1,39 @@
+import { backoffMs } from '../../core/base/backoff.ts'
+import { type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+export const outagePauses = { minMs: 50, maxMs: 2_000 }
+
+const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'no-space',
+  'session-expired',
+  'node-failed',
+  'disk-failed',
+  'not-member',
+  'internal',
+])
+
+/** The engine is away or unwell, and the same call may succeed later. */
+export function isOutage(error: unknown): boolean {
+  return isAlthingError(error) && (error.retryable || passing.has(error.code))
+}
+
+/** Repeats a call through outages, until the signal fires or the time is up. The call must be safe to apply twice. */
+export async function throughOutages<T>(
+  world: World,
+  signal: AbortSignal,
+  call: () => Promise<T>,
+  timeoutMs = Infinity,
+): Promise<T> {
+  const endMs = world.clock.monotonicMs() + timeoutMs
+  for (let failures = 0; ; failures++) {
+    try {
+      return await call()
+    } catch (error) {
+      if (signal.aborted || !isOutage(error) || world.clock.monotonicMs() > endMs) throw error
+      // Unlike `retry`, this keeps the process alive: with all connections broken, nothing else would.
+      await pause(world, backoffMs(world.random, outagePauses, failures), signal, true)
+    }
+  }
+}

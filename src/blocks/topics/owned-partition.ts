@@ -1,0 +1,322 @@
+import { detached } from '../../core/base/async-context.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { beginOperation, isTraced, type Operation } from '../../core/contracts/tracing.ts'
+import { pause, settledWithin } from '../../core/contracts/waiting.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import { handlingOf } from '../../core/messages/traced-handler.ts'
+import type { Feed, Source } from './feed.ts'
+import { type GroupOffset, type GroupOffsetParts, notOwned, type Span } from './group-offset.ts'
+import type { MessageFormat } from './message-format.ts'
+import { isOutage, throughOutages } from './outages.ts'
+import { PartitionReader } from './partition-reader.ts'
+import type { ConsumeSettings } from './topic-options.ts'
+import type { GroupMessage } from './topic-types.ts'
+import type { TransactionWork } from './transactions.ts'
+
+export interface OwnedParts<Data> extends GroupOffsetParts {
+  readonly world: World
+  readonly format: MessageFormat<Data>
+  readonly settings: ConsumeSettings
+  readonly partitions: number
+  readonly feed: Feed<GroupMessage<Data>>
+  readonly lease: KeptLease
+  readonly offset: GroupOffset
+  /** It is not owned any more. With an error, the consumer cannot go on. */
+  onEnd(error?: unknown): void
+}
+
+/** Before a partition whose transaction failed begins again. */
+const redeliveryPauseMs = 100
+
+/**
+ * One tenure of one partition: what was handed to the application, what it has finished, and when that is committed. To go back (after a seek or a failed
+ * transaction) the tenure ends and the member claims the partition anew. The new token fences every write that is still on its way.
+ */
+export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
+  readonly #parts: OwnedParts<Data>
+  readonly #reader: PartitionReader<Data>
+  readonly #lost = sharedAbortController()
+  readonly #ended = sharedAbortController()
+  /** Offsets after the last message that was handed out, and the last that is finished: `finished <= handed`. */
+  #handed: number
+  #finished: number
+  #isAtWork = false
+  #handling: Operation | undefined
+  /** First offsets of the transactions under way, which run in order. */
+  readonly #transactions: number[] = []
+  #lastTransaction: Promise<unknown> = Promise.resolve()
+  /** The first offset of a failed transaction. Nothing is committed past it by itself. */
+  #failedAt = Infinity
+  #movedTo: number | undefined
+  #commitTimer: Timer | undefined
+  #idle: Deferred<void> | undefined
+  #workEnded: Promise<void> | undefined
+  #leaving: Promise<boolean> | undefined
+  /** The application may not commit any more. */
+  #isOver = false
+
+  constructor(parts: OwnedParts<Data>) {
+    this.#parts = parts
+    const offset = parts.offset.committed
+    this.#handed = offset
+    this.#finished = offset
+    const { unreadable } = parts.settings
+    const onChange = (): void => this.#onRead()
+    this.#reader = new PartitionReader({ ...parts, offset, unreadable, lost: this.lost, onChange })
+    this.#commitSoon()
+  }
+
+  get token(): number {
+    return this.#parts.token
+  }
+
+  get lost(): AbortSignal {
+    return this.#lost.signal
+  }
+
+  get isLeaving(): boolean {
+    return this.#leaving !== undefined
+  }
+
+  /** While it leaves: the wait for the application. */
+  get workEnded(): Promise<void> {
+    return this.#workEnded ?? Promise.resolve()
+  }
+
+  /** The lease is asked, because its timer has not run yet after a stall. */
+  get isReady(): boolean {
+    return this.#reader.isReady && this.#parts.lease.isValid
+  }
+
+  take(): GroupMessage<Data> {
+    const message = this.#reader.take() as GroupMessage<Data>
+    this.#handOut(message, message)
+    return message
+  }
+
+  takeMany(max: number): GroupMessage<Data>[] {
+    const messages = this.#reader.takeMany(max) as GroupMessage<Data>[]
+    this.#handOut(messages[0] as GroupMessage<Data>, messages.at(-1) as GroupMessage<Data>)
+    return messages
+  }
+
+  finish(): void {
+    if (!this.#isAtWork) return
+    this.#isAtWork = false
+    this.#handling?.end('succeeded')
+    if (this.#parts.settings.commit === 'auto') this.#finished = this.#handed
+    this.#afterWork()
+  }
+
+  async commit({ last }: Span, call: CallOptions): Promise<void> {
+    this.#assertOwned(last)
+    this.#finishUpTo(last)
+    const { offset } = this.#parts
+    await this.#fenced(offset.advance(() => Math.max(last + 1, this.#position()), call))
+  }
+
+  async transaction<Result>(span: Span, work: TransactionWork<Result>, call: CallOptions): Promise<Result> {
+    this.#assertOwned(span.last)
+    this.#transactions.push(span.first)
+    const result = this.#lastTransaction.then(async () => {
+      try {
+        const value = await this.#fenced(this.#transact(span, work, call))
+        this.#finishUpTo(span.last)
+        return value
+      } catch (error) {
+        if (this.#parts.offset.committed <= span.last) this.#failedAt = Math.min(this.#failedAt, span.first)
+        throw error
+      } finally {
+        this.#transactions.shift()
+        this.#afterWork()
+      }
+    })
+    this.#lastTransaction = result.catch(() => {})
+    return await result
+  }
+
+  /** Commits `offset`, wherever it lies, and ends the tenure. False when the partition was lost before. */
+  async moveTo(offset: number): Promise<boolean> {
+    if (this.#isOver) return false
+    this.#movedTo = offset
+    return await this.leaveNow()
+  }
+
+  /** Frees the partition once the application has finished its work, or has had its time. Resolves with whether the position was committed. */
+  leave(): Promise<boolean> {
+    this.#leaving ??= detached(() => this.#leave())
+    return this.#leaving
+  }
+
+  /** The message at work stays unfinished. */
+  leaveNow(): Promise<boolean> {
+    const leaving = this.leave()
+    this.#idle?.resolve()
+    return leaving
+  }
+
+  /** Another member may have it at any moment. */
+  lose(reason: unknown): void {
+    if (!this.#isOver) this.#lost.abort(reason)
+    this.#end()
+  }
+
+  #handOut(first: GroupMessage<Data>, last: GroupMessage<Data>): void {
+    this.#handed = last.offset + 1
+    this.#isAtWork = true
+    this.#handling = undefined
+    if (!isTraced()) return
+    const { topic, partition, offset, headers } = first
+    const handled = { id: `${partition}/${offset}`, header: headers, destination: topic }
+    this.#handling = beginOperation(handlingOf({ ...handled, isOneOfMany: first !== last }))
+  }
+
+  #finishUpTo(last: number): void {
+    this.#finished = Math.max(this.#finished, last + 1)
+    if (this.#failedAt <= last) this.#failedAt = Infinity
+    this.#commitSoon()
+  }
+
+  #afterWork(): void {
+    this.#commitSoon()
+    if (this.#isAtWork || this.#transactions.length > 0) return
+    if (this.#failedAt < Infinity) void this.leave()
+    this.#idle?.resolve()
+  }
+
+  /** Where the group may go on. It passes gaps, and messages that were skipped. */
+  #position(): number {
+    const finished = this.#finished < this.#handed ? this.#finished : this.#reader.position
+    return Math.min(finished, this.#failedAt, this.#transactions[0] ?? Infinity)
+  }
+
+  #onRead(): void {
+    const { world, feed, of, keys, offset } = this.#parts
+    if (!isAlthingError(this.#reader.failure, 'future-revision')) {
+      feed.offer(this)
+      return this.#commitSoon()
+    }
+    const fields = { ...of, group: keys.group, offset: offset.committed }
+    world.logger.log('warn', 'the group is past the end of the partition; going on at the start', fields)
+    void this.moveTo(0)
+  }
+
+  #commitSoon(): void {
+    if (this.#commitTimer !== undefined || this.#isOver) return
+    const { world, settings } = this.#parts
+    this.#commitTimer = world.timers.after(
+      settings.commitEveryMs,
+      () => void detached(() => this.#commitNow()),
+    )
+  }
+
+  async #commitNow(): Promise<void> {
+    const { world, offset } = this.#parts
+    const { signal } = this.#ended
+    const position = this.#position()
+    const advance = async (): Promise<void> => {
+      if (!this.#isOver) await offset.advance(() => position, { signal })
+    }
+    try {
+      await this.#fenced(throughOutages(world, signal, advance))
+      this.#commitTimer = undefined
+      if (this.#position() > position) this.#commitSoon()
+    } catch (error) {
+      this.#end(error)
+    }
+  }
+
+  async #transact<Result>(span: Span, work: TransactionWork<Result>, call: CallOptions): Promise<Result> {
+    const { transactions, offset, keys, of } = this.#parts
+    const guarded: TransactionWork<Result> = (tx) => {
+      this.#assertOwned(span.last)
+      offset.assertUncommitted(span)
+      if (this.#failedAt >= span.first) return work(tx)
+      const message = `the transaction of offset ${this.#failedAt} failed; repeat it or commit that message first`
+      throw refusal('conflict', message, { ...of, group: keys.group, offset: this.#failedAt })
+    }
+    return await transactions.run(guarded, call, {
+      inStore: (changes) => {
+        this.#assertOwned(span.last)
+        return offset.commitWith(changes, span, call)
+      },
+      natively: async (native, appends) => {
+        this.#assertOwned(span.last)
+        await offset.commitNatively(native, appends, span, call).catch((error: unknown) => {
+          // Only a new writer can tell what became of it.
+          this.#isOver = true
+          void this.leaveNow()
+          throw error
+        })
+      },
+    })
+  }
+
+  async #leave(): Promise<boolean> {
+    const { world, settings, offset, of } = this.#parts
+    const { signal } = this.#ended
+    this.#reader.stop()
+    if (this.#isAtWork || this.#transactions.length > 0) {
+      this.#idle = createDeferred()
+      this.#workEnded = settledWithin(world, this.#idle.promise, settings.handOverMs, false)
+      await this.#workEnded
+    }
+    this.#isOver = true
+    const [position, movedTo] = [this.#position(), this.#movedTo]
+    if (position < this.#handed || this.#isAtWork) {
+      const message =
+        `partition ${of.partition} of '${of.topic}' leaves this consumer with work unfinished ` +
+        `(handOverTimeout is ${formatDurationMs(settings.handOverMs)})`
+      this.#lost.abort(refusal('lost', message, { cause: 'removed', ...of }))
+    }
+    let isCommitted = false
+    try {
+      await throughOutages(world, signal, () =>
+        movedTo === undefined
+          ? offset.advance(() => position, { signal })
+          : offset.moveTo(movedTo, { signal }),
+      )
+      isCommitted = true
+      if (this.#failedAt < Infinity) await pause(world, redeliveryPauseMs, signal, true)
+      await throughOutages(world, signal, () => offset.release({ signal }))
+      this.#end()
+    } catch (error) {
+      this.#end(error)
+    }
+    return isCommitted
+  }
+
+  /** Notices when the store says that the partition has another owner. */
+  async #fenced<T>(write: Promise<T>): Promise<T> {
+    try {
+      return await write
+    } catch (error) {
+      if (isAlthingError(error, 'stale-token') && !this.#isOver) void this.leaveNow()
+      throw error
+    }
+  }
+
+  #assertOwned(last: number): void {
+    const { keys, of, lease } = this.#parts
+    if (this.#isOver || !lease.isValid || last >= this.#handed) throw notOwned(keys, of.partition)
+  }
+
+  #end(error?: unknown): void {
+    if (this.#ended.signal.aborted) return
+    if (!this.#isOver)
+      this.#lost.abort(refusal('lost', String(error), { cause: 'removed', ...this.#parts.of }))
+    this.#isOver = true
+    this.#ended.abort()
+    this.#reader.stop()
+    this.#commitTimer?.cancel()
+    this.#idle?.resolve()
+    this.#handling?.end('failed', this.lost.reason)
+    void this.#parts.offset.close()
+    this.#parts.onEnd(isAlthingError(error, 'stale-token') || isOutage(error) ? undefined : error)
+  }
+}

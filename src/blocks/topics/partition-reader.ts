@@ -1,0 +1,207 @@
+import { detached } from '../../core/base/async-context.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import {
+  type Log,
+  logLimits,
+  type LogRecord,
+  type Partition,
+  type ReadReply,
+} from '../../core/contracts/log.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Source } from './feed.ts'
+import type { MessageFormat } from './message-format.ts'
+import { resolveOpenTransactions } from './open-transactions.ts'
+import { throughOutages } from './outages.ts'
+import type { TopicMessage, Unreadable } from './topic-types.ts'
+
+export interface ReaderParts<Data> {
+  readonly store: Store
+  readonly world: World
+  readonly log: Log
+  readonly format: MessageFormat<Data>
+  readonly of: Partition
+  readonly offset: number
+  /** Stops before this offset. Default: never. */
+  readonly until?: number | undefined
+  /** How many partitions share the buffer. */
+  readonly partitions: number
+  readonly unreadable: Unreadable
+  /** Put on each message. */
+  readonly lost?: AbortSignal
+  /** It has new messages or a failure, its position has moved, or it has reached its end. */
+  onChange(): void
+}
+
+/** One read of each partition together. A reader holds two: the one at work, and the next. */
+const sharedBytes = 16 * 1024 * 1024
+/** A loop with an end is often left after one page. So its first read is this small, and each next one twice as large. */
+const firstFiniteBytes = 16 * 1024
+const waitMs = 5_000
+/** Behind an open transaction: after so long the reader looks whether its writer has died. */
+const stuckWaitMs = 500
+const emptyPauseMs = 20
+/** A read with an end gives up after an outage this long. */
+const finiteOutageMs = 30_000
+const noHeaders = Object.freeze({})
+const keyDecoder = new TextDecoder('utf-8', { ignoreBOM: true })
+
+/** Reads and decodes one partition, one read ahead of the application. */
+export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
+  readonly #parts: ReaderParts<Data>
+  readonly #stop = new AbortController()
+  /** None is empty. */
+  readonly #chunks: TopicMessage<Data>[][] = []
+  #at = 0
+  #next: number
+  #failure: { readonly error: unknown } | undefined
+  #room: Deferred<void> | undefined
+  #isStopped = false
+
+  constructor(parts: ReaderParts<Data>) {
+    this.#parts = parts
+    this.#next = parts.offset
+    detached(() => this.#run()).catch((error: unknown) => {
+      if (this.#isStopped) return
+      this.#failure = { error }
+      parts.onChange()
+    })
+  }
+
+  get isReady(): boolean {
+    return !this.#isStopped && (this.#chunks.length > 0 || this.#failure !== undefined)
+  }
+
+  /** Comes after the messages that were read before it. */
+  get failure(): unknown {
+    return this.#failure?.error
+  }
+
+  /** Every message before this offset has been taken. */
+  get position(): number {
+    return this.#chunks[0]?.[this.#at]?.offset ?? this.#next
+  }
+
+  take(): TopicMessage<Data> {
+    const chunk = this.#firstChunk()
+    const message = chunk[this.#at] as TopicMessage<Data>
+    this.#advance(chunk, 1)
+    return message
+  }
+
+  takeMany(max: number): TopicMessage<Data>[] {
+    const chunk = this.#firstChunk()
+    const messages = chunk.slice(this.#at, this.#at + max)
+    this.#advance(chunk, messages.length)
+    return messages
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#stop.abort()
+    this.#room?.resolve()
+  }
+
+  #firstChunk(): TopicMessage<Data>[] {
+    const chunk = this.#chunks[0]
+    if (chunk === undefined) throw this.failure
+    return chunk
+  }
+
+  #advance(chunk: readonly unknown[], count: number): void {
+    this.#at += count
+    if (this.#at < chunk.length) return
+    this.#at = 0
+    this.#chunks.shift()
+    this.#room?.resolve()
+  }
+
+  async #run(): Promise<void> {
+    const { store, world, log, of, partitions, until = Infinity } = this.#parts
+    const { signal } = this.#stop
+    const fullBytes = Math.min(logLimits.readBytesDefault, Math.floor(sharedBytes / partitions))
+    let bytesMax = until === Infinity ? fullBytes : firstFiniteBytes
+    let highWatermark = Infinity
+    while (this.#next < until && !this.#isStopped) {
+      const offset = this.#next
+      const beganMs = world.clock.monotonicMs()
+      const reply = await this.#read(offset, bytesMax, offset < highWatermark ? stuckWaitMs : waitMs)
+      bytesMax = Math.min(2 * bytesMax, fullBytes)
+      highWatermark = reply.highWatermark
+      await this.#buffer(reply, until)
+      if (reply.next === offset) {
+        if (offset < highWatermark) await resolveOpenTransactions({ store, world, log }, of, signal)
+        if (world.clock.monotonicMs() - beganMs < emptyPauseMs) await pause(world, emptyPauseMs, signal, true)
+      }
+      while (this.#chunks.length > 1 && !this.#isStopped) {
+        this.#room = createDeferred()
+        await this.#room.promise
+      }
+    }
+  }
+
+  async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {
+    const { world, log, of, until } = this.#parts
+    const { signal } = this.#stop
+    const read = (): Promise<ReadReply> => log.read(of, { offset, bytesMax, waitMs }, { signal })
+    try {
+      return await throughOutages(world, signal, read, until === undefined ? Infinity : finiteOutageMs)
+    } catch (error) {
+      const start = isAlthingError(error, 'compacted') ? error.details?.start : undefined
+      if (typeof start !== 'number') throw error
+      const fields = { ...of, offset, start }
+      world.logger.log('warn', 'messages were deleted before they were read; going on at the start', fields)
+      return { records: [], next: start, highWatermark: start }
+    }
+  }
+
+  async #buffer({ records, next }: ReadReply, until: number): Promise<void> {
+    const messages: TopicMessage<Data>[] = []
+    let failure: AlthingError | undefined
+    let reached = Math.min(next, until)
+    for (const record of records) {
+      if (record.offset >= until) break
+      try {
+        const decoded = this.#parts.format.decode(record.value)
+        messages.push(this.#message(record, (decoded instanceof Promise ? await decoded : decoded).data))
+      } catch (error) {
+        failure = this.#unreadable(record, error)
+        if (failure === undefined) continue
+        reached = record.offset
+        break
+      }
+    }
+    if (this.#isStopped || (reached === this.#next && failure === undefined)) return
+    if (messages.length > 0) this.#chunks.push(messages)
+    this.#next = reached
+    if (failure !== undefined) throw failure
+    this.#parts.onChange()
+  }
+
+  #message(record: LogRecord, data: Data): TopicMessage<Data> {
+    const { of, lost } = this.#parts
+    const { topic, partition } = of
+    const { offset, timeMs, headers = noHeaders } = record
+    const key = record.key === undefined ? undefined : keyDecoder.decode(record.key)
+    if (lost === undefined) return { data, key, headers, topic, partition, offset, timeMs }
+    return { data, key, headers, topic, partition, offset, timeMs, lost } as TopicMessage<Data>
+  }
+
+  /** `undefined`: it is skipped. */
+  #unreadable({ offset }: LogRecord, cause: unknown): AlthingError | undefined {
+    const { world, of, unreadable } = this.#parts
+    const details = { ...of, offset }
+    if (unreadable === 'skip') {
+      logUserError(world, 'warn', 'an unreadable message is skipped', cause, details)
+      return undefined
+    }
+    const message =
+      `the message at offset ${offset} of partition ${of.partition} of '${of.topic}' cannot be read ` +
+      `(${errorText(cause)}); mend the schema or codec, or leave such messages out with unreadable: 'skip'`
+    return new AlthingError('corrupt', message, { cause, details })
+  }
+}

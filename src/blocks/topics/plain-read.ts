@@ -1,0 +1,83 @@
+import { LinkedSignal } from '../../core/base/any-signal.ts'
+import type { Log, TopicSettings } from '../../core/contracts/log.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { abortedError } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { Feed } from './feed.ts'
+import type { MessageFormat } from './message-format.ts'
+import { PartitionReader } from './partition-reader.ts'
+import { allPartitions, checkedPartition, offsetOf, partitionsAt } from './positions.ts'
+import type { TopicMessage, TopicReadOptions } from './topic-types.ts'
+
+export interface PlainReadParts<Data> {
+  readonly store: Store
+  readonly world: World
+  readonly format: MessageFormat<Data>
+  /** Of the service. */
+  readonly closing: AbortSignal
+  open(signal: AbortSignal): Promise<{ readonly log: Log; readonly topic: TopicSettings }>
+}
+
+/** One loop over a topic, without a group. */
+export class PlainRead<Data> {
+  readonly feed: Feed<TopicMessage<Data>>
+  readonly #parts: PlainReadParts<Data>
+  readonly #options: TopicReadOptions
+  readonly #ended: LinkedSignal
+  /** Those that have not reached their end. */
+  readonly #readers = new Set<PartitionReader<Data>>()
+
+  constructor(parts: PlainReadParts<Data>, options: TopicReadOptions) {
+    this.#parts = parts
+    this.#options = options
+    this.#ended = new LinkedSignal([options.signal, parts.closing])
+    this.feed = new Feed(parts.world, () => this.#ended.abort())
+    const { signal } = this.#ended
+    if (signal.aborted) this.#stop()
+    else {
+      signal.addEventListener('abort', () => this.#stop())
+      this.#start().catch((error: unknown) => this.feed.end(error))
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { store, world, format } = this.#parts
+    const { from = 'start', until, unreadable = 'fail' } = this.#options
+    const call = { signal: this.#ended.signal }
+    const { log, topic } = await this.#parts.open(call.signal)
+    partitionsAt('from', from, topic)
+    const chosen = this.#options.partitions?.map((each) => checkedPartition('partitions', each, topic))
+    const spans = await Promise.all(
+      [...new Set(chosen ?? allPartitions(topic))].map(async (partition) => {
+        const of = { topic: topic.name, partition }
+        const offset = await offsetOf(log, of, from, call)
+        return { of, offset, until: until === undefined ? undefined : await offsetOf(log, of, until, call) }
+      }),
+    )
+    if (call.signal.aborted) return
+    const shared = { store, world, log, format, unreadable, partitions: spans.length }
+    for (const span of spans) {
+      const { until: end = Infinity } = span
+      if (span.offset >= end) continue
+      const look = (): void => {
+        if (reader.position >= end) this.#readers.delete(reader)
+        if (this.#readers.size === 0) this.feed.end()
+      }
+      const onChange = (): void => {
+        this.feed.offer(reader)
+        look()
+      }
+      const reader = Object.assign(new PartitionReader({ ...shared, ...span, onChange }), { finish: look })
+      this.#readers.add(reader)
+    }
+    if (this.#readers.size === 0) this.feed.end()
+  }
+
+  #stop(): void {
+    const { signal, until } = this.#options
+    for (const reader of this.#readers) reader.stop()
+    // A loop that is cut short must not look complete.
+    if (until === undefined) this.feed.end()
+    else this.feed.end(signal?.aborted === true ? abortedError(signal) : this.#parts.closing.reason)
+  }
+}

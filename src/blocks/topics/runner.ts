@@ -1,0 +1,70 @@
+import { LinkedSignal } from '../../core/base/any-signal.ts'
+import { detached } from '../../core/base/async-context.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { failureText } from '../../core/base/failure-text.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { TopicAccess } from './topic-access.ts'
+
+/** Work that fails notes here what it was working on, for the log. */
+export type Subject = Record<string, unknown>
+
+/** Goes on until `signal` fires. Calls `progressed` after each step that succeeded. */
+type Work = (signal: AbortSignal, progressed: () => void, subject: Subject) => Promise<void>
+
+const pauses = { minMs: 100, maxMs: 5_000 }
+
+/** A projection, feed or sink at work in this process. After a failure it starts again from its saved position, so it skips nothing. */
+export class Runner {
+  readonly #parts: TopicAccess
+  readonly #stop: LinkedSignal
+  readonly #ended: Promise<void>
+  #failure: unknown
+
+  /** `what` is named in the log. */
+  constructor(parts: TopicAccess, what: string, signal: AbortSignal | undefined, work: Work) {
+    if (parts.closing.aborted) throw parts.closing.reason
+    this.#parts = parts
+    this.#stop = new LinkedSignal([signal, parts.closing])
+    parts.held.set(this, () => this.close())
+    this.#ended = detached(() => this.#run(what, work)).finally(() => parts.held.delete(this))
+  }
+
+  /** Why its last step failed; `undefined` once it gets on again. */
+  get failure(): unknown {
+    return this.#failure
+  }
+
+  /** Stops it. Its position stays in the store. Idempotent. */
+  close(): Promise<void> {
+    this.#stop.abort()
+    return this.#ended
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #run(what: string, work: Work): Promise<void> {
+    const { world } = this.#parts
+    const { signal } = this.#stop
+    const backoff = new Backoff(world.random, pauses)
+    const progressed = (): void => {
+      this.#failure = undefined
+      backoff.reset()
+    }
+    while (!signal.aborted) {
+      const subject: Subject = {}
+      try {
+        await work(signal, progressed, subject)
+      } catch (error) {
+        if (signal.aborted) return
+        const text = failureText(error)
+        const isRepeated = this.#failure !== undefined && failureText(this.#failure) === text
+        if (!isRepeated) logUserError(world, 'warn', `${what} failed, and tries again`, error, subject)
+        this.#failure = error
+      }
+      await pause(world, backoff.nextMs(), signal)
+    }
+  }
+}

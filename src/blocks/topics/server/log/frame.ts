@@ -1,0 +1,75 @@
+/**
+ * A batch with its place in the partition: the unit of segment files, of replies to readers, and of what a follower fetches.
+ *
+ *     checksum of the rest (4)   bytes of the batch (4)   first offset (8)   offsets taken (4)   time (8)   batch
+ *
+ * The checksum counts in a file only. It begins with a seed for the frame's place there, so a whole frame that a disk has written to the wrong place fails it.
+ */
+import { crc32 } from 'node:zlib'
+import { asBuffer } from '../../../../core/base/bytes.ts'
+import { AlthingError } from '../../../../core/contracts/errors.ts'
+import type { BatchPlace } from '../../model/batch.ts'
+
+export interface Frame extends BatchPlace {
+  /** The offset after it. Compaction does not change it. */
+  readonly end: number
+  readonly head: Uint8Array
+  readonly batch: Uint8Array
+}
+
+export const headBytes = 28
+
+export function frameBytes({ batch }: Frame): number {
+  return headBytes + batch.byteLength
+}
+
+export function makeFrame(offset: number, end: number, timeMs: number, batch: Uint8Array): Frame {
+  const head = Buffer.allocUnsafe(headBytes)
+  head.writeUInt32LE(0, 0)
+  head.writeUInt32LE(batch.byteLength, 4)
+  head.writeDoubleLE(offset, 8)
+  head.writeUInt32LE(end - offset, 16)
+  head.writeDoubleLE(timeMs, 20)
+  return { offset, end, timeMs, head, batch }
+}
+
+/** Bytes of the frame that begins at `at`, as its head says; only of a head where less than that is there. */
+export function announcedBytes(bytes: Buffer, at: number): number {
+  return at + headBytes > bytes.length ? headBytes : headBytes + bytes.readUInt32LE(at + 4)
+}
+
+/** Of a frame that is there whole. */
+export function isIntact(bytes: Buffer, at: number, seed: number): boolean {
+  return bytes.readUInt32LE(at) === crc32(bytes.subarray(at + 4, at + announcedBytes(bytes, at)), seed)
+}
+
+/** Of a frame that is there whole; its parts are views. */
+export function frameAt(bytes: Buffer, at: number): Frame {
+  const offset = bytes.readDoubleLE(at + 8)
+  return {
+    offset,
+    end: offset + bytes.readUInt32LE(at + 16),
+    timeMs: bytes.readDoubleLE(at + 20),
+    head: bytes.subarray(at, at + headBytes),
+    batch: bytes.subarray(at + headBytes, at + announcedBytes(bytes, at)),
+  }
+}
+
+/** The frames of a message, which has a checksum of its own. Throws `corrupt`. */
+export function framesIn(message: Uint8Array): Frame[] {
+  const bytes = asBuffer(message)
+  const frames: Frame[] = []
+  for (let at = 0; at < bytes.length; at += announcedBytes(bytes, at)) {
+    if (at + announcedBytes(bytes, at) > bytes.length)
+      throw new AlthingError('corrupt', 'a batch ends too early')
+    frames.push(frameAt(bytes, at))
+  }
+  return frames
+}
+
+/** The head of the frame as a file has it. */
+export function checkedHead({ head, batch }: Frame, seed: number): Uint8Array {
+  const checked = Buffer.from(head)
+  checked.writeUInt32LE(crc32(batch, crc32(head.subarray(4), seed)), 0)
+  return checked
+}

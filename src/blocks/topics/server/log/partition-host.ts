@@ -1,0 +1,291 @@
+import { assert } from '../../../../core/base/assert.ts'
+import {
+  type AlthingError,
+  asAlthingError,
+  invalidArgument,
+  refusal,
+} from '../../../../core/contracts/errors.ts'
+import { logLimits, type TopicSettings } from '../../../../core/contracts/log.ts'
+import { checkMarker, checkRead, checkStamp } from '../../../../core/contracts/log-arguments.ts'
+import { wholeNumber } from '../../../../core/contracts/whole-number.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { surveyBatch } from '../../model/batch.ts'
+import {
+  type AppendCommand,
+  decodeLogCommand,
+  isCommand,
+  type LogCommand,
+  setTime,
+} from '../../model/commands.ts'
+import { PartitionModel, type PartitionReply } from '../../model/partition-model.ts'
+import type { CopyStart, NodeId, ReplicatedGroup } from '../../../../cluster/replication/replicated-group.ts'
+import type { GroupFiles } from '../../../../cluster/storage/group-files.ts'
+import { filesOf } from '../../../../cluster/storage/node-storage.ts'
+import type { Callback, GroupCopy } from '../../../../cluster/store/group-copy.ts'
+import { makeFrame } from './frame.ts'
+import { freezePartition, type FrozenPartition } from './frozen-partition.ts'
+import { MissedDeletions } from './missed-deletions.ts'
+import { PartitionReaders } from './partition-readers.ts'
+import { PartitionUpkeep } from './partition-upkeep.ts'
+import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
+import type { ReadPacer } from './read-pacer.ts'
+import { Segments } from './segments.ts'
+
+/** How a node keeps its partitions. */
+export interface PartitionOptions {
+  /** Size of a segment file (default 32 MiB). Space is given back a file at a time. */
+  readonly segmentBytes?: number
+  /** How often retention and compaction are looked after (default 10 s). */
+  readonly upkeepMs?: number
+}
+
+export interface PartitionHostOptions extends PartitionOptions {
+  readonly world: World
+  /** The same for all partitions of a node. */
+  readonly pacer: ReadPacer
+  /** The address of this node, for people. */
+  readonly address?: string
+  settings(): TopicSettings | undefined
+  /** {@link PartitionHost.framesFrom} of the copy on another node. */
+  fetch?(from: NodeId, offset: number): Promise<Uint8Array>
+}
+
+/** With more bytes than this not yet committed, an append that does not want to wait for a quorum waits all the same. */
+const hastyBytesMax = 4 * 1024 * 1024
+const fetchBytes = 1024 * 1024
+/** Records that do not shrink grow a little when they are compressed. */
+const commandBytesMax = logLimits.batchBytesMax + 4_096
+
+/**
+ * One member's copy of a partition. The group replicates commands; applied batches go to {@link Segments}. A snapshot holds the model only, and stands for the batches before its
+ * high watermark. So these are synced before a snapshot is saved, and fetched before one is taken from the leader.
+ */
+export class PartitionHost implements GroupCopy {
+  readonly group: ReplicatedGroup
+  readonly model: PartitionModel
+  readonly #options: PartitionHostOptions
+  readonly #segments: Segments
+  readonly #readers: PartitionReaders
+  readonly #upkeep: PartitionUpkeep
+  readonly #missedDeletions: MissedDeletions
+  #noRoom: string | undefined
+  #uncommittedBytes = 0
+  readonly #frozen = new Set<FrozenPartition>()
+
+  /** Rejects with `corrupt` or `disk-failed`. */
+  static async open(start: CopyStart, options: PartitionHostOptions): Promise<PartitionHost> {
+    const model = new PartitionModel()
+    const chunks: Uint8Array[] = []
+    for await (const chunk of start.snapshot ?? []) chunks.push(chunk)
+    if (start.snapshot !== undefined) model.restore(chunks)
+    const { segmentBytes = 32 * 1024 * 1024 } = options
+    const files = filesOf(start)
+    let host: PartitionHost | undefined
+    const failed = (cause: unknown): void => host?.group.fail(cause)
+    const segments = await Segments.open({ files, segmentBytes, failed }, model.highWatermark)
+    segments.dropBefore(model.start)
+    host = new PartitionHost(start, { ...options, segmentBytes, files }, model, segments)
+    return host
+  }
+
+  private constructor(
+    start: CopyStart,
+    options: PartitionHostOptions & { readonly segmentBytes: number; readonly files: GroupFiles },
+    model: PartitionModel,
+    segments: Segments,
+  ) {
+    this.#options = options
+    this.model = model
+    this.#segments = segments
+    this.group = start.replicate(
+      {
+        apply: ({ data }, hint) => this.#apply((hint as LogCommand | undefined) ?? decodeLogCommand(data)),
+        snapshot: () => this.#afterSync(model.snapshot()),
+        prepare: (from) => this.#fetch(from),
+        restore: (chunks) => this.#restore(chunks),
+      },
+      {
+        applied: () => this.#readers.wake(),
+        notLeading: () => this.#readers.dismiss(this.#notLeading()),
+      },
+    )
+    const parts = { ...options, model, segments, group: this.group }
+    this.#readers = new PartitionReaders(parts)
+    this.#upkeep = new PartitionUpkeep({
+      ...parts,
+      settings: () => (this.#frozen.size > 0 ? undefined : options.settings()),
+      upkeepMs: options.upkeepMs ?? 10_000,
+    })
+    this.#missedDeletions = new MissedDeletions(segments, this.#upkeep.compaction)
+  }
+
+  /** Takes a command or a query of a client; the bytes are this copy's from now on. Only the leader serves: the others say `unavailable`. */
+  ask(request: Uint8Array, done: Callback<Uint8Array>): void {
+    try {
+      if (!this.group.isLeaderReady) throw this.#notLeading()
+      if (isCommand(request)) this.#propose(request, done)
+      else this.#query(decodeQuery(request), done)
+    } catch (error) {
+      done(asAlthingError(error), undefined)
+    }
+  }
+
+  /** For a follower: frames as they are stored, those of open and aborted transactions too. */
+  async framesFrom(offset: number): Promise<Uint8Array> {
+    const segments = this.#segments
+    const frames = await segments.read(offset, fetchBytes)
+    // The base is asked last: what a trim took away during the read must not pass for a gap.
+    // A new leader serves too: it may need this follower to commit its first entry.
+    if (this.group.role !== 'leader' || segments.base > this.model.start) throw this.#notLeading()
+    return encodeFrames(segments.base, segments.end, frames)
+  }
+
+  /** For a backup. Until it is released, this copy begins no compaction and no trim of its own. */
+  freeze(): FrozenPartition {
+    const frozen = freezePartition(this.model, this.#segments, () => this.#frozen.delete(frozen))
+    this.#frozen.add(frozen)
+    return frozen
+  }
+
+  refuseGrowth(reason: string | undefined): void {
+    this.#noRoom = reason
+  }
+
+  close(): void {
+    this.#upkeep.close()
+    this.group.close()
+    this.#readers.dismiss(refusal('unavailable', 'this copy of the partition is closed'))
+  }
+
+  #propose(data: Uint8Array, done: Callback<Uint8Array>): void {
+    const command = this.#admitted(data)
+    const isHasty = command.type === 'append' && command.isHasty && this.#uncommittedBytes < hastyBytesMax
+    let isAnswered = false
+    const { pacer } = this.#options
+    pacer.appendBegan()
+    this.#uncommittedBytes += data.byteLength
+    this.group.propose(data, command, (result) => {
+      pacer.appendEnded()
+      this.#uncommittedBytes -= data.byteLength
+      if (isAnswered) return
+      isAnswered = true
+      const reply = result.ok ? (result.reply as PartitionReply) : undefined
+      if (!result.ok) done(result.error, undefined)
+      else if (reply?.ok === false) done(refusal(reply.code, reply.message), undefined)
+      else done(undefined, encodeOffset(reply?.offset))
+    })
+    if (!isHasty) return
+    // By then the group has taken it into its log, or has refused it.
+    this.#options.world.timers.immediate(() => {
+      if (isAnswered) return
+      isAnswered = true
+      done(undefined, encodeOffset(undefined))
+    })
+  }
+
+  /** Throws what keeps the command out of the log: once it is in, every copy and every reader must cope with it. */
+  #admitted(data: Uint8Array): LogCommand {
+    if (data.byteLength > commandBytesMax)
+      throw refusal('too-large', `the command has ${data.byteLength} bytes, but may have ${commandBytesMax}`)
+    const command = decodeLogCommand(data)
+    if (command.type === 'marker') checkMarker(command)
+    if (command.type !== 'append') return command
+    this.#checkAppend(command)
+    if (command.originalOffset !== undefined) return command
+    return { ...command, timeMs: setTime(data, this.#options.world.clock.wallMs()) }
+  }
+
+  #checkAppend({ batch, count, producer, originalOffset }: AppendCommand): void {
+    if (this.#noRoom !== undefined) throw refusal('no-space', this.#noRoom)
+    if (producer !== undefined) checkStamp(producer)
+    wholeNumber('original.offset', originalOffset ?? 0, 0, 2 ** 52)
+    const found = surveyBatch(batch)
+    if (count === 0 || count !== found.count)
+      throw invalidArgument('count', count, 'the number of records, 1 or more')
+    if (!found.hasAllKeys && originalOffset === undefined && this.#options.settings()?.compact === true)
+      throw invalidArgument('key', undefined, 'given in a compacted topic')
+  }
+
+  #query(query: Query, done: Callback<Uint8Array>): void {
+    if (query.type === 'read') {
+      this.#readers.read(checkRead(query), done)
+      return
+    }
+    this.group.readBarrier((error) => {
+      if (error !== undefined) done(error, undefined)
+      else if (query.type === 'state') done(undefined, this.#state())
+      else
+        this.#offsetAt(query.timeMs).then(
+          (offset) => done(undefined, encodeOffset(offset)),
+          (cause: unknown) => done(this.group.failure ?? asAlthingError(cause), undefined),
+        )
+    })
+  }
+
+  #state(): Uint8Array {
+    const { start, highWatermark, open } = this.model
+    return encodeState({
+      start,
+      highWatermark,
+      open,
+      bytes: this.#segments.bytes,
+      leader: this.#options.address,
+    })
+  }
+
+  async #offsetAt(timeMs: number): Promise<number> {
+    const { highWatermark } = this.model
+    const found = (await this.#segments.offsetAtTime(timeMs)) ?? highWatermark
+    return Math.max(this.model.start, Math.min(found, highWatermark))
+  }
+
+  #apply(command: LogCommand): PartitionReply {
+    const reply = this.model.apply(command)
+    if (command.type === 'trim') this.#segments.dropBefore(this.model.start)
+    else if (command.type === 'append' && reply.ok && reply.storedAtMs !== undefined)
+      this.#segments.append(
+        makeFrame(reply.offset, reply.offset + command.count, reply.storedAtMs, command.batch),
+      )
+    return reply
+  }
+
+  async *#afterSync(snapshot: Iterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    await this.#segments.sync()
+    yield* snapshot
+  }
+
+  /** Gets all that the leader has now, which is at least what its snapshot stands for. */
+  async #fetch(from: NodeId): Promise<void> {
+    const segments = this.#segments
+    const { fetch, world, settings } = this.#options
+    assert(fetch !== undefined, 'a copy that has a leader can reach it')
+    this.#missedDeletions.suspect(world.clock.wallMs())
+    for (let goal = Number.POSITIVE_INFINITY; segments.end < goal; ) {
+      const { low: base, high: end, frames } = decodeFrames(await fetch(from, segments.end))
+      goal = Math.min(goal, end)
+      if (base > segments.end) segments.dropBefore(base)
+      for (const frame of frames) segments.append(frame)
+      // Waits for the disk, and ends the fetch when the copy is closed.
+      await segments.step(async () => {})
+    }
+    await this.#missedDeletions.makeGood(
+      settings(),
+      async (offset) => decodeFrames(await fetch(from, offset)).frames,
+    )
+    await segments.sync()
+  }
+
+  #restore(chunks: Iterable<Uint8Array>): void {
+    const { model } = this
+    model.restore(chunks)
+    assert(this.#segments.end >= model.highWatermark, 'the batches of a snapshot were fetched before it', {
+      end: this.#segments.end,
+      highWatermark: model.highWatermark,
+    })
+    this.#segments.dropBefore(model.start)
+  }
+
+  #notLeading(): AlthingError {
+    return this.group.failure ?? refusal('unavailable', 'this node does not lead the partition')
+  }
+}

@@ -1,0 +1,145 @@
+import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import type { ReadRequest } from '../../../../core/contracts/log.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import type { PartitionModel } from '../../model/partition-model.ts'
+import type { ReplicatedGroup } from '../../../../cluster/replication/replicated-group.ts'
+import type { Callback } from '../../../../cluster/store/group-copy.ts'
+import { type Frame, frameBytes } from './frame.ts'
+import { encodeFrames } from './queries.ts'
+import type { ReadPacer } from './read-pacer.ts'
+import type { Segments } from './segments.ts'
+
+export interface PartitionReadersOptions {
+  readonly world: World
+  readonly model: PartitionModel
+  readonly segments: Segments
+  readonly group: ReplicatedGroup
+  readonly pacer: ReadPacer
+}
+
+interface Read extends Required<ReadRequest> {
+  readonly done: Callback<Uint8Array>
+}
+
+/** A reader that waits is answered after so long at the latest. Then a node need not hear of one that has left, and a client soon notices a node that has. */
+export const readWaitMsMax = 1_000
+const readsMax = 10_000
+
+/**
+ * The reads of the copy that leads. Whatever a copy has applied is committed, so records are given out at once. Only "there is nothing" and "there is no such offset" wait until a
+ * quorum has confirmed the leader.
+ */
+export class PartitionReaders {
+  readonly #options: PartitionReadersOptions
+  readonly #waiting = new Map<Read, Timer>()
+  #readingFiles = 0
+
+  constructor(options: PartitionReadersOptions) {
+    this.#options = options
+  }
+
+  read(request: Required<ReadRequest>, done: Callback<Uint8Array>): void {
+    const { world, model } = this.#options
+    const read = { ...request, done }
+    if (this.#waiting.size + this.#readingFiles >= readsMax)
+      done(refusal('overloaded', `${readsMax} reads of this partition are under way`), undefined)
+    else if (this.#hasRecords(read)) this.#serve(read)
+    else if (read.waitMs === 0 || read.offset < model.start || read.offset > model.highWatermark)
+      this.#serveConfirmed(read)
+    else {
+      const timer = world.timers.after(Math.min(read.waitMs, readWaitMsMax), () => {
+        this.#waiting.delete(read)
+        this.#serveConfirmed(read)
+      })
+      this.#waiting.set(read, timer)
+    }
+  }
+
+  /** Commands were applied. */
+  wake(): void {
+    for (const [read, timer] of this.#waiting) {
+      if (!this.#hasRecords(read)) continue
+      timer.cancel()
+      this.#waiting.delete(read)
+      this.#serve(read)
+    }
+  }
+
+  dismiss(error: AlthingError): void {
+    for (const [{ done }, timer] of this.#waiting) {
+      timer.cancel()
+      done(error, undefined)
+    }
+    this.#waiting.clear()
+  }
+
+  #hasRecords({ offset }: Read): boolean {
+    const { model } = this.#options
+    return offset >= model.start && offset < model.stable
+  }
+
+  #serveConfirmed(read: Read): void {
+    this.#options.group.readBarrier((error) => {
+      if (error !== undefined) read.done(error, undefined)
+      else if (this.#hasRecords(read)) this.#serve(read)
+      else this.#answer(read, [])
+    })
+  }
+
+  #serve(read: Read): void {
+    const { segments, pacer } = this.#options
+    const recent = segments.recent.from(read.offset)
+    if (recent !== undefined) {
+      this.#answer(read, recent)
+      return
+    }
+    this.#readingFiles++
+    const fromFile = (): Promise<Frame[]> => segments.read(read.offset, read.bytesMax)
+    const reading = segments.isFarBehind(read.offset) ? pacer.inTurn(fromFile) : fromFile()
+    reading
+      .finally(() => this.#readingFiles--)
+      .then(
+        (frames) => this.#answer(read, frames),
+        (error: unknown) => read.done(this.#options.group.failure ?? asAlthingError(error), undefined),
+      )
+  }
+
+  /** By the model as it is now: a trim may have come while the file was read. */
+  #answer({ offset, bytesMax, done }: Read, frames: readonly Frame[]): void {
+    const { model } = this.#options
+    const problem = this.#problemAt(offset)
+    if (problem !== undefined) {
+      done(problem, undefined)
+      return
+    }
+    const { stable } = model
+    const shown: Frame[] = []
+    let next = offset
+    let bytes = 0
+    for (const frame of frames) {
+      if (bytes > 0 && bytes + frameBytes(frame) > bytesMax) break
+      // Only a gap is between the two: there is nothing to read before the open transaction.
+      if (frame.end > stable) next = Math.max(next, Math.min(stable, frame.offset))
+      if (frame.end > stable) break
+      next = frame.end
+      if (model.isAborted(frame.offset)) continue
+      shown.push(frame)
+      bytes += frameBytes(frame)
+    }
+    done(undefined, encodeFrames(next, model.highWatermark, shown))
+  }
+
+  #problemAt(offset: number): AlthingError | undefined {
+    const { model, segments, group } = this.#options
+    const { start, highWatermark } = model
+    if (offset < start)
+      return refusal('compacted', `offset ${offset} is before the start, ${start}`, { start })
+    if (offset > highWatermark)
+      return refusal('future-revision', `offset ${offset} is past the end, ${highWatermark}`, {
+        highWatermark,
+      })
+    if (offset >= segments.base) return undefined
+    // It has lost the lead meanwhile, and fetched a newer state; or it has lost files, and stops when its upkeep notices.
+    return group.failure ?? refusal('unavailable', `this node has no segment with offset ${offset}`)
+  }
+}

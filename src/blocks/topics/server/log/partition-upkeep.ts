@@ -1,0 +1,85 @@
+import { errorText } from '../../../../core/base/error-text.ts'
+import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import type { TopicSettings } from '../../../../core/contracts/log.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import { encodeTrim } from '../../model/commands.ts'
+import type { ReplicatedGroup } from '../../../../cluster/replication/replicated-group.ts'
+import { corruptFile } from '../../../../cluster/wal/failure-latch.ts'
+import { Compaction, type CompactionOptions } from './compaction.ts'
+
+export interface PartitionUpkeepOptions extends CompactionOptions {
+  readonly world: World
+  readonly group: ReplicatedGroup
+  readonly upkeepMs: number
+  /** `undefined`: this node has not heard of the topic yet. */
+  settings(): TopicSettings | undefined
+}
+
+/** A compacted topic seals its open segment after so many rounds, however little is in it: only sealed ones are compacted. */
+const openRoundsMax = 30
+
+/** What a copy of a partition does by itself from time to time: the leader trims by the topic's retention, and every copy compacts. */
+export class PartitionUpkeep {
+  readonly compaction: Compaction
+  readonly #options: PartitionUpkeepOptions
+  #timer: Timer | undefined
+  #lastEnd = 0
+  #openRounds = 0
+  #isClosed = false
+
+  constructor(options: PartitionUpkeepOptions) {
+    this.#options = options
+    this.compaction = new Compaction(options)
+    this.#arm()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #arm(): void {
+    const { world, upkeepMs, group } = this.#options
+    if (this.#isClosed) return
+    this.#timer = world.timers.after(upkeepMs, () => {
+      this.#round()
+        .catch((error: unknown) => {
+          if (this.#isClosed) return
+          if (!isAlthingError(error, 'no-space')) group.fail(error)
+          else world.logger.log('warn', 'a compaction is put off', { reason: errorText(error) })
+        })
+        .finally(() => this.#arm())
+    })
+  }
+
+  async #round(): Promise<void> {
+    const { world, group, segments, model, files } = this.#options
+    if (group.isLeaderReady && segments.base > model.start)
+      throw corruptFile(files.directory, 0, `the segments before offset ${segments.base} are missing`)
+    if (segments.end === this.#lastEnd) {
+      segments.write()
+      segments.recent.clear()
+    }
+    this.#lastEnd = segments.end
+    const settings = this.#options.settings()
+    if (settings !== undefined && group.isLeaderReady) await this.#retain(settings)
+    if (settings?.compact !== true || this.#isClosed) return
+    this.#openRounds = segments.hasOpenSegment ? this.#openRounds + 1 : 0
+    if (this.#openRounds >= openRoundsMax) segments.seal()
+    await this.compaction.run(world.clock.wallMs())
+  }
+
+  async #retain({ retentionMs, retentionBytes }: TopicSettings): Promise<void> {
+    const { world, group, segments, model } = this.#options
+    const { highWatermark } = model
+    if (model.start === highWatermark) return
+    const byTime =
+      retentionMs === undefined
+        ? 0
+        : ((await segments.offsetAtTime(world.clock.wallMs() - retentionMs)) ?? highWatermark)
+    const bySize = retentionBytes === undefined ? 0 : ((await segments.offsetOfLast(retentionBytes)) ?? 0)
+    const offset = Math.min(highWatermark, Math.max(byTime, bySize))
+    // Refused or not: the next round finds what is left to do.
+    if (offset > model.start) group.propose(encodeTrim(offset), undefined, () => {})
+  }
+}

@@ -1,0 +1,31 @@
+import { firstWhere } from '../../../../core/base/first-where.ts'
+import { type Frame, frameBytes } from './frame.ts'
+
+const bytesMax = 2 * 1024 * 1024
+/** A small frame may keep a large buffer of the network alive. */
+const framesMax = 1_024
+
+/** The newest frames of a partition, for readers that keep up: they are served without a look at a file. */
+export class RecentFrames {
+  #frames: Frame[] = []
+  #bytes = 0
+
+  add(frame: Frame): void {
+    this.#frames.push(frame)
+    this.#bytes += frameBytes(frame)
+    while (this.#bytes > bytesMax || this.#frames.length > framesMax)
+      this.#bytes -= frameBytes(this.#frames.shift() as Frame)
+  }
+
+  /** Those that end after `offset`; `undefined` where older ones might too. */
+  from(offset: number): Frame[] | undefined {
+    const frames = this.#frames
+    if (offset < (frames[0]?.offset ?? Number.POSITIVE_INFINITY)) return undefined
+    return frames.slice(firstWhere(frames.length, (i) => (frames[i] as Frame).end > offset))
+  }
+
+  clear(): void {
+    this.#frames = []
+    this.#bytes = 0
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * One file of a partition, named after the offset that it begins at. A full one is sealed with its index and a trailer, and never changes again.
+ *
+ *     frames   index: offset, time and position of a frame every 16 KiB (8 each)   trailer: end, time, bytes of frames (8 each), two checksums (4 each)
+ */
+import { crc32 } from 'node:zlib'
+import { asBuffer } from '../../../../core/base/bytes.ts'
+import { firstWhere } from '../../../../core/base/first-where.ts'
+import type { DiskFile } from '../../../../core/contracts/world.ts'
+import { corruptFile } from '../../../../cluster/wal/failure-latch.ts'
+import { announcedBytes, checkedHead, type Frame, frameAt, frameBytes, isIntact } from './frame.ts'
+
+export const indexStrideBytes = 16 * 1024
+const trailerBytes = 32
+const namePattern = /^(\d{16})\.segment$/
+
+/** Where a frame is. */
+export interface Mark {
+  readonly offset: number
+  readonly timeMs: number
+  readonly position: number
+}
+
+/** The first offset of the segment with this file name; `undefined` for any other file. */
+export function segmentBase(name: string): number | undefined {
+  const digits = namePattern.exec(name)?.[1]
+  return digits === undefined ? undefined : Number(digits)
+}
+
+export class Segment {
+  readonly base: number
+  readonly path: string
+  /** Of its last frame. */
+  end: number
+  /** Of its last frame. */
+  timeMs = 0
+  /** Of its frames. */
+  bytes = 0
+  /** Three numbers for each mark. Of a sealed segment only while it is being read. */
+  #index: number[] | Float64Array | undefined = []
+  /** Of its checksums: from the names of its group and its file, which stay when the node's folder moves. */
+  readonly #seed: number
+
+  constructor(directory: string, base: number) {
+    this.base = base
+    this.end = base
+    this.path = `${directory}/${String(base).padStart(16, '0')}.segment`
+    this.#seed = crc32(this.path.split('/').slice(-2).join('/'))
+  }
+
+  /** Takes note of a frame that follows the others. */
+  add(frame: Frame): void {
+    const index = this.#index as number[]
+    if (index.length === 0 || this.bytes - (index.at(-1) as number) >= indexStrideBytes)
+      index.push(frame.offset, frame.timeMs, this.bytes)
+    this.bytes += frameBytes(frame)
+    this.end = frame.end
+    this.timeMs = frame.timeMs
+  }
+
+  /** What to write at `position` for the frames. */
+  chunksOf(frames: readonly Frame[], position: number): Uint8Array[] {
+    const chunks: Uint8Array[] = []
+    let at = position
+    for (const frame of frames) {
+      chunks.push(checkedHead(frame, this.#seedAt(at)), frame.batch)
+      at += frameBytes(frame)
+    }
+    return chunks
+  }
+
+  /** What seals it, written after its frames. */
+  seal(): Uint8Array {
+    const index = this.#index as number[]
+    const bytes = Buffer.allocUnsafe(8 * index.length + trailerBytes)
+    let at = 0
+    for (const value of [...index, this.end, this.timeMs, this.bytes]) at = bytes.writeDoubleLE(value, at)
+    at = bytes.writeUInt32LE(crc32(bytes.subarray(0, 8 * index.length)), at)
+    bytes.writeUInt32LE(crc32(bytes.subarray(8 * index.length, at), this.#seed), at)
+    return bytes
+  }
+
+  /** Of a sealed segment. */
+  forgetIndex(): void {
+    this.#index = undefined
+  }
+
+  /** Learns from the file of a sealed segment what it holds. Throws `corrupt`. */
+  async readTrailer(file: DiskFile): Promise<void> {
+    const at = Math.max(0, (await file.size()) - trailerBytes)
+    const trailer = asBuffer(await file.read(at, trailerBytes))
+    if (
+      trailer.length < trailerBytes ||
+      trailer.readUInt32LE(28) !== crc32(trailer.subarray(0, 28), this.#seed)
+    )
+      throw corruptFile(this.path, at, 'its trailer fails its checksum')
+    this.end = trailer.readDoubleLE(0)
+    this.timeMs = trailer.readDoubleLE(8)
+    this.bytes = trailer.readDoubleLE(16)
+    this.forgetIndex()
+  }
+
+  /** The position of the last marked frame for which `isPast` is false, or 0. Throws `corrupt`. */
+  async positionBefore(file: DiskFile, isPast: (mark: Mark) => boolean): Promise<number> {
+    const index = (this.#index ??= await this.#readIndex(file))
+    const markAt = (i: number): Mark => ({
+      offset: index[3 * i] as number,
+      timeMs: index[3 * i + 1] as number,
+      position: index[3 * i + 2] as number,
+    })
+    const past = firstWhere(index.length / 3, (i) => isPast(markAt(i)))
+    return past === 0 ? 0 : markAt(past - 1).position
+  }
+
+  /**
+   * Whole frames from `position` on: one at least, and about `wantedBytes`. They stop before a damaged one, unless that is the first: then it throws `corrupt`. Nothing is read
+   * beyond `limit`.
+   */
+  async readFrames(file: DiskFile, position: number, wantedBytes: number, limit: number): Promise<Frame[]> {
+    let bytes = asBuffer(await file.read(position, Math.min(wantedBytes, limit - position)))
+    const firstBytes = announcedBytes(bytes, 0)
+    if (firstBytes > bytes.length && position + firstBytes <= limit)
+      bytes = asBuffer(await file.read(position, firstBytes))
+    const frames: Frame[] = []
+    for (let at = 0; at + announcedBytes(bytes, at) <= bytes.length; at += announcedBytes(bytes, at)) {
+      if (!isIntact(bytes, at, this.#seedAt(position + at))) break
+      frames.push(frameAt(bytes, at))
+    }
+    if (frames.length === 0)
+      throw corruptFile(this.path, position, 'a batch is missing, or fails its checksum')
+    return frames
+  }
+
+  #seedAt(position: number): number {
+    return (this.#seed + position) >>> 0
+  }
+
+  async #readIndex(file: DiskFile): Promise<Float64Array> {
+    const footer = asBuffer(await file.read(this.bytes, Math.max(0, (await file.size()) - this.bytes)))
+    const indexBytes = footer.length - trailerBytes
+    if (indexBytes < 0 || footer.readUInt32LE(indexBytes + 24) !== crc32(footer.subarray(0, indexBytes)))
+      throw corruptFile(this.path, this.bytes, 'its index fails its checksum')
+    return Float64Array.from({ length: indexBytes / 8 }, (_, i) => footer.readDoubleLE(8 * i))
+  }
+}

@@ -1,0 +1,166 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import type { EventStore, Fold } from '../events/event-store.ts'
+import type { Projection } from '../events/projection.ts'
+import { ProjectionKeys } from '../events/read-model.ts'
+import { topicPrefix } from '../topic-keys.ts'
+import { TopicService } from '../topic-service.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const topic = 'ledger'
+const prefix = `${topicPrefix(topic)}events/`
+const streams = ['a', 'b', 'c'] as const
+const types = { noted: {} }
+type Types = typeof types
+
+/** The state is the history itself: every event's data are a name that no other has. */
+const history: Fold<Types, string[]> = {
+  initial: () => [],
+  apply: (names, { data }) => [...names, data as string],
+  snapshot: { name: 'history', every: 25 },
+}
+
+interface Program {
+  readonly service: TopicService
+  readonly events: EventStore<Types>
+  readonly projection: Projection<Types>
+}
+
+/** Every user sends commands to a few streams, repeats those that fail, and runs one projection with the others. */
+class EventWorkload extends Workload {
+  readonly leavesNothingUnder = [`${prefix}pending/`]
+  readonly counts = { commands: 0, unanswered: 0, repeated: 0, projected: 0, messagesTwice: 0 }
+  /** The longest history of each stream that anybody was told. */
+  readonly #known = new Map<string, readonly string[]>()
+  readonly #refused = new Set<string>()
+  #commands = 0
+
+  async use(user: User): Promise<void> {
+    const { service, events } = this.#start(user)
+    while (!user.isStopping()) {
+      await this.#command(user, events, user.random.pick(streams))
+      await rest(user)
+      await pause(user.world, 100)
+    }
+    await service.close()
+  }
+
+  /** Reads everything once more, without snapshots. */
+  async take(user: User): Promise<void> {
+    const { service, events, projection } = this.#start(user)
+    await insisted(user, () => projection.caughtUp())
+    const whole = { ...history, snapshot: undefined }
+    for (const stream of streams) await insisted(user, () => this.#load(user, events, stream, whole))
+    const appends = new Set<string>()
+    await insisted(user, async () => {
+      appends.clear()
+      this.counts.messagesTwice = 0
+      for await (const { data } of service.topic<{ id: string }>(topic).read({ until: 'end' }))
+        if (appends.has(data.id)) this.counts.messagesTwice++
+        else appends.add(data.id)
+    })
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const { events, projection } = this.#start(user)
+    await pause(user.world, 1_000)
+    await Promise.all(streams.map((stream) => this.#command(user, events, stream)))
+    await insisted(user, () => projection.caughtUp())
+  }
+
+  override get takeOverMs(): number {
+    return super.takeOverMs + 2_000
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const state = new ProjectionKeys(prefix, 'copy').state(1, '')
+    const { kvs } = this.stage.log.model.range(prefixRange(state))
+    const projected = new Map(kvs.map((kv) => [kv.key.slice(state.length), recordIn<string[]>(kv)]))
+    const total = kvs.length === 0 ? 0 : Number(projected.get('total'))
+    const histories = streams.map((stream) => [stream, projected.get(stream) ?? []] as const)
+    this.counts.projected = histories.reduce((sum, [, names]) => sum + names.length, 0)
+    return (
+      firstViolation('one-history', this.#known, ([stream, names]) => {
+        const wrong = names.find((name, i) => this.#refused.has(name) || names.indexOf(name) < i)
+        return wrong && `stream ${stream} has ${wrong}, which was refused or is there twice`
+      }) ??
+      firstViolation('projected-once', histories, ([stream, names]) => {
+        if (total !== this.counts.projected)
+          return `${total} events were counted, not ${this.counts.projected}`
+        const known = this.#known.get(stream) ?? []
+        const at = known.findIndex((name, i) => names[i] !== name)
+        return at < 0
+          ? undefined
+          : `event ${at + 1} of ${stream} is ${known[at]}, and ${names[at]} was projected`
+      })
+    )
+  }
+
+  #start(user: User): Program {
+    const service = new TopicService(user)
+    const events = service.events(topic, { types, partitions: user.configuration.things })
+    const projection = events.projection('copy', {
+      async apply({ stream, data }, state) {
+        state.put(stream, [...((await state.get<string[]>(stream)) ?? []), data])
+        state.put('total', ((await state.get<number>('total')) ?? 0) + 1)
+      },
+    })
+    projection.start({ ttl: user.configuration.ttlMs })
+    return { service, events, projection }
+  }
+
+  async #command(user: User, events: EventStore<Types>, stream: string): Promise<void> {
+    const id = `c${++this.#commands}`
+    const names = user.random.chance(0.7) ? [id] : [id, `${id}+`]
+    const decidedOn = new Map<number, readonly string[]>()
+    let mayBeStored = false
+    const decide = (before: string[], version: number) => {
+      decidedOn.set(version, before)
+      return names.map((data) => ({ type: 'noted' as const, data }))
+    }
+    const execute = () => events.execute(stream, history, decide, names.length > 1 ? { id } : {})
+    const attempt = (): Promise<number | undefined> =>
+      tried(user, () => execute().catch(noteDoubt), ['conflict'])
+    const noteDoubt = (error: unknown): never => {
+      mayBeStored ||= asAlthingError(error).outcome === 'unknown'
+      throw error
+    }
+    let version = await attempt()
+    if (mayBeStored) this.counts.unanswered++
+    // Only a command with an id may be repeated, and it must not matter whether it was stored.
+    if (names.length > 1 && (version === undefined || user.random.chance(0.3))) {
+      version = (await attempt()) ?? version
+      this.counts.repeated++
+    }
+    if (version === undefined) return void (mayBeStored || this.#refused.add(id))
+    this.#saw(user, stream, [...(decidedOn.get(version - names.length) ?? ['nothing']), ...names])
+    this.counts.commands++
+    this.rounds++
+    await tried(user, () => this.#load(user, events, stream, history))
+  }
+
+  async #load(user: User, events: EventStore<Types>, stream: string, fold: typeof history): Promise<void> {
+    const before = this.#known.get(stream)?.length ?? 0
+    const { state, version } = await events.load(stream, fold)
+    if (version < before || state.length !== version)
+      user.observations.violated(
+        'one-history',
+        `${stream} had ${before} events, then ${state.length} at version ${version}`,
+      )
+    this.#saw(user, stream, state)
+  }
+
+  #saw({ observations }: User, stream: string, names: readonly string[]): void {
+    const known = this.#known.get(stream) ?? []
+    const at = names.findIndex((name, i) => i < known.length && known[i] !== name)
+    if (at >= 0)
+      observations.violated('one-history', `event ${at + 1} of ${stream} is ${known[at]} and ${names[at]}`)
+    if (names.length > known.length) this.#known.set(stream, names)
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new EventWorkload(stage)

@@ -1,0 +1,164 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import type { Store, WatchEvent } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { deleteKey, putJson, recordIn } from '../../../core/block/key-operations.ts'
+import { topicPrefix } from '../topic-keys.ts'
+import { TopicService } from '../topic-service.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { insisted, rest, succeeded, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const topic = 'changes'
+const [source, copy] = ['/data/', '/copy']
+const keys = ['a', 'b', 'c', 'd'].map((name) => source + name)
+
+interface Change {
+  readonly key: string
+  readonly revision: number
+  /** No two puts have the same. Absent for a delete. */
+  readonly value: number | undefined
+}
+
+/** Every user changes a few keys, and runs the feed of them and a sink that copies them back into the store. */
+class FeedWorkload extends Workload {
+  readonly leavesNothingUnder = []
+  readonly counts = { writes: 0, published: 0, resyncs: 0 }
+  /** The revisions that a watch passed over. */
+  readonly #gaps: { readonly fromRevision: number; readonly revision: number }[] = []
+  #published: Change[] = []
+  #values = 0
+
+  async use(user: User): Promise<void> {
+    const service = this.#start(user)
+    while (!user.isStopping()) {
+      const chosen = user.random.shuffle(keys).slice(0, user.random.integer(1, 2))
+      const then = chosen.map((key) =>
+        user.random.chance(0.3) ? deleteKey(key) : putJson(key, ++this.#values),
+      )
+      if (await succeeded(user, () => user.store.txn({ then }))) this.counts.writes = ++this.rounds
+      await rest(user)
+      await pause(user.world, 50)
+    }
+    await service.close()
+  }
+
+  async take(user: User): Promise<void> {
+    await this.#untilCopied(user, this.#start(user))
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    const service = this.#start(user)
+    await pause(user.world, 1_000)
+    await this.#untilCopied(user, service)
+  }
+
+  override get takeOverMs(): number {
+    return super.takeOverMs + 2_500
+  }
+
+  override judge(): InvariantViolation | undefined {
+    this.counts.published = this.#published.length
+    return (
+      firstViolation('fed-once', keys, (key) => this.#wrongInTopic(key)) ??
+      firstViolation('fed-once', keys, (key) => this.#wrongInCopy(key))
+    )
+  }
+
+  #start(user: User): TopicService {
+    const store: Store = new Proxy(user.store, {
+      get: (real, name: keyof Store) => {
+        if (name === 'watch') return this.#watchOf(real)
+        return typeof real[name] === 'function' ? real[name].bind(real) : real[name]
+      },
+    })
+    const { ttlMs: ttl, things: partitions } = user.configuration
+    const service = new TopicService({ ...user, store })
+    service.feed(topic, { prefix: source, partitions, ttl })
+    service.sink(topic, { prefix: copy, ttl })
+    return service
+  }
+
+  /** Notes the gaps in watches of the source. */
+  #watchOf(store: Store): Store['watch'] {
+    const [gaps, counts] = [this.#gaps, this.counts]
+    return (request) => {
+      const watch = store.watch(request)
+      if (request.key !== source) return watch
+      return {
+        close: () => watch.close(),
+        async *[Symbol.asyncIterator]() {
+          for await (const batch of watch) {
+            if (batch.kind === 'resync') counts.resyncs = gaps.push(batch)
+            yield batch
+          }
+        },
+      }
+    }
+  }
+
+  /** Writes a last key, waits until the sink has everything up to it, and reads the topic. */
+  async #untilCopied(user: User, service: TopicService): Promise<void> {
+    const [key, value] = [`${source}last`, ++this.#values]
+    const changes = service.topic<number | undefined>(topic, { create: false })
+    await insisted(user, () => user.store.txn({ then: [putJson(key, value)] }))
+    const isCopied = async (): Promise<boolean> => {
+      const [kv] = (await user.store.range({ key: copy + key })).kvs
+      return kv !== undefined && recordIn(kv) === value
+    }
+    while (!(await insisted(user, isCopied))) await pause(user.world, 50)
+    this.#published = await insisted(user, async () => {
+      const published: Change[] = []
+      for await (const { key = '', headers, data } of changes.read({ until: 'end' }))
+        published.push({ key, revision: Number(headers['revision']), value: data })
+      return published
+    })
+    while ((await insisted(user, () => changes.lag(`sink.${copy}`))).total > 0) await pause(user.world, 50)
+  }
+
+  #wrongInTopic(key: string): string | undefined {
+    const published = this.#published.filter((change) => change.key === key)
+    const made = this.#changesOf(key)
+    for (const [i, { revision, value }] of published.entries()) {
+      if (revision <= (published[i - 1]?.revision ?? 0)) return `${key} at ${revision} came twice or late`
+      if (made.findLast((change) => change.revision <= revision)?.value !== value)
+        return `${key} was not ${value} at revision ${revision}`
+    }
+    if (published.at(-1)?.value !== made.at(-1)?.value) return `the last change of ${key} is not in the topic`
+    const gaps = [{ fromRevision: 0, revision: this.#firstContent() }, ...this.#gaps]
+    const missing = made.find(
+      ({ revision }) =>
+        !published.some((change) => change.revision === revision) &&
+        !gaps.some((gap) => gap.fromRevision <= revision && revision <= gap.revision),
+    )
+    return missing && `${key} at ${missing.revision} is not in the topic`
+  }
+
+  #wrongInCopy(key: string): string | undefined {
+    const values = this.#published.filter((change) => change.key === key).map(({ value }) => value)
+    const written = this.#changesOf(copy + key).map(({ value }) => value)
+    let at = -1
+    for (const value of written) {
+      at = values.indexOf(value, at + 1)
+      if (at < 0) return `the copy of ${key} became ${value} twice or late`
+    }
+    return written.at(-1) === values.at(-1) ? undefined : `the copy of ${key} is not ${values.at(-1)}`
+  }
+
+  #changesOf(key: string): Change[] {
+    return this.stage.log.events.between({ key }, 0, Infinity).map(({ revision, events: [event] }) => {
+      return { key, revision, value: event?.type === 'put' ? recordIn<number>(event.kv) : undefined }
+    })
+  }
+
+  /** The revision at which the feed first read the range. */
+  #firstContent(): number {
+    const savedIn = (event: WatchEvent): number | undefined =>
+      event.type === 'put' && event.kv.key.endsWith('/position')
+        ? recordIn<{ revision?: number }>(event.kv).revision
+        : undefined
+    const writes = this.stage.log.events.between(prefixRange(`${topicPrefix(topic)}feeds/`), 0, Infinity)
+    return writes.flatMap(({ events }) => events.map(savedIn)).find((each) => each !== undefined) ?? 0
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new FeedWorkload(stage)

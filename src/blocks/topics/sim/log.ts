@@ -1,0 +1,227 @@
+import type { ProducerStamp, TopicSettings } from '../../../core/contracts/log.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { PartitionHistory } from './partition-history.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { LogUser, type WatchedPartition } from './log-user.ts'
+import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const retentionMs = 4_000
+/** A transaction that is open for so long is aborted by a reader. */
+const patienceMs = 1_500
+
+/** What a user is to a partition: two producers, one of them for transactions. Each life of the user is an epoch. */
+class Producers {
+  readonly #user: User
+  #sequence = 0
+
+  constructor(user: User) {
+    this.#user = user
+  }
+
+  /** Sequences leave a gap, for an append that comes too late. */
+  next(kind: 'plain' | 'transactional'): ProducerStamp {
+    const [name, life] = this.#user.name.split('.')
+    this.#sequence += 2
+    const id = kind === 'plain' ? `${name}` : this.#user.name
+    return { id, epoch: Number(life), sequence: this.#sequence }
+  }
+}
+
+/** The log contract by itself. Users append in every way there is, trim, and read the past; observers follow the end of every partition. */
+class LogWorkload extends Workload {
+  readonly leavesNothingUnder = []
+  readonly counts = {
+    appends: 0,
+    unanswered: 0,
+    retries: 0,
+    staleAppends: 0,
+    commits: 0,
+    aborts: 0,
+    abortsByReaders: 0,
+    trims: 0,
+    recordsRead: 0,
+    topicsMadeAgain: 0,
+  }
+  readonly #topics: readonly TopicSettings[] = [
+    { name: 'plain', partitions: 1 },
+    { name: 'keyed', partitions: 1, compact: true },
+    this.stage.random('topics').chance(0.5)
+      ? { name: 'bounded', partitions: 1, retentionMs }
+      : { name: 'bounded', partitions: 1, retentionBytes: 2_000 },
+  ]
+  readonly #partitions = this.#topics.map((topic) => this.#watch(topic))
+  readonly #plain = this.#partitions[0] as WatchedPartition
+
+  async use(user: User): Promise<void> {
+    const own = await this.#open(user)
+    const producers = new Producers(user)
+    const work = async (partition: WatchedPartition): Promise<void> => {
+      while (!user.isStopping()) {
+        await this.#step(own, partition, producers)
+        await rest(user)
+        await pause(user.world, 100)
+      }
+    }
+    await Promise.all([...this.#partitions.map(work), this.#makeTwice(own)])
+  }
+
+  override async observe(user: User): Promise<void> {
+    const own = await this.#open(user)
+    await Promise.all(this.#partitions.map((partition) => this.#follow(own, partition)))
+  }
+
+  /** Reads everything once more from each copy, and leaves a transaction open. */
+  async take(user: User): Promise<void> {
+    const own = await this.#open(user)
+    for (let copy = 0; copy < user.configuration.nodes; copy++) {
+      this.stage.handOverPartitions()
+      await pause(user.world, 200)
+      await Promise.all(this.#partitions.map((partition) => this.#readAll(own, partition)))
+    }
+    const draft = own.draft(this.#plain, {
+      producer: new Producers(user).next('transactional'),
+      transaction: 1,
+    })
+    while (!(await own.send(draft)));
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    await this.#readAll(await LogUser.open(user), this.#plain, this.#plain.history.known.highWatermark)
+  }
+
+  override judge(): InvariantViolation | undefined {
+    return this.#partitions.map(({ history }) => history.judge()).find((each) => each !== undefined)
+  }
+
+  override reached(): Readonly<Record<string, number>> {
+    const [, keyed, bounded] = this.#partitions
+    const [compacted, expired] = [keyed?.history.passedOver ?? 0, bounded?.history.known.start ?? 0]
+    return { ...this.counts, recordsCompactedOrAborted: compacted, recordsPastRetention: expired }
+  }
+
+  #watch(topic: TopicSettings): WatchedPartition {
+    const { name, compact = false } = topic
+    const { configuration, nowMs } = this.stage
+    // Clocks drift; one that was stepped makes any record old.
+    const isTimed = topic.retentionMs !== undefined && !configuration.faultPlan.has('clock-step')
+    const keptMs = name === 'bounded' ? (isTimed ? retentionMs * 0.8 : 0) : undefined
+    const history = new PartitionHistory({ name, isCompacted: compact, keptMs }, nowMs)
+    return { topic: name, partition: 0, history }
+  }
+
+  async #open(user: User): Promise<LogUser> {
+    const own = await LogUser.open(user)
+    await Promise.all(this.#topics.map((topic) => insisted(user, () => own.log.create(topic))))
+    return own
+  }
+
+  async #step(own: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
+    const { random } = own.user
+    const { start, highWatermark } = partition.history.known
+    const draw = random.float()
+    if (draw < 0.5) await this.#appendStamped(own, partition, producers.next('plain'))
+    else if (draw < 0.65) await this.#transact(own, partition, producers)
+    else if (draw < 0.8) {
+      const draft = own.draft(partition, { acks: random.pick(['none', 'leader', 'quorum'] as const) })
+      await own.send(draft)
+      own.drop(draft)
+    } else if (draw < 0.9) await own.read(partition, random.integer(start, highWatermark))
+    else if (draw < 0.98 || partition !== this.#plain) await own.state(partition)
+    else {
+      await own.trim(partition, random.integer(0, Math.floor((start + highWatermark) / 2)))
+      this.counts.trims++
+    }
+  }
+
+  /** Repeats some that failed and some that did not, and follows some with an older one. */
+  async #appendStamped(own: LogUser, partition: WatchedPartition, producer: ProducerStamp): Promise<void> {
+    const { random } = own.user
+    const draft = own.draft(partition, { producer })
+    let isStored = await own.send(draft)
+    if (!isStored) this.counts.unanswered++
+    if (random.chance(isStored ? 0.15 : 0.7)) {
+      isStored = (await own.send(draft)) || isStored
+      this.counts.retries++
+    }
+    own.drop(draft)
+    if (!isStored) return
+    this.counts.appends++
+    this.rounds++
+    if (!random.chance(0.1)) return
+    const older = random.chance(0.5) ? { epoch: producer.epoch - 1 } : { sequence: producer.sequence - 1 }
+    const stale = own.draft(partition, { producer: { ...producer, ...older } })
+    await own.send(stale, ['stale-token'])
+    own.drop(stale)
+    this.counts.staleAppends++
+  }
+
+  async #transact(own: LogUser, partition: WatchedPartition, producers: Producers): Promise<void> {
+    const { random, world } = own.user
+    const { id, sequence: transaction } = producers.next('transactional')
+    for (let left = random.integer(1, 2); left > 0; left--) {
+      const draft = own.draft(partition, { producer: producers.next('transactional'), transaction })
+      await own.send(draft, ['stale-token'])
+      own.drop(draft)
+      await pause(world, random.exponential(random.pick([10, 400])))
+    }
+    const outcome = random.chance(0.6) ? 'commit' : 'abort'
+    await own.end(partition, { producer: id, transaction, outcome })
+    this.counts[`${outcome}s`]++
+  }
+
+  /** A topic that is removed and made again has nothing of the first. */
+  async #makeTwice({ user, log }: LogUser): Promise<void> {
+    if (!user.random.chance(0.2)) return
+    const topic = { name: `of-${user.name}`, partitions: 1 }
+    const partition = { topic: topic.name, partition: 0 }
+    const records = [{ value: user.random.bytes(500) }]
+    // An embedded store stops when it has no room for a partition's folder.
+    const create = (): Promise<boolean> => succeeded(user, () => log.create(topic), ['disk-failed'])
+    if (!(await create())) return
+    if (!(await succeeded(user, () => log.append(partition, { records })))) return
+    if (!(await succeeded(user, () => log.remove(topic.name), ['not-found']))) return
+    if (!(await create())) return
+    const state = await tried(user, () => log.state(partition))
+    if (state === undefined) return
+    this.counts.topicsMadeAgain++
+    if (state.highWatermark > 0) user.observations.violated('stored-once', `${topic.name} is not empty`)
+  }
+
+  async #follow(own: LogUser, partition: WatchedPartition): Promise<void> {
+    const { user } = own
+    let [offset, movedMs] = [0, user.nowMs()]
+    while (!user.isClosing()) {
+      offset = Math.max(offset, partition.history.known.start)
+      const reply = await own.read(partition, offset, 500)
+      this.counts.recordsRead += reply?.records.length ?? 0
+      if (reply === undefined) await pause(user.world, 50)
+      else if (reply.next > offset) [offset, movedMs] = [reply.next, user.nowMs()]
+      else if (user.nowMs() - movedMs > patienceMs) {
+        await this.#abortOpen(own, partition)
+        movedMs = user.nowMs()
+      }
+    }
+  }
+
+  /** Resolves with the high watermark. */
+  async #abortOpen(own: LogUser, partition: WatchedPartition): Promise<number | undefined> {
+    const state = await own.state(partition)
+    for (const { producer, transaction } of state?.open ?? []) {
+      await own.end(partition, { producer, transaction, outcome: 'abort' })
+      this.counts.abortsByReaders++
+    }
+    return state?.highWatermark
+  }
+
+  async #readAll(own: LogUser, partition: WatchedPartition, from = 0): Promise<void> {
+    let end: number | undefined
+    while (end === undefined) end = await this.#abortOpen(own, partition)
+    for (let offset = from; offset < end; ) {
+      offset = Math.max(offset, partition.history.known.start)
+      offset = (await own.read(partition, offset, 100))?.next ?? offset
+    }
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new LogWorkload(stage)

@@ -1,0 +1,226 @@
+import { equalBytes } from '../../../core/base/bytes.ts'
+import type {
+  LogRecord,
+  NewRecord,
+  PartitionState,
+  ReadReply,
+  TransactionMarker,
+} from '../../../core/contracts/log.ts'
+import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+
+type Outcome = TransactionMarker['outcome']
+
+/** One append, over all its attempts. Each of its records has the headers `append`, which is its id, and `index`. */
+export interface SentAppend {
+  readonly id: string
+  readonly records: readonly NewRecord[]
+  /** Later appends of a producer have a higher `order`. */
+  readonly producer?: { readonly id: string; readonly order: number }
+  readonly transaction?: number
+}
+
+interface Append extends SentAppend {
+  readonly sentMs: number
+  /** Every attempt has failed with outcome `none`. */
+  isRefused: boolean
+  /** Of its first record, once an answer or a reader has shown it. */
+  offset?: number
+  timeMs?: number
+}
+
+interface Transaction {
+  readonly asked: Set<Outcome>
+  outcome?: Outcome
+}
+
+export interface PartitionRules {
+  readonly name: string
+  readonly isCompacted: boolean
+  /** Records may go by themselves once they are so old; absent: only a trim deletes them. */
+  readonly keptMs?: number
+}
+
+/**
+ * All that clients did to one partition and were told about it, by true time. What anybody was told holds for ever: it survives every restart and every change of the leader.
+ * The methods that take an answer throw an {@link InvariantViolation} where it contradicts an earlier one.
+ */
+export class PartitionHistory {
+  readonly #rules: PartitionRules
+  readonly #nowMs: () => number
+  readonly #appends = new Map<string, Append>()
+  readonly #at = new Map<number, Append>()
+  /** Offsets that a read passed over without a record. */
+  readonly #gaps = new Set<number>()
+  readonly #transactions = new Map<string, Transaction>()
+  #trimAsked = 0
+  #start = 0
+  #highWatermark = 0
+
+  constructor(rules: PartitionRules, nowMs: () => number) {
+    this.#rules = rules
+    this.#nowMs = nowMs
+  }
+
+  /** The highest that anybody was told. */
+  get known(): Pick<PartitionState, 'start' | 'highWatermark'> {
+    return { start: this.#start, highWatermark: this.#highWatermark }
+  }
+
+  /** Records that were stored, and that a read has passed over. */
+  get passedOver(): number {
+    return [...this.#gaps].filter((offset) => this.#at.has(offset)).length
+  }
+
+  sending(append: SentAppend): void {
+    this.#appends.set(append.id, { ...append, sentMs: this.#nowMs(), isRefused: false })
+  }
+
+  refused(id: string): void {
+    ;(this.#appends.get(id) as Append).isRefused = true
+  }
+
+  /** By a quorum. */
+  acknowledged(id: string, offset: number): void {
+    this.#place(this.#appends.get(id) as Append, offset)
+  }
+
+  ending({ producer, transaction, outcome }: TransactionMarker): void {
+    this.#transaction(producer, transaction).asked.add(outcome)
+  }
+
+  /** The first marker counts: this one was the first if no other was asked for. */
+  ended({ producer, transaction, outcome }: TransactionMarker): void {
+    const state = this.#transaction(producer, transaction)
+    if (state.asked.size === 1) state.outcome ??= outcome
+  }
+
+  trimming(offset: number): void {
+    this.#trimAsked = Math.max(this.#trimAsked, offset)
+  }
+
+  /** A trim was acknowledged, or a call has told the start. */
+  started(start: number): void {
+    const { keptMs } = this.#rules
+    for (let offset = Math.max(this.#start, this.#trimAsked); offset < start; offset++) {
+      const ageMs = this.#nowMs() - (this.#at.get(offset)?.sentMs ?? -Infinity)
+      if (keptMs === undefined || ageMs < keptMs)
+        throw this.#violation('records-are-kept', `offset ${offset} was deleted before its time`)
+    }
+    this.#start = Math.max(this.#start, start)
+    this.#highWatermark = Math.max(this.#highWatermark, start)
+  }
+
+  /** `before` is what was {@link PartitionHistory.known} when the call began. */
+  stated(state: PartitionState, before: PartitionHistory['known']): void {
+    for (const field of ['start', 'highWatermark'] as const)
+      if (state[field] < before[field])
+        throw this.#violation(
+          'records-are-kept',
+          `${field} went back from ${before[field]} to ${state[field]}`,
+        )
+    this.started(state.start)
+    this.#highWatermark = Math.max(this.#highWatermark, state.highWatermark)
+  }
+
+  read(from: number, { records, next, highWatermark }: ReadReply): void {
+    let expected = from
+    for (const record of records) {
+      if (record.offset < expected || record.offset >= next)
+        throw this.#violation('log-order', `a read from ${from} to ${next} gave offset ${record.offset}`)
+      for (; expected < record.offset; expected++) this.#gaps.add(expected)
+      expected++
+      this.#shown(record)
+    }
+    if (next < from || next > highWatermark)
+      throw this.#violation('log-order', `a read from ${from} went to ${next} of ${highWatermark}`)
+    for (; expected < next; expected++) this.#gaps.add(expected)
+    this.#highWatermark = Math.max(this.#highWatermark, highWatermark)
+  }
+
+  /** Once a reader has gone from the start to the end. */
+  judge(): InvariantViolation | undefined {
+    const newest = new Map<string, number>()
+    const orders = new Map<string, number>()
+    const stored = [...this.#at].sort(([a], [b]) => a - b)
+    for (const [offset, append] of stored) {
+      const { id, producer, isRefused } = append
+      if (isRefused) return this.#violation('stored-once', `${id} was refused, and is at ${offset}`)
+      if (this.#outcomeOf(append) === 'commit') newest.set(keyAt(append, offset), offset)
+      if (producer === undefined) continue
+      if (producer.order < (orders.get(producer.id) ?? 0))
+        return this.#violation('log-order', `${id} at ${offset} comes after a later append of its producer`)
+      orders.set(producer.id, producer.order)
+    }
+    for (const [offset, append] of stored) {
+      if (!this.#gaps.has(offset)) continue
+      if (this.#rules.isCompacted && (newest.get(keyAt(append, offset)) ?? 0) > offset) continue
+      if (this.#mayBeAborted(append)) continue
+      return this.#violation('records-are-kept', `${append.id} was at ${offset}, and a read passed over it`)
+    }
+    return undefined
+  }
+
+  #shown(record: LogRecord): void {
+    const { offset, timeMs, headers = {} } = record
+    const [append, index] = [this.#appends.get(headers['append'] ?? ''), Number(headers['index'])]
+    const sent = append?.records[index]
+    if (append === undefined || sent === undefined || !isSame(sent, record))
+      throw this.#violation('one-record-an-offset', `nobody sent the record at ${offset}`)
+    this.#place(append, offset - index)
+    if ((append.timeMs ??= timeMs) !== timeMs)
+      throw this.#violation('one-record-an-offset', `${offset} had the time ${append.timeMs}, now ${timeMs}`)
+    const transaction = this.#transactionOf(append)
+    if (transaction === undefined) return
+    if (!transaction.asked.has('commit') || transaction.outcome === 'abort')
+      throw this.#violation('read-committed', `${append.id} at ${offset} was read, but is not committed`)
+    transaction.outcome = 'commit'
+  }
+
+  /** The records of an append lie side by side. */
+  #place(append: Append, first: number): void {
+    const { id, records } = append
+    if ((append.offset ??= first) !== first)
+      throw this.#violation('stored-once', `${id} is at ${append.offset} and at ${first}`)
+    for (let offset = first; offset < first + records.length; offset++) {
+      const other = this.#at.get(offset) ?? append
+      if (other !== append)
+        throw this.#violation('one-record-an-offset', `offset ${offset} held ${other.id}, and now ${id}`)
+      this.#at.set(offset, append)
+    }
+    this.#highWatermark = Math.max(this.#highWatermark, first + records.length)
+  }
+
+  #outcomeOf(append: Append): Outcome | undefined {
+    return append.transaction === undefined ? 'commit' : this.#transactionOf(append)?.outcome
+  }
+
+  #mayBeAborted(append: Append): boolean {
+    return this.#transactionOf(append)?.asked.has('abort') === true && this.#outcomeOf(append) !== 'commit'
+  }
+
+  #transactionOf({ producer, transaction }: Append): Transaction | undefined {
+    return producer && transaction !== undefined ? this.#transaction(producer.id, transaction) : undefined
+  }
+
+  #transaction(producer: string, number: number): Transaction {
+    const name = `${producer}/${number}`
+    const transaction = this.#transactions.get(name) ?? { asked: new Set() }
+    this.#transactions.set(name, transaction)
+    return transaction
+  }
+
+  #violation(invariant: string, message: string): InvariantViolation {
+    return new InvariantViolation(invariant, `${this.#rules.name}: ${message}`)
+  }
+}
+
+function keyAt({ records, offset: first = 0 }: Append, offset: number): string {
+  return String(records[offset - first]?.key)
+}
+
+function isSame(a: NewRecord, b: NewRecord): boolean {
+  return (['key', 'value'] as const).every((field) => {
+    const [one, other] = [a[field], b[field]]
+    return one === undefined || other === undefined ? one === other : equalBytes(one, other)
+  })
+}

@@ -1,0 +1,22 @@
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import type { Topic } from './topic.ts'
+import type { TopicCatalog } from './topic-catalog.ts'
+import type { TopicOptions } from './topic-types.ts'
+import type { TransactionWork } from './transactions.ts'
+
+/** What event stores and change feeds use of the topic service. */
+export interface TopicAccess {
+  readonly store: Store
+  readonly world: World
+  readonly catalog: TopicCatalog
+  /** Fires when the service is closed. */
+  readonly closing: AbortSignal
+  /** What the service closes. */
+  readonly held: Map<object, () => unknown>
+  keeper(): LeaseKeeper
+  topic<Data>(name: string, options: TopicOptions<Data>): Topic<Data>
+  transaction<Result>(run: TransactionWork<Result>, call: CallOptions): Promise<Result>
+  whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>
+}

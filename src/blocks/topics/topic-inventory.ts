@@ -1,0 +1,18 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { movedPosition } from './feeds/move-feed.ts'
+
+export const topicInventory: BlockData = {
+  keys: [
+    { prefix: '/althing/topics/', lifetime: 'process' },
+    { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },
+    {
+      prefix: '/althing/topics/*/feeds/*/position',
+      lifetime: 'durable',
+      decode: recordIn,
+      rewrite: movedPosition,
+    },
+  ],
+  topics: '',
+}

@@ -1,0 +1,78 @@
+import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
+import { keySegment } from '../../core/block/names.ts'
+import type { Assignment } from './topic-types.ts'
+
+/**
+ * Where topics are in the store:
+ *
+ *     NAME/producers/PRODUCER        its mod revision is the epoch of the producer of that name
+ *     NAME/groups/GROUP/members/ID   on the member's lease
+ *     NAME/groups/GROUP/offsets/N    where the group goes on in partition N
+ *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token
+ *     NAME/groups/GROUP/plan         which member is to have which partition
+ *     _writers/store                 the id of this store, which begins the ids of its writers
+ *     _writers/ID/alive              on the lease of a writer of transactions; no topic's name begins with `_`
+ *     _writers/ID/decision           its last committed transaction
+ */
+export const topicsPrefix = '/althing/topics/'
+export const writersPrefix = `${topicsPrefix}_writers/`
+export const storeIdKey = `${writersPrefix}store`
+
+export interface MemberRecord {
+  readonly program: string
+  readonly assignment: Assignment
+}
+
+export interface OwnerRecord {
+  readonly member: string
+}
+
+export interface OffsetRecord {
+  readonly offset: number
+  /** The log's own transactions move the offset too, and may be ahead. */
+  readonly isNative?: boolean | undefined
+}
+
+export interface PlanRecord {
+  /** The oldest first. */
+  readonly members: readonly string[]
+  /** By partition. */
+  readonly owners: readonly string[]
+}
+
+export function topicPrefix(topic: string): ByteString {
+  return `${topicsPrefix}${topic}/`
+}
+
+export function groupsPrefix(topic: string): ByteString {
+  return `${topicPrefix(topic)}groups/`
+}
+
+export function writerKeys(id: string): { readonly alive: ByteString; readonly decision: ByteString } {
+  const prefix = `${writersPrefix}${encodeURIComponent(id)}/`
+  return { alive: `${prefix}alive`, decision: `${prefix}decision` }
+}
+
+type Kind = 'members' | 'offsets' | 'owners'
+
+export class GroupKeys {
+  readonly topic: string
+  readonly group: string
+  readonly prefix: ByteString
+  readonly plan: ByteString
+
+  constructor(topic: string, group: string) {
+    this.topic = topic
+    this.group = group
+    this.prefix = `${groupsPrefix(topic)}${keySegment('group', group)}/`
+    this.plan = `${this.prefix}plan`
+  }
+
+  of(kind: Kind, id: string | number): ByteString {
+    return `${this.prefix}${kind}/${id}`
+  }
+
+  range(kind: Kind): KeySpan {
+    return prefixRange(this.of(kind, ''))
+  }
+}

@@ -1,0 +1,114 @@
+// Checks of what users pass. Each function throws `invalid-argument`.
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { byteCount } from '../../core/contracts/byte-size.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { logLimits, type TopicSettings } from '../../core/contracts/log.ts'
+import { checkOneOf } from '../../core/contracts/log-arguments.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { isStandardSchema } from '../../core/schemas/standard-schema.ts'
+import { checkedName, leaseTtlMs } from '../../core/block/names.ts'
+import { assignments } from './assignment.ts'
+import { checkPosition } from './positions.ts'
+import type { ConsumeOptions, TopicConfiguration, TopicOptions, TopicReadOptions } from './topic-types.ts'
+
+export const callOptionNames = ['signal', 'timeoutMs']
+export const messageOptionNames = ['key', 'headers', 'partition']
+
+const topicOptionNames = [
+  ...['partitions', 'retention', 'compact', 'create', 'schema', 'codec'],
+  ...['partitioner', 'acks', 'compression', 'producer'],
+]
+/** Leaves room for a prefix in the id of a producer. */
+const producerCharsMax = 190
+
+export function checkTopicOptions<Data>(options: TopicOptions<Data>): void {
+  assertKnownOptions(options, topicOptionNames)
+  const { partitions, create = true, schema, codec, partitioner = 'key', producer } = options
+  if (partitions !== undefined) wholeNumber('partitions', partitions, 1, logLimits.partitionsMax)
+  checkBoolean('create', create)
+  if (schema !== undefined && !isStandardSchema(schema))
+    throw invalidArgument('schema', schema, 'a Standard Schema, such as one of zod')
+  if (codec !== undefined && (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function'))
+    throw invalidArgument('codec', codec, 'an object with the functions encode and decode')
+  if (typeof partitioner !== 'function' && partitioner !== 'key' && partitioner !== 'round-robin')
+    throw invalidArgument('partitioner', partitioner, "'key', 'round-robin' or a function")
+  checkOneOf('acks', options.acks ?? 'quorum', ['none', 'leader', 'quorum'])
+  checkOneOf('compression', options.compression ?? 'none', ['none', 'gzip'])
+  if (producer !== undefined && checkedName('producer', producer).length > producerCharsMax)
+    throw invalidArgument('producer', producer, `at most ${producerCharsMax} characters`)
+  settingsFrom(options)
+}
+
+/** Only the settings that are named. A `retention` names both of its limits. */
+export function settingsFrom({ retention, compact }: TopicConfiguration): Partial<TopicSettings> {
+  if (compact !== undefined) checkBoolean('compact', compact)
+  const compacted = compact === undefined ? {} : { compact }
+  if (retention === undefined) return compacted
+  if (typeof retention !== 'object' || retention === null)
+    throw invalidArgument('retention', retention, "an object, such as { time: '7d', size: '1GiB' }")
+  assertKnownOptions(retention, ['time', 'size'])
+  const { time, size } = retention
+  return {
+    ...compacted,
+    retentionMs: time === undefined ? undefined : Math.round(durationArgument('retention.time', time, 1)),
+    retentionBytes: size === undefined ? undefined : byteCount('retention.size', size),
+  }
+}
+
+export function checkReadOptions(options: TopicReadOptions): void {
+  assertKnownOptions(options, ['from', 'partitions', 'until', 'unreadable', 'signal'])
+  const { from = 'start', partitions, until = 'end', unreadable = 'fail' } = options
+  checkPosition('from', from)
+  checkOneOf('until', until, ['end'])
+  checkOneOf('unreadable', unreadable, ['fail', 'skip'])
+  if (partitions === undefined) return
+  if (!Array.isArray(partitions) || partitions.length === 0)
+    throw invalidArgument('partitions', partitions, 'a list of one or more partitions')
+  for (const partition of partitions as readonly number[]) wholeNumber('partitions', partition, 0)
+}
+
+const consumeDefaults: Required<Omit<ConsumeOptions, 'signal'>> = {
+  assignment: 'cooperative',
+  commit: 'auto',
+  commitEvery: '500ms',
+  from: 'start',
+  batchSize: 500,
+  ttl: '10s',
+  handOverTimeout: '30s',
+  unreadable: 'fail',
+}
+
+export interface ConsumeSettings
+  extends Required<Pick<ConsumeOptions, 'assignment' | 'commit' | 'from' | 'batchSize' | 'unreadable'>> {
+  readonly commitEveryMs: number
+  readonly ttlMs: number
+  readonly handOverMs: number
+}
+
+export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
+  assertKnownOptions(options, [...Object.keys(consumeDefaults), 'signal'])
+  const given = withDefaults(consumeDefaults, options)
+  const { assignment, commit, from, unreadable } = given
+  checkOneOf('assignment', assignment, assignments)
+  checkOneOf('commit', commit, ['auto', 'manual'])
+  checkOneOf('unreadable', unreadable, ['fail', 'skip'])
+  checkPosition('from', from)
+  if (typeof from === 'object' && !('time' in from))
+    throw invalidArgument('from', from, "'start', 'end' or { time }; resetOffsets sets offsets")
+  return {
+    assignment,
+    commit,
+    from,
+    unreadable,
+    batchSize: wholeNumber('batchSize', given.batchSize, 1, 100_000),
+    commitEveryMs: durationArgument('commitEvery', given.commitEvery),
+    ttlMs: leaseTtlMs('ttl', given.ttl),
+    handOverMs: durationArgument('handOverTimeout', given.handOverTimeout),
+  }
+}
+
+export function checkBoolean(field: string, value: boolean): void {
+  if (typeof value !== 'boolean') throw invalidArgument(field, value, 'true or false')
+}

@@ -1,0 +1,245 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { annotate, isTraced } from '../../core/contracts/tracing.ts'
+import { abortedError } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Consumer } from './consumer.ts'
+import * as overview from './group-overview.ts'
+import { allSoon, type MessageFormat, type Outgoing, type Soon } from './message-format.ts'
+import { PlainRead } from './plain-read.ts'
+import { checkPosition, offsetOf, partitionsAt } from './positions.ts'
+import type { Producer } from './producer.ts'
+import { PublishCall } from './publish-call.ts'
+import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
+import { GroupKeys, topicPrefix } from './topic-keys.ts'
+import {
+  callOptionNames,
+  checkBoolean,
+  checkReadOptions,
+  messageOptionNames,
+  settingsFrom,
+} from './topic-options.ts'
+import type {
+  ConsumeOptions,
+  GroupDescription,
+  GroupLag,
+  NewTopicMessage,
+  OffsetChange,
+  Published,
+  ResetOptions,
+  TopicConfiguration,
+  TopicDescription,
+  TopicMessage,
+  TopicPosition,
+  TopicPublishOptions,
+  TopicReadOptions,
+} from './topic-types.ts'
+
+export interface TopicParts<Data> {
+  readonly store: Store
+  readonly world: World
+  readonly catalog: TopicCatalog
+  readonly name: string
+  readonly wanted: WantedTopic
+  readonly format: MessageFormat<Data>
+  /** Of the service. */
+  readonly closing: AbortSignal
+  whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>
+  producer(): Producer
+  consumer(group: string, options: ConsumeOptions): Consumer<Data>
+}
+
+const publishOptionNames = [...messageOptionNames, ...callOptionNames]
+const messageFieldNames = ['data', ...messageOptionNames]
+const noOptions = {}
+
+/** A partitioned log of messages, which any number of readers and groups read, each at its own pace. */
+export class Topic<Data = unknown> {
+  readonly #parts: TopicParts<Data>
+  #producer: Producer | undefined
+
+  constructor(parts: TopicParts<Data>) {
+    this.#parts = parts
+  }
+
+  get name(): string {
+    return this.#parts.name
+  }
+
+  /** Resolves when the message is stored. Calls keep their order within a partition, and are batched by themselves. */
+  publish(data: Data, options: TopicPublishOptions = noOptions): Promise<Published> {
+    try {
+      this.#assertMayPublish(options, publishOptionNames)
+      const { key, headers, partition } = options
+      const outgoing = this.#parts.format.encode({ data, key, headers, partition })
+      return this.#send(
+        outgoing instanceof Promise ? outgoing.then((late) => [late]) : [outgoing],
+        undefined,
+        options,
+      )
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** One bad message refuses them all. If the engine fails, some may be stored (outcome `unknown`); a transaction stores all or none. */
+  publishMany(
+    messages: readonly NewTopicMessage<Data>[],
+    options: CallOptions = noOptions,
+  ): Promise<Published[]> {
+    const encoded: Soon<Outgoing>[] = []
+    try {
+      this.#assertMayPublish(options, callOptionNames)
+      if (!Array.isArray(messages)) throw invalidArgument('messages', messages, 'a list of { data, key }')
+      if (messages.length === 0) return Promise.resolve([])
+      if (isTraced()) annotate({ 'messaging.batch.message_count': messages.length })
+      for (const message of messages as readonly NewTopicMessage<Data>[]) {
+        if (typeof message !== 'object' || message === null)
+          throw invalidArgument('message', message, 'an object, such as { data, key }')
+        assertKnownOptions(message, messageFieldNames)
+        encoded.push(this.#parts.format.encode(message))
+      }
+      return this.#send(allSoon(encoded), encoded.length, options)
+    } catch (error) {
+      for (const late of encoded) if (late instanceof Promise) late.catch(() => {})
+      return Promise.reject(error)
+    }
+  }
+
+  /** Publishes a message without data. A compacted topic then drops the key's earlier messages. */
+  async forget(key: string, options: Omit<TopicPublishOptions, 'key'> = {}): Promise<Published> {
+    this.#assertMayPublish(options, ['headers', 'partition', ...callOptionNames])
+    const { headers, partition } = options
+    const outgoing = this.#parts.format.forgetting({ data: undefined, key, headers, partition })
+    return await this.#send([outgoing], undefined, options)
+  }
+
+  /** Messages in the order of each partition, without a group. Each loop over the result begins anew. */
+  read(options: TopicReadOptions = {}): AsyncIterable<TopicMessage<Data>> {
+    checkReadOptions(options)
+    this.#parts.closing.throwIfAborted()
+    const open = (signal: AbortSignal): Promise<overview.OpenTopic> => this.#open({ signal })
+    return { [Symbol.asyncIterator]: () => new PlainRead({ ...this.#parts, open }, options).feed.messages() }
+  }
+
+  /** Joins a group. Its members share the partitions, and it goes on where it last committed. */
+  consume(group: string, options: ConsumeOptions = {}): Consumer<Data> {
+    return this.#parts.consumer(group, options)
+  }
+
+  async describe(options: CallOptions = {}): Promise<TopicDescription> {
+    return await this.#with(options, async (open) => {
+      const { name, retentionMs, retentionBytes, compact = false } = open.topic
+      return {
+        name,
+        retentionMs,
+        retentionBytes,
+        compact,
+        partitions: await overview.describePartitions(open),
+      }
+    })
+  }
+
+  /** How far a group is behind. A group that has never run is behind by everything. */
+  async lag(group: string, options: CallOptions = {}): Promise<GroupLag> {
+    const keys = new GroupKeys(this.name, group)
+    return await this.#with(options, (open) => overview.groupLag(open, keys))
+  }
+
+  async groups(options: CallOptions = {}): Promise<GroupDescription[]> {
+    return await this.#with(options, overview.describeGroups)
+  }
+
+  /** Sets where a group goes on. Rejects with `conflict` while it has members. */
+  async resetOffsets(group: string, options: ResetOptions): Promise<OffsetChange[]> {
+    const keys = new GroupKeys(this.name, group)
+    assertKnownOptions(options, ['to', 'dryRun', ...callOptionNames])
+    const { to, dryRun = false, ...call } = options
+    checkPosition('to', to)
+    checkBoolean('dryRun', dryRun)
+    return await this.#with(call, (open) => overview.resetOffsets(open, keys, to, dryRun))
+  }
+
+  /** Forgets a group's offsets. Rejects with `conflict` while it has members, and with `not-found`. */
+  async removeGroup(group: string, options: CallOptions = {}): Promise<void> {
+    const keys = new GroupKeys(this.name, group)
+    await this.#with(options, (open) => overview.removeGroup(open, keys))
+  }
+
+  /** Changes the settings that are named. `retention` replaces both limits, so `{}` lifts them. */
+  async configure(changes: TopicConfiguration, options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(changes, ['retention', 'compact'])
+    const settings = settingsFrom(changes)
+    await this.#with(options, async ({ log, topic, call }) => {
+      await log.create({ ...topic, ...settings }, call)
+      await this.#parts.catalog.find(this.name, { create: false }, call)
+    })
+  }
+
+  /** Deletes the messages before a position; with `offsets`, only in the partitions named. */
+  async trim(before: TopicPosition, options: CallOptions = {}): Promise<void> {
+    checkPosition('before', before)
+    await this.#with(options, async ({ log, topic, call }) => {
+      const cuts = await Promise.all(
+        partitionsAt('before', before, topic).map(async (partition) => {
+          const of = { topic: topic.name, partition }
+          return { of, offset: await offsetOf(log, of, before, call) }
+        }),
+      )
+      await Promise.all(cuts.map(({ of, offset }) => log.trim(of, offset, call)))
+    })
+  }
+
+  /** Deletes the topic with its messages and groups. Its consumers end with `not-found`. */
+  async remove(options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, callOptionNames)
+    const { store, catalog, name } = this.#parts
+    await this.#parts.whileOpen(options.signal, async (signal) => {
+      const call = { ...options, signal }
+      let missing: unknown
+      await (await catalog.log()).remove(name, call).catch((error: unknown) => {
+        if (!isAlthingError(error, 'not-found')) throw error
+        // An earlier call may have failed half way.
+        missing = error
+      })
+      catalog.forget(name)
+      await store.txn({ then: [{ op: 'delete', ...prefixRange(topicPrefix(name)) }] }, call)
+      if (missing !== undefined) throw missing
+    })
+  }
+
+  #assertMayPublish(options: CallOptions, known: readonly string[]): void {
+    const { closing } = this.#parts
+    if (closing.aborted) throw closing.reason
+    if (options === noOptions) return
+    assertKnownOptions(options, known)
+    if (options.signal?.aborted === true) throw abortedError(options.signal)
+    if (options.timeoutMs !== undefined) wholeNumber('timeoutMs', options.timeoutMs, 1, 2 ** 31 - 1)
+  }
+
+  #send<Result>(
+    messages: Soon<readonly Outgoing[]>,
+    count: number | undefined,
+    call: CallOptions,
+  ): Promise<Result> {
+    const publishing = new PublishCall(this.#parts.world, count, call)
+    this.#producer ??= this.#parts.producer()
+    this.#producer.send(publishing, this.#parts, messages)
+    return publishing.promise as Promise<Result>
+  }
+
+  #with<T>(options: CallOptions, work: (open: overview.OpenTopic) => Promise<T>): Promise<T> {
+    assertKnownOptions(options, callOptionNames)
+    return this.#parts.whileOpen(options.signal, async (signal) =>
+      work(await this.#open({ ...options, signal })),
+    )
+  }
+
+  async #open(call: CallOptions): Promise<overview.OpenTopic> {
+    const { store, catalog, name, wanted } = this.#parts
+    return { store, topic: await catalog.find(name, wanted, call), log: await catalog.log(), call }
+  }
+}

@@ -1,0 +1,164 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import type { NewRecord, Partition } from '../../core/contracts/log.ts'
+import {
+  type CallOptions,
+  type Compare,
+  limitsOf,
+  type Operation,
+  type Store,
+} from '../../core/contracts/store.ts'
+import type { Random } from '../../core/contracts/world.ts'
+import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
+import { type Codec, plainCodec } from '../../core/store/codecs.ts'
+import { keyFrom } from '../../core/store/keys.ts'
+import { encodeValue, itemFrom } from '../../core/store/typed-store.ts'
+import type { MessageFormat, Outgoing, Soon } from './message-format.ts'
+import type { TopicCatalog, WantedTopic } from './topic-catalog.ts'
+import { messageOptionNames } from './topic-options.ts'
+import type { TopicMessageOptions } from './topic-types.ts'
+
+/** A topic, as far as a transaction needs it. */
+export interface TransactionTopic<Data> {
+  readonly name: string
+  publish(data: Data): Promise<unknown>
+}
+
+/** Collects what a transaction does. Nothing is sent before its function has returned. */
+export interface TopicTransaction {
+  publish<Data>(topic: TransactionTopic<Data>, data: NoInfer<Data>, options?: TopicMessageOptions): void
+  forget(topic: TransactionTopic<never>, key: string): void
+  /** The value of a key of the store, or what this transaction has put. If it changes before the commit, the function runs again. */
+  get<Value = unknown>(key: string): Promise<Value | undefined>
+  /** Default `codec`: JSON. */
+  put<Value>(key: string, value: Value, codec?: Codec<Value>): void
+  delete(key: string): void
+}
+
+/** What lies behind the handle of a topic. */
+export interface Target {
+  readonly name: string
+  readonly wanted: WantedTopic
+  readonly format: MessageFormat<unknown>
+}
+
+export interface DraftParts {
+  readonly store: Store
+  readonly random: Random
+  readonly catalog: TopicCatalog
+  /** Throws `invalid-argument` for what is no topic of this service. */
+  targetOf(topic: object): Target
+}
+
+/** What a transaction commits. */
+export interface Changes {
+  readonly appends: readonly (Partition & { readonly records: readonly NewRecord[] })[]
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
+const publishedBytesMax = 16 * 1024 * 1024
+/** The commit adds up to so many comparisons, and writes, of its own. */
+const ownOperations = 3
+
+/** One run of a transaction's function. */
+export class TransactionDraft implements TopicTransaction {
+  readonly #parts: DraftParts
+  readonly #call: CallOptions
+  readonly #messages: { readonly target: Target; readonly outgoing: Soon<Outgoing> }[] = []
+  readonly #reads = new Map<ByteString, ReturnType<Store['range']>>()
+  readonly #writes = new Map<ByteString, Operation>()
+  #isEnded = false
+
+  constructor(parts: DraftParts, call: CallOptions) {
+    this.#parts = parts
+    this.#call = call
+  }
+
+  publish<Data>(topic: TransactionTopic<Data>, data: Data, options: TopicMessageOptions = {}): void {
+    this.#assertOpen()
+    assertKnownOptions(options, messageOptionNames)
+    const target = this.#parts.targetOf(topic)
+    const outgoing = target.format.encode({ ...options, data })
+    // The commit reports it.
+    if (outgoing instanceof Promise) outgoing.catch(() => {})
+    this.#messages.push({ target, outgoing })
+  }
+
+  forget(topic: TransactionTopic<never>, key: string): void {
+    this.#assertOpen()
+    const target = this.#parts.targetOf(topic)
+    this.#messages.push({ target, outgoing: target.format.forgetting({ key, data: undefined }) })
+  }
+
+  async get<Value>(name: string): Promise<Value | undefined> {
+    this.#assertOpen()
+    const key = keyFrom(name)
+    const written = this.#writes.get(key)
+    if (written !== undefined)
+      return written.op === 'put' ? (plainCodec.decode(written.value) as Value) : undefined
+    const read = this.#reads.get(key) ?? this.#parts.store.range({ key }, this.#call)
+    this.#reads.set(key, read)
+    const [kv] = (await read).kvs
+    return kv === undefined ? undefined : (itemFrom(kv, plainCodec).value as Value)
+  }
+
+  put<Value>(name: string, value: Value, codec = plainCodec as Codec<Value>): void {
+    this.#assertOpen()
+    const key = keyFrom(name)
+    this.#writes.set(key, { op: 'put', key, value: encodeValue(codec, name, value) })
+  }
+
+  delete(name: string): void {
+    this.#assertOpen()
+    const key = keyFrom(name)
+    this.#writes.set(key, deleteKey(key))
+  }
+
+  /** Runs the function. Rejects with what it throws, and with `invalid-argument` or `too-large`. */
+  async run<Result>(work: (tx: TopicTransaction) => Soon<Result>): Promise<[Result, Changes]> {
+    let result: Result
+    try {
+      result = await work(this)
+    } finally {
+      this.#isEnded = true
+    }
+    const limit = limitsOf(this.#parts.store.capabilities).txnOperationsMax - ownOperations
+    const count = Math.max(this.#reads.size, this.#writes.size)
+    if (count > limit) {
+      const message = `the transaction reads or writes ${count} keys, but may read ${limit} and write as many`
+      throw refusal('too-large', message, { limit })
+    }
+    const compare = await Promise.all(
+      [...this.#reads].map(async ([key, read]) => writtenAt(key, (await read).kvs[0]?.modRevision ?? 0)),
+    )
+    return [result, { appends: await this.#appends(), compare, then: [...this.#writes.values()] }]
+  }
+
+  async #appends(): Promise<Changes['appends']> {
+    const { catalog, random } = this.#parts
+    const appends = new Map<string, Partition & { readonly records: NewRecord[] }>()
+    const anywhere = random.float()
+    let bytes = 0
+    for (const { target, outgoing: soon } of this.#messages) {
+      const { name, wanted, format } = target
+      const outgoing = soon instanceof Promise ? await soon : soon
+      const topic = catalog.known(name, wanted) ?? (await catalog.find(name, wanted, this.#call))
+      const partition = format.partitionOf(outgoing, topic) ?? Math.floor(anywhere * topic.partitions)
+      const place = `${name}/${partition}`
+      const append = appends.get(place) ?? { topic: name, partition, records: [] }
+      appends.set(place, append)
+      append.records.push(outgoing.record)
+      bytes += outgoing.bytes
+    }
+    if (bytes <= publishedBytesMax) return [...appends.values()]
+    const message = `the transaction publishes ${bytes} bytes, but may publish at most ${publishedBytesMax}`
+    throw refusal('too-large', message, { limit: publishedBytesMax })
+  }
+
+  #assertOpen(): void {
+    if (this.#isEnded)
+      throw refusal('closed', "the transaction's function has returned; await its work in it")
+  }
+}

@@ -1,0 +1,158 @@
+import { asAlthingError, isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import { type Log, logLimits, type NewRecord } from '../../core/contracts/log.ts'
+import { recordBytes } from '../../core/contracts/log-arguments.ts'
+import type { CallOptions, Store, TxnReply } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { deleteKey, isPresent, putJson, recordIn } from '../../core/block/key-operations.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
+import { type Decision, newWriterId, writeMarkers } from './open-transactions.ts'
+import { throughOutages } from './outages.ts'
+import { writerKeys } from './topic-keys.ts'
+import type { Changes } from './transaction-draft.ts'
+
+export interface WriterParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly log: Log
+  /** Shown to operators while its transaction holds readers up. */
+  readonly program: string
+  /** Of the service. */
+  readonly closing: AbortSignal
+}
+
+/** After the death of a writer, readers wait at its open transaction for this long. */
+const ttlMs = 10_000
+/** So long it tries to learn the outcome of a commit that was not answered. */
+const settleMs = 15_000
+const releaseMs = 1_000
+
+/**
+ * Commits one transaction at a time: it appends the messages, decides in one transaction of the store, and writes the markers. The store keeps only its
+ * last decision. So a writer that could not write its markers must not decide again, and is retired.
+ */
+export class TransactionWriter {
+  readonly #parts: WriterParts
+  readonly #id: string
+  readonly #lease: KeptLease
+  #transaction = 0
+  #sequence = 0
+  #isRetired = false
+
+  private constructor(parts: WriterParts, id: string, lease: KeptLease) {
+    this.#parts = parts
+    this.#id = id
+    this.#lease = lease
+  }
+
+  static async open(parts: WriterParts, call: CallOptions): Promise<TransactionWriter> {
+    const id = await newWriterId(parts.store, parts.world, call)
+    const { alive, decision } = writerKeys(id)
+    const lease = await parts.keeper.keep(ttlMs, call)
+    const writer = new TransactionWriter(parts, id, lease)
+    const none: Decision = { transaction: 0, partitions: [] }
+    try {
+      await parts.store.txn(
+        { then: [putJson(alive, { program: parts.program }, lease.id), putJson(decision, none)] },
+        call,
+      )
+      return writer
+    } catch (error) {
+      void writer.#retire()
+      throw error
+    }
+  }
+
+  get isUsable(): boolean {
+    return !this.#isRetired && this.#lease.isValid
+  }
+
+  /** The revision of the commit. `undefined`: a comparison failed, and nothing was changed. */
+  async commit(changes: Changes, call: CallOptions): Promise<number | undefined> {
+    const partitions = changes.appends.map(({ topic, partition }) => ({ topic, partition }))
+    const decision = { transaction: ++this.#transaction, partitions }
+    const appended = await Promise.allSettled(changes.appends.map((append) => this.#append(append, call)))
+    const failed = appended.find((result) => result.status === 'rejected')
+    if (failed !== undefined) return await this.#abort(decision, failed.reason)
+    let reply: TxnReply
+    try {
+      reply = await this.#decide(changes, decision, call)
+    } catch (error) {
+      const isRefused = isAlthingError(error) && error.outcome === 'none'
+      const revision = isRefused ? undefined : await this.#settle(error)
+      if (revision === undefined) return await this.#abort(decision, error)
+      await this.#mark(decision, 'commit')
+      return revision
+    }
+    const [alive] = reply.replies
+    if (!reply.succeeded && alive?.op === 'range' && alive.kvs.length === 0) void this.#retire()
+    await this.#mark(decision, reply.succeeded ? 'commit' : 'abort')
+    return reply.succeeded ? reply.revision : undefined
+  }
+
+  /** Between transactions. Never rejects. */
+  async close(): Promise<void> {
+    if (this.isUsable) {
+      const { alive, decision } = writerKeys(this.#id)
+      const then = [deleteKey(alive), deleteKey(decision)]
+      await this.#parts.store.txn({ then }, { timeoutMs: releaseMs }).catch(() => {})
+    }
+    await this.#retire()
+  }
+
+  async #append({ records, ...to }: Changes['appends'][number], call: CallOptions): Promise<void> {
+    for (const batch of inBatches(records)) {
+      const producer = { id: this.#id, epoch: 0, sequence: ++this.#sequence }
+      await this.#parts.log.append(to, { records: batch, producer, transaction: this.#transaction }, call)
+    }
+  }
+
+  #decide({ compare, then }: Changes, decision: Decision, call: CallOptions): Promise<TxnReply> {
+    const keys = writerKeys(this.#id)
+    return this.#parts.store.txn(
+      {
+        compare: [isPresent(keys.alive), ...compare],
+        then: [putJson(keys.decision, decision), ...then],
+        else: [{ op: 'range', key: keys.alive }],
+      },
+      call,
+    )
+  }
+
+  /** Ends the writer's key, so the commit cannot arrive later, and reads the decision. Rejects with outcome `unknown` where that fails too. */
+  async #settle(failure: unknown): Promise<number | undefined> {
+    const { store, world, closing } = this.#parts
+    const keys = writerKeys(this.#id)
+    const end = (): Promise<TxnReply> =>
+      store.txn({ then: [deleteKey(keys.alive), { op: 'range', key: keys.decision }] })
+    const reply = await throughOutages(world, closing, end, settleMs).catch(() => undefined)
+    void this.#retire()
+    const read = reply?.replies[1]
+    const decision = read?.op === 'range' ? read.kvs[0] : undefined
+    // Without the key it was swept, and nobody can tell any more.
+    if (decision === undefined) throw withOutcome(asAlthingError(failure), 'unknown')
+    return recordIn<Decision>(decision).transaction === this.#transaction ? decision.modRevision : undefined
+  }
+
+  async #abort(decision: Decision, failure: unknown): Promise<never> {
+    await this.#mark(decision, 'abort')
+    throw withOutcome(asAlthingError(failure), 'none')
+  }
+
+  /** Where this fails, readers write the markers. */
+  async #mark({ transaction, partitions }: Decision, outcome: 'commit' | 'abort'): Promise<void> {
+    const marker = { producer: this.#id, transaction, outcome }
+    await writeMarkers(this.#parts.log, partitions, marker).catch(() => void this.#retire())
+  }
+
+  async #retire(): Promise<void> {
+    this.#isRetired = true
+    await this.#lease.release({ timeoutMs: releaseMs }).catch(() => {})
+  }
+}
+
+export function inBatches(records: readonly NewRecord[]): Iterable<readonly NewRecord[]> {
+  return inChunks(records, recordBytes, { bytesMax: logLimits.batchBytesMax })
+}

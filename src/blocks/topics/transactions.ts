@@ -1,0 +1,164 @@
+import { detached } from '../../core/base/async-context.ts'
+import { backoffMs } from '../../core/base/backoff.ts'
+import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import type { Log, NativeTransactions, NativeWriter, Partition } from '../../core/contracts/log.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { randomId } from '../../core/block/names.ts'
+import type { Soon } from './message-format.ts'
+import { sweepDecisions } from './open-transactions.ts'
+import {
+  type Changes,
+  type DraftParts,
+  type TopicTransaction,
+  TransactionDraft,
+} from './transaction-draft.ts'
+import { TransactionWriter } from './transaction-writer.ts'
+import { type PooledWriter, WriterPool } from './writer-pool.ts'
+
+export interface TransactionParts extends DraftParts {
+  readonly world: World
+  readonly program: string
+  /** Of the service. */
+  readonly closing: AbortSignal
+  keeper(): LeaseKeeper
+}
+
+export type TransactionWork<Result> = (tx: TopicTransaction) => Soon<Result>
+
+/** The two ways to commit. */
+export interface Committer {
+  /** False: a comparison failed, and nothing was changed. */
+  inStore(changes: Changes): Promise<boolean>
+  natively(native: NativeTransactions, appends: Changes['appends']): Promise<void>
+}
+
+interface PooledNativeWriter extends PooledWriter {
+  isUsable: boolean
+  readonly writer: NativeWriter
+}
+
+const attemptsMax = 30
+const conflictPauses = { minMs: 2, maxMs: 250 }
+const sweepEveryMs = 60_000
+
+/** Runs the transactions of one service. */
+export class Transactions {
+  readonly #parts: TransactionParts
+  readonly #writers = new WriterPool<TransactionWriter>()
+  readonly #nativeWriters = new WriterPool<PooledNativeWriter>()
+  #sweepAtMs = -Infinity
+
+  constructor(parts: TransactionParts) {
+    this.#parts = parts
+  }
+
+  /** Runs `work` until its changes are committed. */
+  async run<Result>(
+    work: TransactionWork<Result>,
+    call: CallOptions,
+    committer: Committer = this.#withoutOffset(call),
+  ): Promise<Result> {
+    const { world, catalog } = this.#parts
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      this.#assertWanted(call)
+      const log = await catalog.log()
+      const [result, changes] = await new TransactionDraft(this.#parts, call).run(work)
+      this.#assertWanted(call)
+      const native = nativeWay(log, changes)
+      try {
+        if (native !== undefined) await committer.natively(native, changes.appends)
+        if (native !== undefined || (await committer.inStore(changes))) return result
+      } catch (error) {
+        if (isAlthingError(error, 'not-found')) for (const { topic } of changes.appends) catalog.forget(topic)
+        throw error
+      }
+      await pause(world, backoffMs(world.random, conflictPauses, attempt), call.signal, true)
+    }
+    throw refusal(
+      'conflict',
+      `the keys that the transaction read changed during each of ${attemptsMax} attempts`,
+    )
+  }
+
+  /** The revision of the commit; `undefined` when a comparison failed. */
+  async commit(changes: Changes, call: CallOptions): Promise<number | undefined> {
+    const { store, world, closing, catalog } = this.#parts
+    const log = await catalog.log()
+    this.#assertWanted(call)
+    this.#sweepNowAndThen(log)
+    const open = (): Promise<TransactionWriter> =>
+      TransactionWriter.open(
+        { store, world, log, closing, program: this.#parts.program, keeper: this.#parts.keeper() },
+        call,
+      ).catch(unchanged)
+    return await this.#writers.use(open, call, (writer) => {
+      this.#assertWanted(call)
+      return writer.commit(changes, call)
+    })
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#writers.close(), this.#nativeWriters.close()])
+  }
+
+  #withoutOffset(call: CallOptions): Committer {
+    return {
+      inStore: async (changes) => (await this.commit(changes, call)) !== undefined,
+      natively: (native, appends) =>
+        this.#nativeWriters.use(
+          () => this.#openNative(native, appends[0] as Partition, call).catch(unchanged),
+          call,
+          async (pooled) => {
+            pooled.isUsable = false
+            await pooled.writer.commit(appends, 0, call)
+            pooled.isUsable = true
+          },
+        ),
+    }
+  }
+
+  /** A native transaction always moves an offset. This writer has a group of its own for that, which nobody reads. */
+  async #openNative(
+    native: NativeTransactions,
+    of: Partition,
+    call: CallOptions,
+  ): Promise<PooledNativeWriter> {
+    const group = `althing-writer-${randomId(this.#parts.world)}`
+    const writer = await native.writer(group, { topic: of.topic, partition: of.partition }, call)
+    return { isUsable: true, writer, close: () => writer.close().catch(() => {}) }
+  }
+
+  #sweepNowAndThen(log: Log): void {
+    const { store, world, closing } = this.#parts
+    const nowMs = world.clock.monotonicMs()
+    if (nowMs < this.#sweepAtMs) return
+    this.#sweepAtMs = nowMs + sweepEveryMs
+    detached(() => sweepDecisions(store, log, { signal: closing })).catch((error: unknown) =>
+      world.logger.log('debug', 'decisions of dead writers stay for now', { error: String(error) }),
+    )
+  }
+
+  #assertWanted({ signal }: CallOptions): void {
+    if (signal?.aborted === true) throw abortedError(signal)
+    if (this.#parts.closing.aborted) throw this.#parts.closing.reason
+  }
+}
+
+/** The log's own transactions, where the changes need them. Throws `missing-guarantee` where nothing can commit them. */
+function nativeWay(log: Log, { appends, compare, then }: Changes): NativeTransactions | undefined {
+  if (appends.length === 0 || log.capabilities.transactions === 'markers') return undefined
+  if (log.native !== undefined && compare.length + then.length === 0) return log.native
+  const message =
+    log.native === undefined
+      ? 'this engine has no transactions, so a transaction cannot publish; it can change keys of the store'
+      : "this engine's transactions do not cover the store: a transaction can publish or use keys, not both"
+  throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['transactions'] })
+}
+
+/** For a step before the commit. */
+function unchanged(error: unknown): never {
+  throw withOutcome(asAlthingError(error), 'none')
+}

@@ -1,0 +1,67 @@
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
+
+export interface PooledWriter {
+  readonly isUsable: boolean
+  /** Never rejects. */
+  close(): Promise<void>
+}
+
+const writersMax = 16
+const waitersMax = 10_000
+
+/** Lends each writer to one transaction at a time. Further transactions wait in order. */
+export class WriterPool<Writer extends PooledWriter> {
+  readonly #idle: Writer[] = []
+  readonly #waiters = new Set<Deferred<void>>()
+  #lent = 0
+  #returned: Deferred<void> | undefined
+
+  async use<T>(
+    open: () => Promise<Writer>,
+    { signal }: CallOptions,
+    work: (writer: Writer) => Promise<T>,
+  ): Promise<T> {
+    if (this.#lent < writersMax) this.#lent += 1
+    else await this.#waitForPlace(signal)
+    let writer = this.#idle.pop()
+    try {
+      for (; writer?.isUsable === false; writer = this.#idle.pop()) void writer.close()
+      writer ??= await open()
+      return await work(writer)
+    } finally {
+      if (writer !== undefined) this.#idle.push(writer)
+      this.#passPlaceOn()
+    }
+  }
+
+  /** Waits for the transactions under way. */
+  async close(): Promise<void> {
+    this.#returned = createDeferred()
+    if (this.#lent > 0) await this.#returned.promise
+    await Promise.all(this.#idle.splice(0).map((writer) => writer.close()))
+  }
+
+  async #waitForPlace(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#waiters.size >= waitersMax)
+      throw refusal('overloaded', `${waitersMax} transactions wait to commit`, { limit: waitersMax })
+    const turn = createDeferred<void>()
+    this.#waiters.add(turn)
+    try {
+      await untilAborted(turn.promise, signal)
+    } catch (error) {
+      if (!this.#waiters.delete(turn)) this.#passPlaceOn()
+      throw error
+    }
+  }
+
+  #passPlaceOn(): void {
+    const [next] = this.#waiters
+    if (next !== undefined) {
+      this.#waiters.delete(next)
+      next.resolve()
+    } else if (--this.#lent === 0) this.#returned?.resolve()
+  }
+}

@@ -1,0 +1,149 @@
+// The commit protocols, written as sagas: so they share the journal, the takeover and the operator's view.
+import type { Duration } from '../../../core/base/duration.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { wishOf } from '../../queues/job-errors.ts'
+import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
+import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
+import type { StepContext } from '../sagas/saga.ts'
+import type { SagaRun } from '../sagas/saga-run.ts'
+import type { Participant } from './participant.ts'
+
+export const commitProtocols = ['2pc', '3pc', 'tcc', 'saga'] as const
+
+export type CommitProtocol = (typeof commitProtocols)[number]
+
+export type Participants = Readonly<Record<string, Participant<never>>>
+
+/** What each party is asked to do. Those that are left out take no part. */
+export type Payloads<Parties> = {
+  readonly [Name in keyof Parties]?: Parties[Name] extends Participant<infer Payload> ? Payload : never
+}
+
+const partiesMax = 64
+const extraCalls = { '2pc': [], tcc: [], '3pc': ['precommit', 'state'], saga: ['compensate'] } as const
+
+export function checkParticipants(participants: Participants, protocol: CommitProtocol): void {
+  if (!commitProtocols.includes(protocol))
+    throw invalidArgument('protocol', protocol, "'2pc', '3pc', 'tcc' or 'saga'")
+  const all = Object.entries(participants ?? {})
+  if (all.length === 0 || all.length > partiesMax)
+    throw invalidArgument('participants', participants, `an object of 1 to ${partiesMax} participants`)
+  for (const [name, participant] of all) {
+    if (!/^[\w-]{1,64}$/.test(name))
+      throw invalidArgument('participants', name, "named with up to 64 letters, digits, '_' or '-'")
+    for (const call of ['prepare', 'commit', 'abort', ...extraCalls[protocol]] as const)
+      if (typeof participant?.[call] !== 'function')
+        throw invalidArgument(
+          `participants.${name}.${call}`,
+          undefined,
+          `a function, for protocol ${protocol}`,
+        )
+  }
+}
+
+export function checkPayloads(participants: Participants, payloads: unknown): void {
+  const names = Object.keys(payloads ?? {})
+  if (names.length === 0 || names.some((name) => !Object.hasOwn(participants, name)))
+    throw invalidArgument(
+      'input',
+      names,
+      `an object with payloads for some of ${Object.keys(participants).join(', ')}`,
+    )
+}
+
+/** One pass through one transaction. It keeps the protocol with which it was started. */
+export class Commit {
+  readonly #saga: SagaRun
+  readonly #participants: Participants
+  readonly #payloads: Readonly<Record<string, never>>
+  readonly #parties: readonly string[]
+  readonly #timeout: Duration
+
+  constructor(saga: SagaRun, participants: Participants, payloads: unknown, timeout: Duration) {
+    this.#saga = saga
+    this.#participants = participants
+    this.#payloads = payloads as Readonly<Record<string, never>>
+    this.#parties = Object.keys(this.#payloads)
+    this.#timeout = timeout
+  }
+
+  async run(): Promise<void> {
+    const saga = this.#saga
+    const { kind } = saga.record
+    if (kind === 'saga' || kind === 'tcc')
+      for (const party of this.#parties) {
+        await this.#prepare(party, 3)
+        if (kind === 'saga') await this.#commit(party)
+      }
+    else await this.#vote()
+    if (kind === 'saga') return
+    await saga.pointOfNoReturn()
+    if (kind === '3pc') await this.#precommit()
+    await Promise.all(this.#parties.map((party) => this.#commit(party)))
+  }
+
+  async #vote(): Promise<void> {
+    const { steps, isFinal } = this.#saga.record
+    // Presumed abort: what is not known to be committed is not.
+    if (steps.length > 0 && isFinal !== true)
+      this.#saga.turnBack('its coordinator stopped before it had decided')
+    const votes = await Promise.allSettled(
+      this.#parties.map((party) => this.#prepare(party, 1).then(() => party)),
+    )
+    let ballot: Ballot = { missing: this.#parties }
+    for (const vote of votes)
+      ballot = ballotStep(
+        ballot,
+        vote.status === 'fulfilled' ? { prepared: vote.value } : { propose: 'abort' },
+      )
+    if (ballotStep(ballot, { propose: 'commit' }).decision !== 'commit')
+      throw votes.find((vote) => vote.status === 'rejected')?.reason
+  }
+
+  #prepare(party: string, attempts: number): Promise<void> {
+    const undo = this.#saga.record.kind === 'saga' ? 'compensate' : 'abort'
+    return this.#saga.step(`prepare ${party}`, (context) => this.#call(party, 'prepare', context), {
+      attempts,
+      timeout: this.#timeout,
+      compensate: (_, context) => this.#call(party, undo, context),
+      // A proxy may deliver a prepare again after the party has said no. The abort shuts it out.
+      isBranch: true,
+    })
+  }
+
+  #commit(party: string): Promise<void> {
+    return this.#saga.step(`commit ${party}`, (context) => this.#call(party, 'commit', context), {
+      timeout: this.#timeout,
+    })
+  }
+
+  /** A party that refuses has aborted without its coordinator. */
+  async #precommit(): Promise<void> {
+    const ask = (party: string) => (context: StepContext) =>
+      this.#call(party, 'precommit', context).then(
+        () => true,
+        (error: unknown) => (wishOf(error).reason === 'rejected' ? false : Promise.reject(error)),
+      )
+    const answers = this.#parties.map((party) =>
+      this.#saga.step(`precommit ${party}`, ask(party), { timeout: this.#timeout }),
+    )
+    if ((await Promise.all(answers)).includes(false))
+      this.#saga.turnBack('a party had given up waiting for the coordinator')
+  }
+
+  async #call(party: string, call: BranchCall, { token, signal }: StepContext): Promise<void> {
+    const { nonce, kind } = this.#saga.record
+    const participant = this.#participants[party]
+    if (participant?.[call] === undefined)
+      throw new Error(`this coordinator has no participant ${party} that can ${call}`)
+    const branch = {
+      id: `${nonce}.${party}`,
+      attempt: token,
+      parties: kind === '3pc' ? this.#parties : undefined,
+      signal,
+    }
+    await (call === 'prepare'
+      ? participant.prepare(branch, this.#payloads[party] as never)
+      : participant[call](branch))
+  }
+}

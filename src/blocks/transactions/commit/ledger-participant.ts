@@ -1,0 +1,68 @@
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { type BranchCall, type BranchState, branchStep } from '../../../protocols/commit/branch-rules.ts'
+import { type Branch, type Participant, refusedCall } from './participant.ts'
+
+/** A party's own work. Each function runs in a local transaction together with the fence, so its writes happen at most once for a branch. */
+export interface BranchWork<Local, Payload> {
+  /** Checks and reserves. Throwing votes no. */
+  prepare?(local: Local, payload: Payload): unknown
+  commit?(local: Local, payload: Payload): unknown
+  /** Frees what `prepare` has reserved. Runs only if that has. */
+  abort?(local: Local, payload: Payload): unknown
+  /** Undoes `prepare` and `commit`. Needed for protocol `saga` only. */
+  compensate?(local: Local, payload: Payload): unknown
+}
+
+export interface LedgerEntry extends Omit<Branch, 'signal'> {
+  readonly state: BranchState
+  readonly payload?: unknown
+}
+
+/** Where a party keeps the state of its branches, beside its own data. */
+export interface Ledger<Local> {
+  /** Stores the new entry together with what was written to `local`, or neither. Changes of one id take turns. */
+  change(
+    branch: Branch,
+    decide: (entry: LedgerEntry | undefined, local: Local) => Promise<LedgerEntry>,
+  ): Promise<void>
+  read(id: string): Promise<LedgerEntry | undefined>
+  undecided(): Promise<readonly LedgerEntry[]>
+}
+
+/** How long a decided branch refuses late calls. */
+export const fenceKeptMs = 30 * 86_400_000
+export const undecidedMax = 1_000
+
+export function isDecided({ state }: Pick<LedgerEntry, 'state'>): boolean {
+  return state === 'committed' || state === 'aborted'
+}
+
+export function ledgerParticipant<Local, Payload>(
+  ledger: Ledger<Local>,
+  work: BranchWork<Local, Payload>,
+): Participant<Payload> {
+  if (typeof (work?.prepare ?? work?.commit) !== 'function')
+    throw invalidArgument('work', work, 'an object with the functions prepare, commit and abort')
+  const answer = (call: BranchCall) => (branch: Branch, given?: Payload) =>
+    ledger.change(branch, async (known, local) => {
+      const { id, attempt, parties } = branch
+      const entry = known ?? { id, attempt, parties, state: 'none', payload: given }
+      const [state, job] = branchStep(entry.state, call) ?? []
+      if (state === undefined) throw refusedCall(call, branch, entry.state)
+      // A decision is right whoever brings it. Only the present coordinator may work towards one.
+      if (attempt < entry.attempt && !isDecided({ state }))
+        throw refusal('stale-token', `branch ${id} has a newer coordinator`)
+      if (job !== undefined) await work[job]?.(local, structuredClone(entry.payload) as Payload)
+      return { ...entry, state, attempt: Math.max(attempt, entry.attempt) }
+    })
+  return {
+    prepare: answer('prepare'),
+    precommit: answer('precommit'),
+    commit: answer('commit'),
+    abort: answer('abort'),
+    compensate: work.compensate && answer('compensate'),
+    state: async ({ id }) => (await ledger.read(id))?.state ?? 'none',
+    undecided: async () =>
+      (await ledger.undecided()).map(({ id, attempt, parties }) => ({ id, attempt, parties })),
+  }
+}

@@ -1,0 +1,165 @@
+import { backoffMs } from '../../core/base/backoff.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Store, TxnRequest } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { Expiry } from '../../core/block/expiry.ts'
+import { fenceCompare } from '../../core/block/fencing.ts'
+import { insist } from '../../core/block/insist.ts'
+import { deleteKey, isAbsent, putJson, recordIn } from '../../core/block/key-operations.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import { checkedName } from '../../core/block/names.ts'
+import { digestOf } from './digest.ts'
+import { jsonText } from './json-text.ts'
+import { transactionsPrefix, valueIn } from './sagas/saga-record.ts'
+
+export interface OnceOptions {
+  readonly key: string
+  /** Whose key it is. Callers never get each other's answers. */
+  readonly caller?: string
+  /** What is asked for, as JSON. The same key with another request fails with `conflict`. */
+  readonly request?: unknown
+  /** How long the answer is kept at least. Default `'1d'`. */
+  readonly keepFor?: Duration
+  /** How long a duplicate waits for the first call. Then it fails with `timeout`. Default `'30s'`. */
+  readonly waitTimeout?: Duration
+  readonly signal?: AbortSignal
+}
+
+/** Its signal fires if this process loses the key, so that another may run the work. */
+export type OnceWork<Result> = (context: { readonly signal: AbortSignal }) => Result | Promise<Result>
+
+export interface IdempotencyParts {
+  readonly store: Store
+  readonly world: World
+  readonly keeper: LeaseKeeper
+  readonly ttlMs: number
+}
+
+interface Entry {
+  readonly request: string
+  /** JSON text. */
+  readonly answer?: string
+  /** Why there is no answer, though the work is done. */
+  readonly problem?: string
+}
+
+export const runningPrefix = `${transactionsPrefix}idempotency/running/`
+const answersPrefix = `${transactionsPrefix}idempotency/answers/`
+export const storedAnswers = new Expiry(answersPrefix, `${transactionsPrefix}idempotency/expiry/`)
+
+const answerBytesMax = 384 * 1024
+
+/** One call under an idempotency key. Errors about the key have `details.idempotency`: `'mismatch'`, `'running'` or `'not-stored'`. */
+export class IdempotentCall {
+  readonly #parts: IdempotencyParts
+  readonly #id: string
+  readonly #request: string
+  readonly #keepMs: number
+  readonly #waitMs: number
+
+  /** Throws `invalid-argument`. */
+  constructor(
+    parts: IdempotencyParts,
+    scope: string,
+    { key, caller = '', request, keepFor = '1d', waitTimeout = '30s' }: OnceOptions,
+  ) {
+    this.#parts = parts
+    this.#id = digestOf([scope, caller, checkedName('key', key)])
+    this.#request = digestOf(request)
+    this.#keepMs = durationArgument('keepFor', keepFor, 1_000)
+    this.#waitMs = durationArgument('waitTimeout', waitTimeout)
+  }
+
+  async run<Result>(work: OnceWork<Result>, signal: AbortSignal): Promise<Result> {
+    const { store, world, keeper, ttlMs } = this.#parts
+    const places = [runningPrefix + this.#id, answersPrefix + this.#id] as const
+    const endMs = world.clock.monotonicMs() + this.#waitMs
+    for (let looks = 0; ; looks++) {
+      const lease = await keeper.keep(ttlMs, { signal })
+      const claim = {
+        compare: places.map(isAbsent),
+        then: [putJson(places[0], { request: this.#request }, lease.id)],
+        else: places.map((key) => ({ op: 'range', key }) as const),
+      }
+      const { succeeded, revision, replies } = await store
+        .txn(claim, { signal })
+        .catch((error: unknown) => giveUp(lease, error))
+      if (succeeded)
+        return answerIn(
+          await this.#work(work, lease, revision).catch((error: unknown) => giveUp(lease, error)),
+        )
+      lease.giveBack()
+      const entry = replies
+        .flatMap((reply) => (reply.op === 'range' ? reply.kvs.map(recordIn<Entry>) : []))
+        .at(-1) as Entry
+      if (this.#isAnswered(entry)) return answerIn(entry)
+      if (world.clock.monotonicMs() >= endMs)
+        throw refusal('timeout', 'the first request with this idempotency key is still running', {
+          idempotency: 'running',
+        })
+      await pause(world, backoffMs(world.random, { minMs: 10, maxMs: 500 }, looks), signal, true)
+    }
+  }
+
+  async #work(work: OnceWork<unknown>, lease: KeptLease, token: number): Promise<Entry> {
+    const { store, world } = this.#parts
+    const entry = { request: this.#request, ...answerOf(await work({ signal: lease.lost })) }
+    const [key, answerKey] = [runningPrefix + this.#id, answersPrefix + this.#id]
+    const then = storedAnswers.put(this.#id, entry, world.clock.wallMs() + this.#keepMs)
+    const write = (request: TxnRequest) =>
+      insist(world, lease.lost, () => store.txn(request)).catch((cause: unknown) => {
+        throw new AlthingError(
+          'unavailable',
+          `the work is done, but its answer may not be stored: ${errorText(cause)}`,
+          { outcome: 'unknown', retryable: false, cause },
+        )
+      })
+    const compare = [fenceCompare({ key, token }), isAbsent(answerKey)]
+    if ((await write({ compare, then: [...then, deleteKey(key)] })).succeeded) {
+      lease.giveBack()
+      return entry
+    }
+    // The key was lost meanwhile. The first answer counts, whoever has it.
+    const [reply] = (
+      await write({ compare: [isAbsent(answerKey)], then, else: [{ op: 'range', key: answerKey }] })
+    ).replies
+    await lease.release().catch(() => {})
+    const first = reply?.op === 'range' ? reply.kvs.map(recordIn<Entry>)[0] : undefined
+    return first !== undefined && this.#isAnswered(first) ? first : entry
+  }
+
+  #isAnswered({ request, answer, problem }: Entry): boolean {
+    if (request !== this.#request)
+      throw refusal('conflict', 'this idempotency key was used for a different request', {
+        idempotency: 'mismatch',
+      })
+    return (answer ?? problem) !== undefined
+  }
+}
+
+/** The claim goes with its lease. */
+async function giveUp(lease: KeptLease, error: unknown): Promise<never> {
+  await lease.release().catch(() => {})
+  throw error
+}
+
+/** Work whose answer cannot be kept must still not run again. */
+function answerOf(result: unknown): Omit<Entry, 'request'> {
+  try {
+    return { answer: jsonText('its answer', result, answerBytesMax) }
+  } catch (error) {
+    return { problem: errorText(error) }
+  }
+}
+
+function answerIn<Result>({ answer, problem }: Entry): Result {
+  if (problem === undefined) return valueIn(answer) as Result
+  throw new AlthingError('too-large', `the work is done, but ${problem}`, {
+    details: { idempotency: 'not-stored' },
+  })
+}

@@ -1,0 +1,52 @@
+/** Sagas, commit protocols, idempotency keys, outbox and inbox. Programs get the service as `althing.transactions`. */
+import { NodeLogger } from '../../world/logger.ts'
+import { simulatedPlace } from '../../world/simulated-place.ts'
+import { webFetch } from '../../world/web-fetch.ts'
+import { type Fetch, participantAt, type ParticipantReply, replyOf } from './commit/http-participant.ts'
+import type { Participant } from './commit/participant.ts'
+
+export { reject, retryAfter } from '../queues/job-errors.ts'
+export type { BranchState } from '../../protocols/commit/branch-rules.ts'
+export type { CommitProtocol, Participants, Payloads } from './commit/coordinator.ts'
+export type { ParticipantReply } from './commit/http-participant.ts'
+export type { BranchWork } from './commit/ledger-participant.ts'
+export type { Branch, Participant } from './commit/participant.ts'
+export type { StoreChanges } from './commit/store-ledger.ts'
+export type { OnceOptions } from './idempotency.ts'
+export type { ChoreographedStep, StepResults } from './sagas/choreography.ts'
+export type { CompensationContext, Saga, StepContext, StepOptions } from './sagas/saga.ts'
+export type { SagaOptions } from './sagas/saga-driver.ts'
+export type { SagaHandle, StartOptions } from './sagas/saga-handle.ts'
+export type { SagaStatus, StepStatus } from './sagas/saga-status.ts'
+export type { Unfinished } from './sagas/unfinished.ts'
+export type { Inbox, InboxOptions } from './sql/inbox.ts'
+export type { Outbox } from './sql/outbox.ts'
+export type { OutboxMessage, OutboxSink, RelayOptions } from './sql/relay.ts'
+export {
+  mysql,
+  type MysqlConnection,
+  postgres,
+  type PostgresConnection,
+  type SqlDatabase,
+  sqlite,
+} from './sql/sql-database.ts'
+export {
+  type CoordinatorOptions,
+  transactionRequirements,
+  TransactionService,
+} from './transaction-service.ts'
+
+/** A party behind a URL, in any language. In Node.js, `answerCoordinator` is the other end. */
+export function httpParticipant<Payload = unknown>(
+  url: string,
+  options: { readonly headers?: Readonly<Record<string, string>>; readonly fetch?: Fetch } = {},
+): Participant<Payload> {
+  return participantAt(options.fetch ?? webFetch, url, options.headers)
+}
+
+const logger = new NodeLogger('warn')
+
+/** The other end: give it the parsed body of the request, after you have checked who calls. */
+export function answerCoordinator(participant: Participant<never>, body: unknown): Promise<ParticipantReply> {
+  return replyOf(simulatedPlace()?.world ?? { logger }, participant, body)
+}

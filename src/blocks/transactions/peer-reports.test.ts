@@ -1,0 +1,131 @@
+// Public bug reports of similar products. Those that need a database are in `sql/sql-cases.test-support.ts`.
+import { expect, test } from 'vitest'
+import { aborted, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { digestOf } from './digest.ts'
+import { retryAfter, type Saga, TransactionService } from './index.ts'
+
+// powertools-lambda-typescript#2692
+test('a wrapped method keeps its object', () =>
+  simulate(async (app) => {
+    const pay = new TransactionService(app).idempotent(
+      'pay',
+      (key: string) => ({ key }),
+      function (this: { currency: string }) {
+        return this.currency
+      },
+    )
+    expect(await { currency: 'EUR', pay }.pay('a')).toBe('EUR')
+  }))
+
+// powertools-lambda-typescript#2058
+test.each<[string, (text: string) => unknown]>([
+  ['URLSearchParams', (euros) => new URLSearchParams({ euros })],
+  ['ArrayBuffer', (text) => new TextEncoder().encode(text).buffer],
+  ['File', (text) => ({ upload: new File([text], 'a.txt') })],
+])('different requests are told apart as %s', (_, request) => {
+  expect(digestOf(request('5'))).toBe(digestOf(request('5')))
+  expect(digestOf(request('5'))).not.toBe(digestOf(request('500')))
+})
+
+// powertools-lambda-typescript#1501
+test('calls without a key do not share an answer', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    for (const key of [undefined, null, ''] as string[])
+      await expect(service.once('pay', { key }, () => 1)).rejects.toMatchObject({ code: 'invalid-argument' })
+  }))
+
+// dbos-transact-ts#523
+test('a step that keeps killing its process fails in the end', () =>
+  simulate(async (app, bed) => {
+    let starts = 0
+    const body = (saga: Saga) =>
+      saga.step('resize', ({ signal }) => (++starts > 25 ? 'ran' : aborted(signal)))
+    const service = new TransactionService(app)
+    const { id } = await service.saga('upload').start(null)
+    for (let round = 1; round <= 25; round++) {
+      const victim = bed.spawn(`victim-${round}`, async (other) => {
+        new TransactionService({ ...other, ttl: '1s' }).saga('upload', body)
+      })
+      await eventually(app.world, () => expect(starts).toBe(round))
+      victim.crash()
+    }
+    await expect(service.saga('upload', body).result(id)).rejects.toThrow('interrupted 25 times')
+  }))
+
+// dbos-transact-py#688
+test('parallel branches get their own results when a replay reaches them in another order', () =>
+  simulate(async (app) => {
+    const trip = new TransactionService(app).saga('trip', async (saga) => {
+      const results = await Promise.all(
+        [300, 200, 100].map(async (ms) => {
+          await saga.step(`wait ${ms}`, () => sleep(app.world, ms))
+          return await saga.step(`after ${ms}`, () => ms)
+        }),
+      )
+      await saga.sleep('pause', '1s')
+      return results
+    })
+    expect(await trip.run(null)).toEqual([300, 200, 100])
+  }))
+
+// dbos-transact-py#667
+test('no pause follows the last attempt', () =>
+  simulate(async (app) => {
+    const trip = new TransactionService(app).saga('trip', (saga) =>
+      saga.step('book', () => Promise.reject(retryAfter('1m', 'busy')), { attempts: 1 }),
+    )
+    const { id } = await trip.start(null)
+    await sleep(app.world, 2_000)
+    expect((await trip.status(id)).state).toBe('aborted')
+  }))
+
+// temporalio/sdk-typescript#462 and #1675
+test.each([
+  [{ status: 402 }, '402'],
+  [Object.assign(Object.create(null), { status: 402 }), '402'],
+  [new AggregateError([new Error('refused on ::1')], ''), 'refused on ::1'],
+  [new Error('fetch failed', { cause: new Error('no such host') }), 'fetch failed: no such host'],
+])('the reason of a failure is readable, whatever was thrown (%#)', (thrown, text) =>
+  simulate(async (app) => {
+    const trip = new TransactionService(app).saga('trip', (saga) =>
+      saga.step('book', () => Promise.reject(thrown), { attempts: 1 }),
+    )
+    await expect(trip.run(null, { timeout: '5s' })).rejects.toThrow(text)
+  }),
+)
+
+// temporalio/sdk-typescript#797
+test('a loop that forgets to await its sleep fails only its saga', () =>
+  simulate(async (app) => {
+    const loop = new TransactionService(app).saga('loop', async (saga) => {
+      for (let i = 0; i < 1_000; i++) void saga.sleep(`year ${i}`, '365d')
+    })
+    await expect(loop.run(null)).rejects.toThrow('at most 200 steps')
+  }))
+
+test("options under another product's names are refused", () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const options: object = { workflowId: '7' }
+    await expect(service.saga('a').start(0, options)).rejects.toThrow('workflowId')
+    await expect(service.once('a', { ...options, key: 'k' }, () => 1)).rejects.toThrow('workflowId')
+  }))
+
+test('a misspelt option does not leave a step without its compensation or its time limit', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const options: object = { undo: () => {} }
+    const bodies = [
+      (saga: Saga) => saga.step('book', () => 1, options),
+      (saga: Saga) => saga.waitFor('approval', options),
+      (saga: Saga) => saga.lock('room', options),
+    ]
+    for (const [i, body] of bodies.entries())
+      await expect(
+        service.saga<null, unknown>(`trip-${i}`, body).run(null, { timeout: '5s' }),
+      ).rejects.toThrow('undo is not')
+    expect(() => service.choreography('trip', ['book'], { book: { ...options, run: () => 1 } })).toThrow(
+      'undo',
+    )
+  }))

@@ -1,0 +1,186 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { pause, untilFired } from '../../../core/contracts/waiting.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
+import { commitProtocols } from '../commit/coordinator.ts'
+import { ledgerParticipant } from '../commit/ledger-participant.ts'
+import type { Participant } from '../commit/participant.ts'
+import { StoreLedger, undecidedPrefix } from '../commit/store-ledger.ts'
+import { runningPrefix } from '../idempotency.ts'
+import type { CompensationContext, StepContext } from '../sagas/saga.ts'
+import type { SagaHandle } from '../sagas/saga-handle.ts'
+import { keys, type SagaRecord, valueIn } from '../sagas/saga-record.ts'
+import { TransactionService } from '../transaction-service.ts'
+import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { accountsIn, accountsPrefix, type Booking, storeBank, wrongAccounts } from './bank.ts'
+import { FarStore } from '../../../testing/recipe-simulation/far-store.ts'
+import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const banks = ['home', 'east', 'west'] as const
+
+type Bank = (typeof banks)[number]
+type Transfer = Readonly<Record<Bank, Booking>>
+
+const invariant = 'all-or-nothing'
+
+/** Every user coordinates, and moves money between banks on three stores: by each protocol, by a saga of its own, and by a choreography. */
+class TransactionWorkload extends Workload {
+  readonly leavesNothingUnder = [
+    keys.open,
+    keys.locks,
+    keys.signals,
+    keys.cancels,
+    undecidedPrefix,
+    runningPrefix,
+  ]
+  readonly counts: Record<string, number> = {}
+  readonly #far = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
+  /** The paths of acknowledged starts, and whether a cancellation was acknowledged too. */
+  readonly #started = new Map<string, boolean>()
+  readonly #answers = new Map<string, number>()
+
+  async take(user: User): Promise<void> {
+    await insisted(user, () => serviceOf(user).saga('succession').start(null, { id: 'one' }))
+    await new Promise<void>((resolve) => {
+      serviceOf(user).saga('succession', (saga) =>
+        saga.step('hold', ({ signal }) => {
+          resolve()
+          return untilFired(signal)
+        }),
+      )
+    })
+  }
+
+  override async takeOver(user: User): Promise<void> {
+    await serviceOf(user)
+      .saga('succession', (saga) => saga.step('hold', () => {}))
+      .result('one')
+  }
+
+  /** Its worker and the dispatcher of its queue die together. */
+  override get takeOverMs(): number {
+    return super.takeOverMs + 2_500
+  }
+
+  async use(user: User): Promise<void> {
+    const service = serviceOf(user)
+    const flows = this.#flows(user, service)
+    while (!user.isStopping()) {
+      await tried(user, () => this.#transfer(user, user.random.pick(flows)))
+      await tried(user, () => this.#askOnce(user, service))
+      await rest(user)
+      await pause(user.world, 300)
+    }
+    // Every transaction ends, or this user never does.
+    while ((await insisted(user, () => service.unfinished())).counts.length > 0) await pause(user.world, 200)
+    await service.close()
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const home = this.stage.log
+    const { kvs } = home.model.range(prefixRange(keys.ended))
+    const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<SagaRecord>(kv)]))
+    ended.delete('succession/one')
+    for (const { kind, state } of ended.values())
+      this.counts[`${kind}-${state}`] = (this.counts[`${kind}-${state}`] ?? 0) + 1
+    const committed = [...ended.values()]
+      .filter(({ state }) => state === 'completed')
+      .map(({ input }) => valueIn(input) as Transfer)
+    const stores = { home, ...this.#far }
+    return (
+      firstViolation(
+        invariant,
+        banks,
+        (bank) =>
+          wrongAccounts(
+            accountsIn(stores[bank].model.range(prefixRange(accountsPrefix)).kvs),
+            committed.map((each) => each[bank]),
+          )[0],
+      ) ??
+      firstViolation(invariant, this.#started, ([path, isCancelled]) => {
+        const state = ended.get(path)?.state
+        if (state === undefined) return `${path} was started, and never ended`
+        return isCancelled && state === 'completed' ? `${path} was cancelled, and completed` : undefined
+      })
+    )
+  }
+
+  #flows(user: User, service: TransactionService): SagaHandle<Transfer>[] {
+    const far = (store: FarStore) =>
+      ledgerParticipant(new StoreLedger(store.clientOf(user), user.world), storeBank)
+    const parties = {
+      home: service.storeParticipant(storeBank),
+      east: far(this.#far.east),
+      west: far(this.#far.west),
+    }
+    const steps = Object.fromEntries(banks.map((bank) => [bank, stepAt(bank, parties[bank])]))
+    const approved = service.saga('approved', async (saga, transfer: Transfer) => {
+      await saga.lock(transfer.home.account, { waitTimeout: '1s' })
+      const book = (bank: Bank) => {
+        const { run, compensate, timeout } = stepAt(bank, parties[bank])
+        return saga.step(bank, (context) => run(transfer, context), {
+          timeout,
+          compensate: (_, context) => compensate(transfer, context),
+        })
+      }
+      await Promise.all([book('west'), saga.sleep('pause', 100).then(() => book('home'))])
+      await saga.waitFor('approval', { timeout: '2s' })
+      await saga.pointOfNoReturn()
+      await book('east')
+    })
+    const commits = commitProtocols.map((protocol) =>
+      service.coordinator(protocol, parties, { protocol, timeout: '1s' }),
+    )
+    return [approved, service.choreography('relay', banks, steps), ...commits]
+  }
+
+  async #transfer({ random, world }: User, flow: SagaHandle<Transfer>): Promise<void> {
+    const amount = random.integer(1, 1_000_000)
+    const booking = (share: number): Booking => ({
+      account: random.pick(['a', 'b', 'c']),
+      amount: share * amount,
+    })
+    const { id } = await flow.start({
+      home: booking(-2),
+      east: booking(1),
+      west: { ...booking(1), isRefused: random.chance(0.15) },
+    })
+    const path = `${flow.name}/${id}`
+    this.#started.set(path, false)
+    this.rounds++
+    await pause(world, random.exponential(60))
+    if (flow.name === 'approved') await flow.signal(id, 'approval')
+    if (random.chance(0.2)) this.#started.set(path, await flow.cancel(id))
+  }
+
+  /** All who use an idempotency key get the same answer. */
+  async #askOnce(user: User, service: TransactionService): Promise<void> {
+    const key = String(Math.floor(user.nowMs() / 2_000))
+    const answer = await service.once('draw', { key, waitTimeout: '1s' }, () =>
+      pause(user.world, 200).then(() => user.random.float()),
+    )
+    if (answer !== (this.#answers.get(key) ?? answer))
+      user.observations.violated(invariant, `idempotency key ${key} got two answers`)
+    this.#answers.set(key, answer)
+  }
+}
+
+function serviceOf(user: User): TransactionService {
+  return new TransactionService({ ...user, ttl: user.configuration.ttlMs })
+}
+
+function stepAt(bank: Bank, party: Participant<Booking>) {
+  return {
+    timeout: '1s',
+    run: async (transfer: Transfer, { key: id, token: attempt }: StepContext) => {
+      await party.prepare({ id, attempt }, transfer[bank])
+      await party.commit({ id, attempt })
+    },
+    compensate: async (_: Transfer, { key, stepKey: id, token: attempt }: CompensationContext) => {
+      // Like a payment service, the bank takes a key that it knows for a repeat.
+      if (key !== id) await party.compensate?.({ id, attempt })
+    },
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new TransactionWorkload(stage)

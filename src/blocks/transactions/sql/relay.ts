@@ -1,0 +1,136 @@
+import { backoffMs } from '../../../core/base/backoff.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { grouped } from '../../../core/base/grouped.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { logUserError } from '../../../core/contracts/log-user-error.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { wishOf } from '../../queues/job-errors.ts'
+import { failureText } from '../../../core/base/failure-text.ts'
+import { withinTime } from '../within-time.ts'
+import { neverMs, type SqlTable } from './sql-table.ts'
+
+export interface OutboxMessage {
+  /** The same at each delivery: give it to `inbox.once`. */
+  readonly id: string
+  /** Where it goes: by default, the name of a queue. */
+  readonly topic: string
+  /** Messages of one key keep their order. */
+  readonly key?: string
+  readonly data: unknown
+  readonly traceparent?: string
+}
+
+export interface OutboxSink {
+  /** Resolves once the message is safe with its receiver. */
+  send(message: OutboxMessage, options: { readonly signal: AbortSignal }): unknown
+}
+
+export interface RelayOptions {
+  /** Default: the queue that the topic names. */
+  readonly to?: OutboxSink
+  /** Failed sends before a message is parked. Default 5. */
+  readonly attempts?: number
+  /** How often an empty table is looked at. Default `'100ms'`. */
+  readonly every?: Duration
+}
+
+export interface OutboxRow {
+  readonly seq: string | number
+  readonly lane: string
+  readonly message: string
+  readonly failures: number
+  readonly error: string
+}
+
+const batchMax = 100
+const sendMs = 30_000
+const pauses = { minMs: 1_000, maxMs: 60_000 }
+
+/** Sends rows and then deletes them. It keeps no position in the table, so a transaction that commits late is not passed over. */
+export class Relay<Connection> {
+  readonly #table: SqlTable<Connection>
+  readonly #sink: OutboxSink
+  readonly #attempts: number
+  readonly #everyMs: number
+
+  /** Throws `invalid-argument`. */
+  constructor(
+    table: SqlTable<Connection>,
+    sink: OutboxSink,
+    { attempts = 5, every = '100ms' }: RelayOptions,
+  ) {
+    if (typeof sink?.send !== 'function') throw invalidArgument('to', sink, 'an object with a function send')
+    this.#table = table
+    this.#sink = sink
+    this.#attempts = wholeNumber('attempts', attempts, 1, 1e6)
+    this.#everyMs = durationArgument('every', every, 1)
+  }
+
+  /** Rejects when the database fails, so that another instance may take the role. */
+  async run(ended: AbortSignal): Promise<void> {
+    const table = this.#table
+    const over = sharedAbortController()
+    ended.addEventListener('abort', () => over.abort(), { once: true })
+    const due = `select seq, lane, message, failures from TABLE where lane not in (select lane from TABLE where due_ms > ?) order by seq limit ${batchMax}`
+    try {
+      while (!ended.aborted) {
+        const { rows } = await table.alone<OutboxRow>(due, table.inMs(0))
+        const lanes = [...grouped(rows, ({ lane }) => lane).values()]
+        const sent = (await Promise.all(lanes.map((lane) => this.#sendInOrder(lane, over.signal)))).flat()
+        await table.remove(
+          'seq',
+          sent.map(({ seq }) => seq),
+        )
+        if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
+      }
+    } catch (error) {
+      table.world.logger.log('warn', 'the outbox cannot be relayed for now', {
+        table: table.name,
+        error: failureText(error),
+      })
+      throw error
+    } finally {
+      over.abort()
+    }
+  }
+
+  /** The rows that were sent: it stops at the first failure. */
+  async #sendInOrder(rows: readonly OutboxRow[], ended: AbortSignal): Promise<readonly OutboxRow[]> {
+    for (const [sent, row] of rows.entries()) {
+      try {
+        const message = parseExactJson(row.message) as OutboxMessage
+        await withinTime(this.#table.world, sendMs, ended, (signal) => this.#sink.send(message, { signal }))
+      } catch (error) {
+        if (!ended.aborted) await this.#putOff(row, error)
+        return rows.slice(0, sent)
+      }
+    }
+    return rows
+  }
+
+  async #putOff(row: OutboxRow, error: unknown): Promise<void> {
+    const table = this.#table
+    const { random } = table.world
+    const { reason, delayMs = backoffMs(random, pauses, row.failures), isUncounted } = wishOf(error)
+    // A store that is away, or a full queue, is not the fault of the message.
+    const failures =
+      row.failures + Number(isUncounted !== true && !(isAlthingError(error) && error.retryable))
+    const isParked = failures >= this.#attempts || reason === 'rejected'
+    const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
+    const subject = { table: table.name, seq: row.seq }
+    if (isParked) logUserError(table.world, 'error', 'a message of the outbox is parked', error, subject)
+    else if (failures > row.failures)
+      logUserError(table.world, 'warn', 'a message of the outbox was not sent', error, subject)
+    await table.alone(
+      'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?',
+      failures,
+      isParked ? neverMs : table.inMs(delayMs),
+      text,
+      row.seq,
+    )
+  }
+}

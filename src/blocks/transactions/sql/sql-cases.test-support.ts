@@ -1,0 +1,141 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { open } from '../../althing.ts'
+import { bankWork } from '../sim/bank.ts'
+import { expectContract } from '../commit/participant-contract.test-support.ts'
+import { retryAfter } from '../index.ts'
+import type { OutboxMessage } from './relay.ts'
+import type { SqlDatabase } from './sql-database.ts'
+
+export async function opened() {
+  const althing = await open('memory:', { accept: ['durable'] })
+  onTestFinished(() => althing.close())
+  return althing
+}
+
+/** Accounts as the sums of rows. */
+export async function booksIn<Connection>(database: SqlDatabase<Connection>) {
+  await database.transaction((connection) =>
+    database.query(
+      connection,
+      'create table if not exists books (account varchar(99), balance integer, pending integer)',
+    ),
+  )
+  return {
+    add: (connection: Connection, account: string, { balance = 0, pending = 0 }) =>
+      database.query(connection, 'insert into books values (?, ?, ?)', [account, balance, pending]),
+    read: async (account: string) => {
+      const sql = 'select sum(balance) as balance, sum(pending) as pending from books where account = ?'
+      const [row] = (
+        await database.transaction((connection) =>
+          database.query<Record<string, unknown>>(connection, sql, [account]),
+        )
+      ).rows
+      return { balance: Number(row?.['balance']), pending: Number(row?.['pending']) }
+    },
+  }
+}
+
+/** What holds on PostgreSQL, MySQL and SQLite alike. */
+export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
+  test('a participant bears repeated, late and racing calls', async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const { add, read } = await booksIn(database)
+    const make = () => transactions.sqlParticipant(database, bankWork(add))
+    const [party] = await Promise.all([make(), make(), make()])
+    await expectContract(party, read)
+    await party.prepare({ id: 'open', attempt: 1 }, { account: 'open', amount: 1 })
+    expect(await party.undecided?.()).toEqual([{ id: 'open', attempt: 1 }])
+  })
+
+  test('the outbox sends what was committed to a queue, unchanged and in order', async () => {
+    const [{ transactions, queues }, database] = [await opened(), databaseOf()]
+    const outbox = await transactions.outbox('shop', database)
+    const sent = ["'); -- ? $1 TABLE \\ \0 😀 \ud800", ...Array.from({ length: 120 }, (_, i) => i)]
+    const lost = database.transaction((connection) =>
+      outbox
+        .add(connection, { topic: 'mails', data: 'lost' })
+        .then(() => Promise.reject(new Error('no stock'))),
+    )
+    await expect(lost).rejects.toThrow('no stock')
+    await database.transaction(async (connection) => {
+      for (const data of sent) await outbox.add(connection, { topic: 'mails', key: 'ada', data })
+    })
+    const got: unknown[] = []
+    queues.open('mails', { perKey: { concurrency: 1 } }).process(({ data }) => void got.push(data))
+    outbox.relay()
+    outbox.relay()
+    await expect.poll(() => got.length).toBe(sent.length)
+    expect(got).toEqual(sent)
+  })
+
+  test.each(['retry', 'discard'] as const)(
+    'a parked message holds up only its own key, until %s',
+    async (action) => {
+      const [{ transactions }, database] = [await opened(), databaseOf()]
+      const outbox = await transactions.outbox('shop', database, { table: `outbox_${action}` })
+      for (const data of ['a1', 'a2', 'A1'])
+        await database.transaction((connection) => outbox.add(connection, { topic: 't', key: data[0], data }))
+      const got: unknown[] = []
+      let failures = 0
+      const send = ({ data }: OutboxMessage) =>
+        data === 'a1' && failures++ < 5 ? Promise.reject(retryAfter(1, 'too long')) : got.push(data)
+      outbox.relay({ to: { send }, every: 10 })
+      await expect.poll(() => outbox.parked()).toMatchObject([{ data: 'a1', error: 'too long' }])
+      expect([got, failures]).toEqual([['A1'], 5])
+      await outbox[action]((await outbox.parked())[0]?.id ?? '')
+      await expect.poll(() => got).toEqual(action === 'retry' ? ['A1', 'a1', 'a2'] : ['A1', 'a2'])
+    },
+  )
+
+  test('the inbox has each effect once for each consumer, and forgets old ids', async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const { add, read } = await booksIn(database)
+    const inbox = await transactions.inbox(database)
+    const effect = (connection: Connection) => add(connection, 'inbox', { balance: 1 })
+    await expect(
+      inbox.once('m', (connection) => effect(connection).then(() => Promise.reject(new Error('later')))),
+    ).rejects.toThrow('later')
+    await Promise.all(['m', 'm', 'm', 'M', 'm '].map((id) => inbox.once(id, effect)))
+    expect((await read('inbox')).balance).toBe(3)
+    const brief = async () =>
+      (await transactions.inbox(database, { consumer: 'other', keepFor: '1s' })).once('m', () => {})
+    expect(await brief()).toBe(true)
+    await expect.poll(brief).toBe(true)
+    expect(await inbox.once('m', effect)).toBe(false)
+  })
+
+  // seata#6679, dtm#318
+  test('duplicates that wait for one row do not fail with a deadlock', async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const slow = async (connection: Connection) => {
+      for (let i = 0; i < 50; i++) await database.query(connection, 'select 1')
+    }
+    const inbox = await transactions.inbox(database)
+    let runs = 0
+    const failFirst = (connection: Connection) =>
+      slow(connection).then(() => ++runs === 1 && Promise.reject(new Error('later')))
+    const answers = await Promise.all([1, 2, 3, 4].map(() => inbox.once('raced', failFirst).catch(String)))
+    expect(answers.map(String).sort()).toEqual(['Error: later', 'false', 'false', 'true'])
+    const party = await transactions.sqlParticipant(database, { prepare: slow }, { table: 'raced' })
+    const branch = { id: 'raced', attempt: 1 }
+    await Promise.all([1, 2, 3, 4].map(() => party.prepare(branch, null)))
+    await Promise.all([1, 2, 3, 4].map(() => party.abort(branch)))
+  })
+
+  // node-mysql2#702
+  test('batches of many sizes need few different statements', async () => {
+    const [{ transactions }, database] = [await opened(), databaseOf()]
+    const query = vi.spyOn(database, 'query')
+    onTestFinished(() => query.mockRestore())
+    const deletes = () => query.mock.calls.map(([, sql]) => sql).filter((sql) => sql.startsWith('delete'))
+    const outbox = await transactions.outbox('sizes', database, { table: 'sizes' })
+    await using _ = outbox.relay({ to: { send: () => {} }, every: 10 })
+    for (const [before, size] of [5, 6, 7].entries()) {
+      await database.transaction(async (connection) => {
+        for (let data = 0; data < size; data++) await outbox.add(connection, { topic: 't', data })
+      })
+      await expect.poll(deletes).toHaveLength(before + 1)
+    }
+    expect(new Set(deletes()).size).toBe(1)
+  })
+}

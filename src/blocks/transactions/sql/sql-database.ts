@@ -1,0 +1,164 @@
+// The user's own database, through the client that the user has. We load no driver.
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+
+export type SqlValue = string | number | null
+
+export interface SqlResult<Row> {
+  readonly rows: readonly Row[]
+  readonly changed: number
+}
+
+export interface SqlDatabase<Connection> {
+  readonly dialect: 'postgres' | 'mysql' | 'sqlite'
+  /** Values stand as `?`. */
+  query<Row = never>(
+    connection: Connection,
+    sql: string,
+    values?: readonly SqlValue[],
+  ): Promise<SqlResult<Row>>
+  /** Lends a connection that nobody else uses meanwhile. If the work fails, its transaction is rolled back. */
+  borrow<T>(work: (connection: Connection) => Promise<T>): Promise<T>
+  /** Commits if the work resolves. */
+  transaction<T>(work: (connection: Connection) => T | Promise<T>): Promise<T>
+}
+
+/** Of package `pg`. */
+export interface PostgresConnection {
+  query(
+    sql: string,
+    values?: unknown[],
+  ): Promise<{
+    readonly rows: readonly Readonly<Record<string, unknown>>[]
+    readonly rowCount: number | null
+    readonly command: string
+  }>
+}
+
+interface PooledPostgres extends PostgresConnection {
+  release(isBroken?: boolean): void
+  on(event: 'error', listener: () => void): unknown
+  off(event: 'error', listener: () => void): unknown
+}
+
+/** Of package `mysql2/promise`. */
+export interface MysqlConnection {
+  query(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
+  execute(sql: string, values?: SqlValue[]): Promise<readonly unknown[]>
+}
+
+/** Of `node:sqlite`, or a driver of its form. */
+export interface SqliteConnection {
+  prepare(sql: string): {
+    all(...values: SqlValue[]): unknown[]
+    run(...values: SqlValue[]): { readonly changes: number | bigint }
+  }
+}
+
+/** A connection, and how to give it back. */
+type Lend<Connection> = () => Promise<readonly [Connection, (isBroken: boolean) => void]>
+type Query<Connection> = (
+  connection: Connection,
+  sql: string,
+  values: SqlValue[],
+) => Promise<SqlResult<unknown>>
+
+export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection> {
+  if (typeof pool?.connect !== 'function' || 'connectionParameters' in pool)
+    throw invalidArgument('pool', typeof pool, 'a Pool of package pg')
+  const lend: Lend<PostgresConnection> = async () => {
+    const client = await pool.connect()
+    // Without a listener, a connection that breaks ends the process. The next query reports it.
+    const ignore = (): void => {}
+    client.on('error', ignore)
+    const giveBack = (isBroken: boolean): void => {
+      client.release(isBroken)
+      client.off('error', ignore)
+    }
+    return [client, giveBack]
+  }
+  return databaseOf('postgres', lend, async (connection, sql, values) => {
+    let count = 0
+    const { rows, rowCount, command } = await connection.query(
+      sql.replaceAll('?', () => `$${++count}`),
+      values,
+    )
+    // PostgreSQL answers so, without an error, when a failed statement was caught and ignored.
+    if (command === 'ROLLBACK' && !sql.startsWith('rollback'))
+      throw new Error('the transaction was rolled back, because one of its statements had failed')
+    return { rows, changed: rowCount ?? 0 }
+  })
+}
+
+export function mysql(pool: {
+  getConnection(): Promise<MysqlConnection & { release(): void; destroy(): void }>
+}): SqlDatabase<MysqlConnection> {
+  if (typeof pool?.getConnection !== 'function' || 'promise' in pool)
+    throw invalidArgument('pool', typeof pool, 'a pool of package mysql2/promise')
+  const lend: Lend<MysqlConnection> = async () => {
+    const connection = await pool.getConnection()
+    return [connection, (isBroken) => (isBroken ? connection.destroy() : connection.release())]
+  }
+  return databaseOf('mysql', lend, async (connection, sql, values) => {
+    // `query` would paste the values into the text, which is wrong under NO_BACKSLASH_ESCAPES.
+    const [result] = await (values.length === 0 ? connection.query(sql) : connection.execute(sql, values))
+    return Array.isArray(result)
+      ? { rows: result, changed: 0 }
+      : { rows: [], changed: (result as { affectedRows: number }).affectedRows }
+  })
+}
+
+/** A connection has one transaction at a time, so run your own through `transaction` too. */
+export function sqlite<Connection extends SqliteConnection>(database: Connection): SqlDatabase<Connection> {
+  if (typeof database?.prepare !== 'function')
+    throw invalidArgument('database', typeof database, 'a DatabaseSync of node:sqlite')
+  let free: Promise<unknown> = Promise.resolve()
+  const lend: Lend<Connection> = () =>
+    new Promise((lent) => {
+      free = free.then(() => new Promise((giveBack) => lent([database, giveBack])))
+    })
+  return databaseOf('sqlite', lend, async (connection, sql, values) => {
+    const statement = connection.prepare(sql)
+    return sql.startsWith('select')
+      ? { rows: statement.all(...values), changed: 0 }
+      : { rows: [], changed: Number(statement.run(...values).changes) }
+  })
+}
+
+function databaseOf<Connection>(
+  dialect: SqlDatabase<Connection>['dialect'],
+  lend: Lend<Connection>,
+  query: Query<Connection>,
+): SqlDatabase<Connection> {
+  const borrow = async <T>(work: (connection: Connection) => Promise<T>, begin?: string): Promise<T> => {
+    const [connection, giveBack] = await lend()
+    let isBroken = true
+    try {
+      // If this fails, the open transaction is somebody else's, and must not be rolled back.
+      if (begin !== undefined) await query(connection, begin, [])
+      isBroken = false
+      return await work(connection)
+    } catch (error) {
+      isBroken ||= await query(connection, 'rollback', []).then(
+        () => false,
+        () => true,
+      )
+      throw error
+    } finally {
+      giveBack(isBroken)
+    }
+  }
+  return {
+    dialect,
+    query: (connection, sql, values = []) => query(connection, sql, [...values]) as Promise<SqlResult<never>>,
+    borrow,
+    transaction: (work) =>
+      borrow(
+        async (connection) => {
+          const result = await work(connection)
+          await query(connection, 'commit', [])
+          return result
+        },
+        dialect === 'sqlite' ? 'begin immediate' : 'begin',
+      ),
+  }
+}

@@ -1,0 +1,44 @@
+import { parseExactJson, exactJson } from '../../../core/base/exact-json.ts'
+import {
+  fenceKeptMs,
+  isDecided,
+  type Ledger,
+  type LedgerEntry,
+  undecidedMax,
+} from '../commit/ledger-participant.ts'
+import { neverMs, type SqlTable } from './sql-table.ts'
+
+export const branchColumns = 'id varchar(100) primary key, entry TEXT'
+
+interface Row {
+  readonly entry: string | null
+}
+
+/** A fence row in the party's own transaction. */
+export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Connection> {
+  const select = 'select entry from TABLE where id = ?'
+  const locking = table.database.dialect === 'sqlite' ? select : `${select} for update`
+  const update = 'update TABLE set entry = ?, due_ms = ? where id = ?'
+  const lock = (id: string) => async (connection: Connection) => {
+    // A row that does not exist cannot be locked.
+    if (await table.addNew(connection, { id, due_ms: neverMs })) return undefined
+    return (await table.query<Row>(connection, locking, id)).rows.flatMap(entryIn)[0]
+  }
+  return {
+    change: ({ id }, decide) =>
+      table.withRow(lock(id), async (connection, known) => {
+        const entry = await decide(known, connection)
+        const dueMs = isDecided(entry) ? table.inMs(fenceKeptMs) : neverMs
+        await table.query(connection, update, exactJson(entry), dueMs, id)
+      }),
+    read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
+    undecided: async () =>
+      (
+        await table.alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
+      ).rows.flatMap(entryIn),
+  }
+}
+
+function entryIn({ entry }: Row): LedgerEntry[] {
+  return entry === null ? [] : [parseExactJson(entry) as LedgerEntry]
+}

@@ -1,0 +1,19 @@
+import type { BlockData } from '../../core/contracts/block-data.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { movedSaga } from './sagas/move-saga.ts'
+
+export const transactionInventory: BlockData = {
+  toFree: 'run their services, or althing transactions cancel NAME ID; ended ones go after keepFor',
+  keys: [
+    { prefix: '/althing/transactions/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/transactions/idempotency/running/', lifetime: 'process' },
+    { prefix: '/althing/transactions/relays/', lifetime: 'process' },
+    {
+      prefix: '/althing/transactions/locks/',
+      lifetime: 'durable',
+      decode: recordIn,
+      order: { by: 'createRevision' },
+    },
+    { prefix: '/althing/transactions/open/', lifetime: 'durable', decode: recordIn, rewrite: movedSaga },
+  ],
+}

@@ -1,0 +1,338 @@
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { detached } from '../../core/base/async-context.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { CallOptions, Compare } from '../../core/contracts/store.ts'
+import { pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { EndWatch } from '../../core/block/end-watch.ts'
+import type { Expiry } from '../../core/block/expiry.ts'
+import type { Requirements } from '../../core/block/guarantees.ts'
+import { isAbsent, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { checkedName, keySegment, leaseTtlMs, nameOfSegment } from '../../core/block/names.ts'
+import { holdRole } from '../../core/block/role.ts'
+import { Service } from '../../core/block/service.ts'
+import type { Queue } from '../queues/queue.ts'
+import { queueRequirements, type QueueServiceOptions } from '../queues/queue-service.ts'
+import {
+  checkParticipants,
+  checkPayloads,
+  Commit,
+  type CommitProtocol,
+  type Participants,
+  type Payloads,
+} from './commit/coordinator.ts'
+import { type BranchWork, ledgerParticipant } from './commit/ledger-participant.ts'
+import type { Participant } from './commit/participant.ts'
+import { standIn } from './commit/stand-in.ts'
+import { decidedBranches, type StoreChanges, StoreLedger } from './commit/store-ledger.ts'
+import { IdempotentCall, type OnceOptions, type OnceWork, storedAnswers } from './idempotency.ts'
+import { checkOrder, choreographed, type OwnStep, type StepResults } from './sagas/choreography.ts'
+import type { Saga } from './sagas/saga.ts'
+import { SagaDriver, type SagaOptions, type SagaPlace } from './sagas/saga-driver.ts'
+import { type HandleParts, SagaHandle } from './sagas/saga-handle.ts'
+import { endedSagas, keys, queueOf, transactionsPrefix } from './sagas/saga-record.ts'
+import type { SagaDefinition } from './sagas/saga-run.ts'
+import { readUnfinished, type Unfinished } from './sagas/unfinished.ts'
+import type { Inbox, InboxOptions } from './sql/inbox.ts'
+import type { Outbox, Running } from './sql/outbox.ts'
+import type { OutboxSink } from './sql/relay.ts'
+import type { SqlDatabase } from './sql/sql-database.ts'
+import { SqlTable, type TableOptions } from './sql/sql-table.ts'
+
+/** A decision that the store forgets leaves the parties in doubt for ever. */
+export const transactionRequirements: Requirements = {
+  recipe: 'transactions',
+  needs: [...queueRequirements.needs, 'durable'],
+}
+
+export interface CoordinatorOptions extends Pick<SagaOptions, 'concurrency'> {
+  /** False: this process starts transactions, and leaves driving them to others. Default true. */
+  readonly drives?: boolean
+  /** Default `'2pc'`. Transactions under way keep theirs. */
+  readonly protocol?: CommitProtocol
+  /** For each call of a party. Default `'10s'`. */
+  readonly timeout?: Duration
+}
+
+const sweepMs = 10_000
+
+/** Sagas, commit protocols, idempotency keys, outbox and inbox. */
+export class TransactionService extends Service {
+  readonly #driver: SagaDriver
+  readonly #swept = new Set<Expiry>()
+  readonly #parts: HandleParts
+  readonly #ttlMs: number
+
+  constructor(options: QueueServiceOptions) {
+    super('transactions', transactionRequirements, options, [SagaHandle])
+    const { store, world } = this
+    const ends = new EndWatch(store, world, { open: keys.open, ended: [keys.ended] })
+    this.#ttlMs = leaseTtlMs('ttl', options.ttl ?? '10s')
+    this.#driver = new SagaDriver(options)
+    this.held.set(this.#driver, () => this.#driver.close())
+    this.#parts = {
+      ...this.#driver.parts,
+      assertOpen: () => this.assertOpen(),
+      ended: (path, signal) =>
+        this.whileOpen(signal, (either) => ends.of(path, either).then((kv) => kv && recordIn(kv))),
+    }
+  }
+
+  /** Defines a saga, and drives those of its name in this process. Without `body` it only starts and steers them. */
+  saga<Input = unknown, Result = unknown>(
+    name: string,
+    body?: (saga: Saga, input: Input) => Promise<Result>,
+    options: SagaOptions = {},
+  ): SagaHandle<Input, Result> {
+    const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
+    if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options)
+    return handle
+  }
+
+  /** A saga that travels from service to service as a message. All name the same `order`; each gives only its own `steps`. */
+  choreography<Input = unknown>(
+    name: string,
+    order: readonly string[],
+    steps: Readonly<Record<string, OwnStep<Input>>> = {},
+    options: SagaOptions = {},
+  ): SagaHandle<Input, StepResults> {
+    checkOrder(order, steps)
+    const handle = new SagaHandle<Input, StepResults>(this.#parts, name, {
+      kind: 'choreography',
+      queue: queueOf(name, order[0]),
+    })
+    for (const [own, step] of Object.entries(steps)) {
+      const next = order[order.indexOf(own) + 1]
+      this.#drive(
+        { name, step: own },
+        choreographed(own, step, next && queueOf(name, next)) as SagaDefinition['body'],
+        options,
+      )
+    }
+    return handle
+  }
+
+  /** Changes several parties together. Any process with a coordinator of this name finishes what another has left. */
+  coordinator<Parties extends Participants>(
+    name: string,
+    participants: Parties,
+    options: CoordinatorOptions = {},
+  ): SagaHandle<Payloads<Parties>, void> {
+    assertKnownOptions(options, ['protocol', 'timeout', 'concurrency', 'drives'])
+    const { protocol = '2pc', timeout = '10s', concurrency } = options
+    checkParticipants(participants, protocol)
+    const timeoutMs = durationArgument('timeout', timeout, 1)
+    const form = {
+      kind: protocol,
+      queue: queueOf(name),
+      check: (input: unknown) => checkPayloads(participants, input),
+    }
+    const handle = new SagaHandle<Payloads<Parties>, void>(this.#parts, name, form)
+    if (options.drives === false) return handle
+    // A party that is away is asked until it is back.
+    this.#drive({ name }, (saga, input) => new Commit(saga, participants, input, timeoutMs).run(), {
+      concurrency,
+      parkAfter: Number.MAX_SAFE_INTEGER,
+    })
+    return handle
+  }
+
+  /** Lets one party of a three-phase commit decide with the others when the coordinator is silent for `patience`. Unsafe in a partition. */
+  standIn(party: string, participants: Participants, patience: Duration = '30s'): Running {
+    checkParticipants(participants, '3pc')
+    if (participants[party]?.undecided === undefined)
+      throw invalidArgument('party', party, 'the name of a store or SQL participant')
+    const patienceMs = durationArgument('patience', patience, 1)
+    return this.#inBackground((signal) =>
+      standIn({ world: this.world, party, participants, patienceMs, signal }),
+    )
+  }
+
+  /** A party whose data are in this store. */
+  storeParticipant<Payload>(work: BranchWork<StoreChanges, Payload>): Participant<Payload> {
+    this.#keepSwept(decidedBranches)
+    return ledgerParticipant(new StoreLedger(this.store, this.world), work)
+  }
+
+  /** A party that adds its payload to a queue of this store, once, when the transaction commits. */
+  queueParticipant<Payload>(queue: Pick<Queue<Payload>, 'writes'>): Participant<Payload> {
+    return this.storeParticipant<Payload>({
+      // Data that the queue would refuse must be a no, not a commit that fails.
+      prepare: (_, data) => queue.writes(data),
+      commit: async (changes, data) => changes.add(await queue.writes(data)),
+    })
+  }
+
+  /** A party in PostgreSQL, MySQL or SQLite, with a fence row in table `althing_branches`. */
+  async sqlParticipant<Connection, Payload>(
+    database: SqlDatabase<Connection>,
+    work: BranchWork<Connection, Payload>,
+    options: TableOptions = {},
+  ): Promise<Participant<Payload>> {
+    const { branchColumns, sqlLedger } = await lateModule(() => import('./sql/sql-ledger.ts'))
+    const branches = this.#table(database, 'branches', options)
+    const participant = ledgerParticipant(sqlLedger(branches), work)
+    await branches.create(branchColumns)
+    return participant
+  }
+
+  /** A party on PostgreSQL's `PREPARE TRANSACTION`, for `2pc` and `tcc`. `work` does the whole change. */
+  async preparedParticipant<Connection, Payload>(
+    database: SqlDatabase<Connection>,
+    work: (connection: Connection, payload: Payload) => unknown,
+    options: TableOptions = {},
+  ): Promise<Participant<Payload>> {
+    const { preparedParticipant } = await lateModule(() => import('./sql/prepared-participant.ts'))
+    return await preparedParticipant(this.#table(database, 'branches', options), work)
+  }
+
+  /** `name` tells it from the outboxes of other databases. The table is `althing_outbox` by default. */
+  async outbox<Connection>(
+    name: string,
+    database: SqlDatabase<Connection>,
+    options: TableOptions = {},
+  ): Promise<Outbox<Connection>> {
+    const [{ Outbox, outboxColumns }, { Relay }] = await lateModule(() =>
+      Promise.all([import('./sql/outbox.ts'), import('./sql/relay.ts')]),
+    )
+    const { store, world, keeper } = this
+    const role = {
+      store,
+      world,
+      keeper,
+      ttlMs: this.#ttlMs,
+      key: `${transactionsPrefix}relays/${keySegment('name', name)}`,
+      what: 'the role of the relay',
+    }
+    const table = await this.#table(database, 'outbox', options).create(outboxColumns)
+    const toQueues: OutboxSink = {
+      send: ({ topic, data, ...job }) => this.#driver.queue(topic).add(data as string, job),
+    }
+    return new Outbox(table, (given = {}) => {
+      assertKnownOptions(given, ['to', 'attempts', 'every'])
+      const relay = new Relay(table, given.to ?? toQueues, given)
+      return this.#inBackground((signal) =>
+        holdRole(role, signal, (hold) => withAnySignal([signal, hold.lost], (ended) => relay.run(ended))),
+      )
+    })
+  }
+
+  /** The table is `althing_inbox` by default. */
+  async inbox<Connection>(
+    database: SqlDatabase<Connection>,
+    options: InboxOptions = {},
+  ): Promise<Inbox<Connection>> {
+    const { Inbox, inboxColumns } = await lateModule(() => import('./sql/inbox.ts'))
+    assertKnownOptions(options, ['table', 'consumer', 'keepFor'])
+    const { consumer = 'default', keepFor = '7d' } = options
+    const table = this.#table(database, 'inbox', { table: options.table })
+    const inbox = new Inbox(
+      table,
+      checkedName('consumer', consumer),
+      durationArgument('keepFor', keepFor, 1_000),
+    )
+    await table.create(inboxColumns)
+    return inbox
+  }
+
+  /** Runs the work once for a key of this operation, and gives every duplicate the same answer, as JSON. Failures are not stored. */
+  async once<Result>(operation: string, options: OnceOptions, work: OnceWork<Result>): Promise<Result> {
+    assertKnownOptions(options, ['key', 'caller', 'request', 'keepFor', 'waitTimeout', 'signal'])
+    this.#keepSwept(storedAnswers)
+    const parts = { store: this.store, world: this.world, keeper: this.keeper, ttlMs: this.#ttlMs }
+    const call = new IdempotentCall(parts, checkedName('operation', operation), options)
+    const running = this.whileOpen(options.signal, (signal) => call.run(work, signal))
+    // A shutdown waits for the answer to be stored, even if the client that asked has left.
+    const atWork = { drain: () => running.catch(() => {}) }
+    this.held.set(atWork, () => {})
+    return await running.finally(() => this.held.delete(atWork))
+  }
+
+  /** Wraps a function, or the handler of a queue, in {@link once}. */
+  idempotent<Args extends unknown[], Result>(
+    operation: string,
+    keyOf: (...args: Args) => OnceOptions,
+    work: (...args: Args) => Result | Promise<Result>,
+  ): (...args: Args) => Promise<Result> {
+    const once = this.once.bind(this)
+    return async function (this: unknown, ...args) {
+      return await once(operation, keyOf.apply(this, args), () => work.apply(this, args))
+    }
+  }
+
+  /** The saga that has this record half done, if any. */
+  async lockedBy(
+    lock: string,
+    options?: CallOptions,
+  ): Promise<{ readonly name: string; readonly id: string; readonly token: number } | undefined> {
+    this.assertOpen()
+    const [kv] = await readKeys(this.store, [this.isUnlocked(lock).key], options)
+    if (kv === undefined) return undefined
+    const [name = '', id = ''] = recordIn<string>(kv).split('/').map(nameOfSegment)
+    return { name, id, token: kv.createRevision }
+  }
+
+  /** A condition for `raw.txn`: reads or writes only while no saga holds this lock. */
+  isUnlocked(lock: string): Compare {
+    return isAbsent(keys.locks + keySegment('lock', lock))
+  }
+
+  /** Counts all that have not ended, and shows those that most need a look (`limit`, default 100). */
+  async unfinished({
+    limit = 100,
+    ...options
+  }: CallOptions & { readonly limit?: number } = {}): Promise<Unfinished> {
+    this.assertOpen()
+    return await readUnfinished(this.store, limit, options)
+  }
+
+  /** Takes no more sagas, and resolves when those in this process have ended or wait. */
+  async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
+    await untilAborted(this.#driver.drain(), signal)
+  }
+
+  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions): void {
+    assertKnownOptions(options, ['concurrency', 'parkAfter'])
+    this.#driver.drive(place, body, options)
+    this.#keepSwept(endedSagas)
+  }
+
+  #table<Connection>(
+    database: SqlDatabase<Connection>,
+    kind: string,
+    options: TableOptions,
+  ): SqlTable<Connection> {
+    assertKnownOptions(options, ['table'])
+    this.assertOpen()
+    return new SqlTable(this.world, database, options.table ?? `althing_${kind}`)
+  }
+
+  #keepSwept(expiry: Expiry): void {
+    if (this.#swept.has(expiry)) return
+    this.#swept.add(expiry)
+    const { store, world } = this
+    this.#inBackground(async (signal) => {
+      for (; !signal.aborted; await pause(world, sweepMs * (0.5 + world.random.float()), signal))
+        await expiry.sweep(store, world.clock.wallMs(), signal).catch((error: unknown) => {
+          world.logger.log('debug', 'old records are removed later', { error: errorText(error) })
+        })
+    })
+  }
+
+  #inBackground(work: (signal: AbortSignal) => Promise<void>): Running {
+    this.assertOpen()
+    const stop = new AbortController()
+    const running = detached(() => work(stop.signal))
+    const close = async (): Promise<void> => {
+      stop.abort()
+      await running
+      this.held.delete(stop)
+    }
+    this.held.set(stop, close)
+    return { close, [Symbol.asyncDispose]: close }
+  }
+}

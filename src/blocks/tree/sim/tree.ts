@@ -1,0 +1,239 @@
+import { bytesFromText, textFromBytes, prefixRange } from '../../../core/base/bytes.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import { childrenRange, nodeKey, nodesPrefix } from '../tree-path.ts'
+import type { TreeChange, TreeOperation, TreeSession, WatchKind } from '../tree-types.ts'
+import { Tree } from '../tree.ts'
+import { checkTreeMulti } from './tree-multi.ts'
+import { checkTreeNumbers, numberOf } from './tree-numbers.ts'
+import { checkFiredWatches, checkFollowedTrees, type FiredWatch, type FollowedTree } from './tree-watches.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import type { WatchedRight } from '../../../testing/recipe-simulation/recipe-observations.ts'
+import { Tally } from '../../../testing/recipe-simulation/tally.ts'
+import {
+  insisted,
+  repeatedly,
+  succeeded,
+  tried,
+  untilClosing,
+  type User,
+  useWhile,
+} from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+
+const losses = ['lost', 'lease-not-found']
+const queue = '/queue'
+const pair = ['/pair/left', '/pair/right'] as const
+
+/** A place in the queue: an ephemeral node with a number. */
+interface Place {
+  readonly path: string
+  readonly revision: number
+  readonly session: TreeSession
+  hasLeft: boolean
+}
+
+type Followed = FollowedTree & { readonly changes: TreeChange[] }
+
+/** Users queue with ephemeral sequential nodes for a lock, each watching the one before it, and count on two nodes at once; observers watch the whole tree. */
+class TreeWorkload extends Workload<Followed> {
+  readonly leavesNothingUnder = [childrenRange(queue).key]
+  readonly #fired: FiredWatch[] = []
+  /** Of all observers that ever ran. */
+  readonly #followed: Followed[] = []
+  readonly #steps = new Tally()
+  readonly counts = { queued: 0, served: 0, refusedWhole: 0 }
+
+  async take(user: User): Promise<void> {
+    const tree = new Tree(user)
+    for (;;) {
+      const session = await insisted(user, () => tree.session({ ttl: user.configuration.ttlMs }))
+      const place = await this.#queueUp(user, tree, session)
+      if (place !== undefined && (await this.#untilFirst(user, tree, place, () => false))) return
+      await pause(user.world, 50)
+    }
+  }
+
+  async use(user: User): Promise<void> {
+    const tree = new Tree(user)
+    await insisted(user, () => prepare(tree))
+    await repeatedly(user, tree, () =>
+      user.random.chance(0.5) ? this.#serve(user, tree) : this.#count(user, tree),
+    )
+  }
+
+  override async observe(user: User): Promise<void> {
+    const tree = new Tree(user)
+    const { revision } = await insisted(user, () => tree.children('/'))
+    const followed = { follower: user.name, after: revision, changes: [] }
+    this.#followed.push(followed)
+    this.present.set(followed, user.name)
+    const following = this.#follow(user, tree, followed)
+    await untilClosing(user)
+    await tree.close()
+    await following
+  }
+
+  /** An ephemeral node stands on the lease of its session, for as long as that is there. */
+  override look(): void {
+    const { log, observations } = this.stage
+    for (const { key, lease } of log.model.range(childrenRange(queue)).kvs)
+      if (lease === 0) observations.violated('ephemeral-nodes', `${key} stands on the lease of no session`)
+  }
+
+  override hasConverged(): boolean {
+    const { configuration, log } = this.stage
+    return (
+      this.present.size === configuration.observers &&
+      [...this.present.keys()].every(({ after, changes }) => {
+        const told = changes.at(-1)?.revision ?? after
+        return log.events.between(prefixRange(nodesPrefix), told + 1, Infinity).length === 0
+      })
+    )
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const { log } = this.stage
+    const left = log.model.range({ key: nodeKey(pair[0]) }).kvs[0]
+    return (
+      checkTreeNumbers(queue, log.events) ??
+      checkTreeMulti(pair, log.events) ??
+      this.#steps.judge('number of steps', BigInt((left?.version ?? 1) - 1)) ??
+      checkFiredWatches(this.#fired, log.events) ??
+      checkFollowedTrees(this.#followed, log.events)
+    )
+  }
+
+  override reached(): Readonly<Record<string, number>> {
+    const changes = this.#followed.flatMap((each) => each.changes)
+    const resyncs = changes.filter(({ type }) => type === 'resync').length
+    const seen = { watchesFired: this.#fired.length, changesTold: changes.length, resyncs }
+    return { ...this.counts, ...seen, steps: this.#steps.sureCount, unknownSteps: this.#steps.unknownCount }
+  }
+
+  /** The lock of ZooKeeper's recipes. */
+  async #serve(user: User, tree: Tree): Promise<void> {
+    const { random, configuration } = user
+    const session = await tried(user, () => tree.session({ ttl: configuration.ttlMs }), losses)
+    if (session === undefined) return
+    const place = await this.#queueUp(user, tree, session)
+    const untilMs = user.nowMs() + random.pick([2_000, 6_000])
+    const isOver = (): boolean => user.isStopping() || user.nowMs() >= untilMs
+    if (place !== undefined && (await this.#untilFirst(user, tree, place, isOver))) {
+      this.counts.served++
+      user.observations.acquired(user, rightOf(place))
+      await useWhile(user, () => session.isAlive)
+      user.observations.look()
+      this.rounds++
+    }
+    if (place !== undefined) {
+      place.hasLeft = true
+      if (random.chance(0.5))
+        await succeeded(user, () => tree.delete(place.path), ['not-found', 'conflict', ...losses])
+    }
+    if (await succeeded(user, () => session.close(), losses)) this.#mustBeGone(user, place)
+  }
+
+  async #queueUp(user: User, tree: Tree, session: TreeSession): Promise<Place | undefined> {
+    const path = `${queue}/n-`
+    const create = { op: 'create', path, kind: 'ephemeral', sequential: true, session } as const
+    const made = await tried(user, () => tree.multi([create]), ['conflict', 'closed', ...losses])
+    const [node] = made ?? []
+    if (node === undefined) return undefined
+    this.counts.queued++
+    return { ...node, session, hasLeft: false }
+  }
+
+  /** Watches whoever stands right before it. */
+  async #untilFirst(user: User, tree: Tree, place: Place, isOver: () => boolean): Promise<boolean> {
+    const number = numberOf(place.path)
+    while (place.session.isAlive && !isOver()) {
+      const seen = await tried(user, () => tree.children(queue))
+      if (seen === undefined) {
+        await pause(user.world, 50)
+        continue
+      }
+      const before = seen.names.filter((name) => numberOf(name) < number).at(-1)
+      if (before === undefined) return place.session.isAlive
+      if (user.random.chance(0.2)) await this.#watch(user, tree, queue, 'child', seen.revision)
+      else await this.#watch(user, tree, `${queue}/${before}`, 'exist', seen.revision)
+    }
+    return false
+  }
+
+  async #watch(user: User, tree: Tree, path: string, kind: WatchKind, after: number): Promise<void> {
+    const event = await tried(user, () => tree.nextChange(path, kind, { after, waitTimeout: '2s' }), [
+      'compacted',
+    ])
+    if (event !== undefined) this.#fired.push({ watcher: user.name, path, kind, after, event })
+  }
+
+  /** Sets both nodes to one more than they were; at times with a part that must fail, and with it the rest. */
+  async #count(user: User, tree: Tree): Promise<void> {
+    const [left, right] = pair
+    const state = await tried(user, () => tree.getData(left))
+    if (state === undefined) return
+    if (user.random.chance(0.2)) await this.#watch(user, tree, left, 'data', state.revision)
+    const data = bytesFromText(String(Number(textFromBytes(state.data)) + 1))
+    const set: TreeOperation[] = [
+      { op: 'set', path: left, data, version: state.stat.version },
+      { op: 'set', path: right, data },
+    ]
+    if (user.random.chance(0.2)) await this.#mustFail(user, tree, set)
+    if (await succeeded(user, () => this.#steps.add(1n, () => tree.multi(set)), ['conflict'])) this.rounds++
+  }
+
+  async #mustFail(user: User, tree: Tree, set: readonly TreeOperation[]): Promise<void> {
+    const impossible = user.random.shuffle<TreeOperation>([...set, { op: 'check', path: '/pair/nothing' }])
+    try {
+      await tree.multi(impossible)
+    } catch (error) {
+      if (isAlthingError(error, 'not-found') || isAlthingError(error, 'conflict')) this.counts.refusedWhole++
+      else await tried(user, () => Promise.reject(error))
+      return
+    }
+    user.observations.violated('tree-multi', `${user.name} had a multi done of which one part cannot be`)
+  }
+
+  async #follow(user: User, tree: Tree, followed: Followed): Promise<void> {
+    try {
+      for await (const change of tree.changes('/', { after: followed.after })) followed.changes.push(change)
+    } catch (error) {
+      if (!user.isClosing()) throw error
+    }
+  }
+
+  #mustBeGone(user: User, place: Place | undefined): void {
+    if (place === undefined) return
+    const [kv] = this.stage.log.model.range({ key: nodeKey(place.path) }).kvs
+    if (kv?.createRevision === place.revision)
+      user.observations.violated('ephemeral-nodes', `${place.path} is there after its session was closed`)
+  }
+}
+
+async function prepare(tree: Tree): Promise<void> {
+  const data = bytesFromText('0')
+  const paths = [queue, '/pair', ...pair]
+  try {
+    await tree.multi(paths.map((path) => ({ op: 'create', path, data }) as const))
+  } catch (error) {
+    if (!isAlthingError(error, 'conflict')) throw error
+    // Another was faster, or this one at its first try.
+    await tree.getData(queue)
+  }
+}
+
+function rightOf(place: Place): WatchedRight {
+  const { path, revision, session } = place
+  return {
+    name: queue,
+    token: revision,
+    fence: { key: nodeKey(path), token: revision },
+    lost: session.lost,
+    get isHeld() {
+      return session.isAlive && !place.hasLeft
+    },
+  }
+}
+
+export const createWorkload: CreateWorkload = (stage) => new TreeWorkload(stage)

@@ -1,0 +1,136 @@
+/** Plans on linearizable reads, for callers that have no copy of the store: two rounds for each change. */
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import type {
+  CallOptions,
+  LeaseId,
+  Operation,
+  ReadOptions,
+  Store,
+  WriteOptions,
+} from '../../core/contracts/store.ts'
+import { limitsOf } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { nodeFrom, type PathRead, pathRead } from './tree-node.ts'
+import { besideRange, childrenRange, nodeKey, parentOf } from './tree-path.ts'
+import { noNode, TreePlan, type TreeStep } from './tree-plan.ts'
+import { transactionOf } from './tree-transaction.ts'
+import type { TreeResult } from './tree-types.ts'
+
+/** With `leaseMs`, a new node hangs on a lease of its own, which nobody renews. */
+export type CommittedStep = TreeStep & { readonly leaseMs?: number | undefined }
+
+interface TreePlace {
+  readonly store: Store
+  readonly world: Pick<World, 'clock'>
+}
+
+/** So often may others change what a call has read: then `conflict`, to be tried again. */
+const attemptsMax = 200
+const readsOfPath = 3
+
+/** All at one revision. */
+export async function readPaths(
+  store: Store,
+  paths: readonly string[],
+  options?: ReadOptions,
+): Promise<{ readonly reads: ReadonlyMap<string, PathRead>; readonly revision: number }> {
+  const reads = new Map<string, PathRead>()
+  const pathsAtOnce = Math.floor(limitsOf(store.capabilities).txnOperationsMax / readsOfPath)
+  let revision: number | undefined
+  for (let from = 0; from < paths.length; from += pathsAtOnce) {
+    const some = paths.slice(from, from + pathsAtOnce)
+    const then = some.flatMap((path): Operation[] => [
+      { op: 'range', key: nodeKey(path), revision },
+      { op: 'range', ...besideRange(path), revision },
+      { op: 'range', ...childrenRange(path), countOnly: true, revision },
+    ])
+    const reply = await store.txn({ then }, options)
+    revision ??= reply.revision
+    const ranges = reply.replies.filter((each) => each.op === 'range')
+    for (const [index, path] of some.entries()) {
+      const [node, beside, children] = ranges.slice(index * readsOfPath, (index + 1) * readsOfPath)
+      if (node?.more === true || beside?.more === true)
+        throw refusal('too-large', 'these nodes hold more data than one read can carry: name fewer at once')
+      reads.set(path, pathRead(node?.kvs[0], beside?.kvs ?? [], children?.count ?? 0))
+    }
+  }
+  return { reads, revision: revision ?? 0 }
+}
+
+/** All steps in one transaction, or none. Rejects with the first refusal of a step, and with `too-large` if they do not fit. */
+export async function commitSteps(
+  { store, world }: TreePlace,
+  steps: readonly CommittedStep[],
+  { fence, ...options }: WriteOptions = {},
+): Promise<readonly TreeResult[]> {
+  const named = steps.flatMap(pathsOf)
+  let paths = [...new Set(named)]
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const { reads } = await readPaths(store, paths, options)
+    const planOf = (each: readonly TreeStep[]) => {
+      const plan = new TreePlan({ read: (path) => reads.get(path), nowMs: Math.round(world.clock.wallMs()) })
+      return { plan, made: each.map((step) => plan.apply(step).path) }
+    }
+    // Refused steps are refused before any lease is granted for them.
+    planOf(steps)
+    const leased = await withLeases(store, steps, reads, options)
+    const { plan, made } = planOf(leased.steps)
+    const { compare, then } = transactionOf(plan, { commutes: attempt > 0 })
+    const reply = await writeTxn(store, { compare, then }, { ...options, fence }).catch(
+      async (error: unknown) => {
+        if (isAlthingError(error) && error.outcome === 'none') await revoke(store, leased.granted)
+        throw error
+      },
+    )
+    await revoke(store, reply.succeeded ? leased.former : leased.granted)
+    if (reply.succeeded) return made.map((path) => ({ path, revision: reply.revision }))
+    // The name of a sequential node may have been taken by hand: the next round reads it too.
+    paths = [...new Set([...named, ...made])]
+  }
+  throw new AlthingError('conflict', `others changed these nodes each of ${attemptsMax} times`, {
+    outcome: 'none',
+    retryable: true,
+    details: { paths },
+  })
+}
+
+function pathsOf(step: TreeStep): readonly string[] {
+  if (step.op === 'create' && step.sequential === true) return [parentOf(step.path)]
+  const isAlone = step.op === 'set' || step.op === 'setAcl' || step.op === 'check'
+  return isAlone ? [step.path] : [step.path, parentOf(step.path)]
+}
+
+/** New data moves a `ttl` node from its lease to a new one. */
+async function withLeases(
+  store: Store,
+  steps: readonly CommittedStep[],
+  reads: ReadonlyMap<string, PathRead>,
+  options: CallOptions,
+): Promise<{ readonly steps: TreeStep[]; readonly granted: LeaseId[]; readonly former: LeaseId[] }> {
+  const leased = { steps: [] as TreeStep[], granted: [] as LeaseId[], former: [] as LeaseId[] }
+  const grant = async (ttlMs: number): Promise<LeaseId> => {
+    const { lease } = await store.grantLease({ ttlMs }, options)
+    leased.granted.push(lease)
+    return lease
+  }
+  const seen = new Set<string>()
+  for (const step of steps) {
+    const read = seen.has(step.path) ? undefined : reads.get(step.path)
+    const node = read === undefined ? undefined : nodeFrom(step.path, read)
+    if (step.op !== 'check') seen.add(step.path)
+    if (step.op === 'create' && step.leaseMs !== undefined) {
+      leased.steps.push({ ...step, lease: await grant(step.leaseMs) })
+    } else if (step.op === 'set' && node?.kind === 'ttl' && node.lease !== 0) {
+      const found = (await store.leases(options)).find((each) => each.lease === node.lease)
+      if (found === undefined) throw noNode(step.path)
+      leased.former.push(node.lease)
+      leased.steps.push({ ...step, lease: await grant(found.ttlMs) })
+    } else leased.steps.push(step)
+  }
+  return leased
+}
+
+async function revoke(store: Store, leases: readonly LeaseId[]): Promise<void> {
+  for (const lease of leases) await store.revokeLease(lease).catch(() => {})
+}

@@ -1,0 +1,88 @@
+import { TokenBucket } from '../../core/base/token-bucket.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { Clock } from '../../core/contracts/world.ts'
+
+/** How much one caller may ask of one node. Absent: as much as it likes. A second's worth may come at once. */
+export interface RateLimitOptions {
+  readonly requestsPerSecond?: number
+  readonly bytesPerSecond?: number
+}
+
+interface Buckets {
+  readonly requests: TokenBucket
+  readonly bytes: TokenBucket
+}
+
+/** Callers remembered; past it the one that was heard longest ago is forgotten, and begins with a full bucket. */
+const callersMax = 10_000
+
+/** Token buckets for each caller (by its name, or its address where it has none). */
+export class RateLimits {
+  readonly #clock: Clock
+  readonly #requestsPerSecond: number
+  readonly #bytesPerSecond: number
+  readonly #buckets = new Map<string, Buckets>()
+  #refusedTotal = 0
+
+  /** Throws `invalid-argument`. */
+  constructor(clock: Clock, options: RateLimitOptions = {}) {
+    const { requestsPerSecond = Number.POSITIVE_INFINITY, bytesPerSecond = Number.POSITIVE_INFINITY } =
+      options
+    if (!(requestsPerSecond > 0))
+      throw invalidArgument('requestsPerSecond', requestsPerSecond, 'a number > 0')
+    if (!(bytesPerSecond > 0)) throw invalidArgument('bytesPerSecond', bytesPerSecond, 'a number > 0')
+    this.#clock = clock
+    this.#requestsPerSecond = requestsPerSecond
+    this.#bytesPerSecond = bytesPerSecond
+  }
+
+  get isUnlimited(): boolean {
+    return (
+      this.#requestsPerSecond === Number.POSITIVE_INFINITY &&
+      this.#bytesPerSecond === Number.POSITIVE_INFINITY
+    )
+  }
+
+  /** Requests refused since the start. */
+  get refusedTotal(): number {
+    return this.#refusedTotal
+  }
+
+  /**
+   * Takes one request of so many bytes. Throws `overloaded` (outcome none) with `details.retryAfterMs`. A request larger than a second's bytes passes when
+   * the bucket is full, and the bucket owes the rest.
+   */
+  take(caller: string, bytes: number): void {
+    if (this.isUnlimited) return
+    const buckets = this.#bucketsOf(caller)
+    const nowMs = this.#clock.monotonicMs()
+    const forBytesMs = buckets.bytes.waitMs(nowMs, Math.min(bytes, this.#bytesPerSecond))
+    // Less than a nanosecond is rounding.
+    const waitMs = Math.ceil(Math.max(buckets.requests.waitMs(nowMs, 1), forBytesMs) - 1e-6)
+    if (waitMs > 0) {
+      this.#refusedTotal++
+      throw refusal('overloaded', `the rate limit of ${caller} is reached`, { retryAfterMs: waitMs })
+    }
+    buckets.requests.add(-1)
+    buckets.bytes.add(-bytes)
+  }
+
+  #bucketsOf(caller: string): Buckets {
+    const buckets = this.#buckets.get(caller) ?? {
+      requests: bucketOf(this.#requestsPerSecond, Math.max(1, this.#requestsPerSecond)),
+      bytes: bucketOf(this.#bytesPerSecond, this.#bytesPerSecond),
+    }
+    // Last in the order of the map: the first is the one heard longest ago.
+    this.#buckets.delete(caller)
+    this.#buckets.set(caller, buckets)
+    if (this.#buckets.size > callersMax) {
+      const [oldest] = this.#buckets.keys()
+      if (oldest !== undefined) this.#buckets.delete(oldest)
+    }
+    return buckets
+  }
+}
+
+function bucketOf(perSecond: number, tokensMax: number): TokenBucket {
+  return new TokenBucket({ tokensMax, tokensPerMs: perSecond / 1_000 })
+}

@@ -1,0 +1,87 @@
+import { createHash, type Hash } from 'node:crypto'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import {
+  type BackupEnd,
+  type backupFormatVersions,
+  type BackupGroupEnd,
+  backupHead,
+  type BackupManifest,
+  type BackupSection,
+  blockChecksum,
+  blockHead,
+  blockHeadBytes,
+  type BlockKind,
+  blockKinds,
+} from './backup-format.ts'
+
+/** Turns the parts of a backup, given in their order, into its bytes. */
+export class BackupWriter {
+  readonly #digest = createHash('sha256')
+  #group: { readonly digest: Hash; bytes: number } | undefined
+  #blocks = 0
+  #groups = 0
+  #bytes = 0
+  #checksum = 0
+
+  /** Bytes handed out so far. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  begin(manifest: BackupManifest, format?: keyof typeof backupFormatVersions): Uint8Array[] {
+    return [...this.#count([backupHead(format)]), ...this.#block(blockKinds.manifest, jsonBytes(manifest))]
+  }
+
+  beginGroup(group: BackupSection): Uint8Array[] {
+    this.#group = { digest: createHash('sha256'), bytes: 0 }
+    this.#groups++
+    const kind =
+      'topic' in group ? 'partition' : 'store' in group ? 'shards' : 'blocks' in group ? 'blocks' : 'group'
+    return this.#block(blockKinds[kind], jsonBytes(group))
+  }
+
+  data(data: Uint8Array, kind: 'data' | 'frames' = 'data'): Uint8Array[] {
+    const group = this.#openGroup()
+    group.digest.update(data)
+    group.bytes += data.byteLength
+    return this.#block(blockKinds[kind], data)
+  }
+
+  endGroup(): Uint8Array[] {
+    const { digest, bytes } = this.#openGroup()
+    this.#group = undefined
+    const end: BackupGroupEnd = { bytes, sha256: digest.digest('hex') }
+    return this.#block(blockKinds.groupEnd, jsonBytes(end))
+  }
+
+  /** `padding`: see `TakeBackupOptions`. It is made of spaces after the JSON of the last block, so every release reads it. */
+  end(padding?: (bytes: number) => number, lacks?: BackupEnd['lacks']): Uint8Array[] {
+    const end: BackupEnd = {
+      lacks,
+      groups: this.#groups,
+      bytes: this.#bytes,
+      sha256: this.#digest.copy().digest('hex'),
+    }
+    const json = jsonBytes(end)
+    const spaces = padding?.(this.#bytes + blockHeadBytes + json.byteLength) ?? 0
+    return this.#block(blockKinds.end, Buffer.concat([json, Buffer.alloc(spaces, ' ')]))
+  }
+
+  #openGroup(): { readonly digest: Hash; bytes: number } {
+    if (this.#group === undefined) throw new Error('data of a backup belongs to a group that was begun')
+    return this.#group
+  }
+
+  #block(kind: BlockKind, data: Uint8Array): Uint8Array[] {
+    this.#checksum = blockChecksum(this.#blocks++, kind, data, this.#checksum)
+    return this.#count([blockHead(kind, data, this.#checksum), data])
+  }
+
+  #count(parts: Uint8Array[]): Uint8Array[] {
+    for (const part of parts) {
+      this.#digest.update(part)
+      this.#bytes += part.byteLength
+    }
+    return parts
+  }
+}

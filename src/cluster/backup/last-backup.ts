@@ -1,0 +1,53 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import { settingsPrefix } from '../../core/model/system-keys.ts'
+import type { Plain } from '../operating/operator-calls.ts'
+import { SystemStore } from '../node/system-store.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import type { BackupCallsOptions } from './backup-calls.ts'
+import { fieldsOf, optionalFlag, requiredText, requiredWhole } from '../operating/call-fields.ts'
+
+/** The cluster's own key that tells of the last whole backup of its store. */
+export const lastBackupKey = `${settingsPrefix}last-backup`
+/** Set while the newest backup is incomplete. That one does not reset the age of the last backup. */
+export const incompleteBackupKey = `${settingsPrefix}incomplete-backup`
+
+export interface LastBackup {
+  /** Milliseconds since 1970, by the clock of the leader of that time. */
+  readonly atMs: number
+  readonly revision: number
+  readonly bytes: number
+  /** The parts that were left out on purpose, or are stored on other servers. */
+  readonly lacks?: string
+}
+
+export type IncompleteBackup = Required<Pick<LastBackup, 'atMs' | 'lacks'>>
+
+export function readIncompleteBackup(host: StoreHost): IncompleteBackup | undefined {
+  return new SystemStore(host).get<IncompleteBackup>(incompleteBackupKey)?.value
+}
+
+/** `undefined`: none was ever taken. `host` is that of group 1. */
+export function readLastBackup(host: StoreHost): LastBackup | undefined {
+  return new SystemStore(host).get<LastBackup>(lastBackupKey)?.value
+}
+
+/** Through the log of the cluster's own group, which this node must lead. */
+export async function recordBackup(
+  { world, groups }: Pick<BackupCallsOptions, 'world' | 'groups'>,
+  argument: Plain,
+): Promise<Plain> {
+  const fields = fieldsOf(argument, ['revision', 'bytes', 'lacks', 'isIncomplete'])
+  const host = groups().find(({ group }) => group === 1)?.host
+  if (host === undefined) throw refusal('unavailable', 'this node has no copy of the store')
+  const atMs = Math.round(world.clock.wallMs())
+  const revision = requiredWhole(fields, 'revision')
+  const isIncomplete = optionalFlag(fields, 'isIncomplete') === true
+  const lacks =
+    isIncomplete || fields['lacks'] !== undefined ? requiredText(fields, 'lacks').slice(0, 2_000) : undefined
+  const value: LastBackup = { atMs, revision, bytes: requiredWhole(fields, 'bytes'), lacks }
+  await new SystemStore(host).change([
+    { key: incompleteBackupKey, value: isIncomplete ? { atMs, lacks } : undefined },
+    ...(isIncomplete ? [] : [{ key: lastBackupKey, value }]),
+  ])
+  return null
+}

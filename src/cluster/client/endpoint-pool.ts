@@ -1,0 +1,373 @@
+import type { Credentials } from '../access/access-control.ts'
+import type { PrincipalRef } from '../access/principal.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { SlotTable } from '../../core/base/slot-table.ts'
+import { AlthingError, type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { KnownEndpoints, troubleMs } from './known-endpoints.ts'
+import { NodeLoad } from './node-load.ts'
+import type { Hello } from './protocol.ts'
+import { RpcConnection } from './rpc-connection.ts'
+import { dialStaggered } from './staggered-dial.ts'
+
+export type Greeting = Omit<Hello, 'kind' | 'clusterId' | 'from'>
+
+/** A node that makes calls of its own, or in the name of a caller that it has told apart itself. */
+export interface NodeSpeaker {
+  readonly principal: PrincipalRef
+  credentials(): Credentials
+  /** Of the node itself, where it is reached without the network: no other copy is nearer. */
+  readonly address?: string
+}
+
+export interface EndpointPoolOptions {
+  readonly world: World
+  /** `host:port` of one or more nodes; the others are learnt from them. */
+  readonly endpoints: readonly string[]
+  /** Checked against the nodes' own; empty: any. */
+  readonly clusterId: string
+  /** What each node is shown besides: the group wanted, and so on. */
+  readonly greeting?: Greeting
+  /** For a node that speaks for a caller: what it shows of itself, asked for at each dial. */
+  readonly node?: NodeSpeaker
+}
+
+interface OpenEndpoint {
+  readonly connection: RpcConnection
+  readonly load: NodeLoad
+  readonly greetingMs: number
+}
+
+const connectTimeoutMs = 1_500
+/** A watch is set at another node when the leader's connection takes longer. */
+const leaderWaitMs = 100
+/** Whoever speaks something else than Althing (the HTTP face of a node, for one) is not called again for so long. */
+const foreignRestMs = 5_000
+
+/** Of the reasons why nodes cannot be reached so many are told. */
+const reasonsMax = 3
+
+/** What one node says to a caller that the others would say too: it tells more than that another could not be reached. */
+const telling: readonly ErrorCode[] = [
+  'incompatible-peer',
+  'unauthenticated',
+  'permission-denied',
+  'not-found',
+]
+
+/**
+ * A client's connections to the nodes of a cluster: at most one each, opened when first needed. Follows the membership: who joins is dialled when needed,
+ * the connection to who leaves is closed.
+ */
+export class EndpointPool {
+  readonly #options: EndpointPoolOptions
+  readonly #world: World
+  readonly #abort = sharedAbortController()
+  readonly #known: KnownEndpoints
+  readonly #open = new Map<string, OpenEndpoint>()
+  readonly #opening = new Map<string, Promise<RpcConnection>>()
+  readonly #foreign = new Map<string, { readonly error: AlthingError; readonly atMs: number }>()
+  readonly #closeListeners = new SlotTable<() => void>()
+  #connecting: Promise<RpcConnection> | undefined
+  /** Some call may be served by any node: then there should be a choice. */
+  #wantsAll = false
+
+  constructor(options: EndpointPoolOptions) {
+    this.#options = options
+    this.#world = options.world
+    this.#known = new KnownEndpoints(options.endpoints)
+  }
+
+  get leader(): number {
+    return this.#known.leader
+  }
+
+  /** In the order in which they would be tried now. */
+  get addresses(): readonly string[] {
+    return this.#known.inOrder(this.#nowMs)
+  }
+
+  /** The cluster has one member. */
+  get isAlone(): boolean {
+    return this.#known.isAlone
+  }
+
+  get isClosed(): boolean {
+    return this.#abort.signal.aborted
+  }
+
+  get #nowMs(): number {
+    return this.#world.clock.monotonicMs()
+  }
+
+  /** Calls `listener` once when the pool is closed. Returns a number for {@link offClose}. */
+  onClose(listener: () => void): number {
+    return this.#closeListeners.add(listener)
+  }
+
+  offClose(id: number): void {
+    this.#closeListeners.take(id)
+  }
+
+  /**
+   * The open connection for a call, if there is one: the leader's where it is known, else that of a node not known to be in trouble, else that
+   * of the one whose trouble is oldest. A better node is dialled meanwhile, for the next calls.
+   */
+  ready(): RpcConnection | undefined {
+    const nowMs = this.#nowMs
+    const { leaderAddress } = this.#known
+    if (leaderAddress !== undefined && !this.#known.isTroubled(leaderAddress, nowMs)) {
+      const leader = this.#open.get(leaderAddress)
+      if (leader !== undefined) return leader.connection
+      this.#dialInBackground(leaderAddress)
+    }
+    let oldest: RpcConnection | undefined
+    let oldestMs = Number.POSITIVE_INFINITY
+    for (const [address, { connection }] of this.#open) {
+      const atMs = this.#known.troubleAtMs(address, nowMs)
+      if (atMs === Number.NEGATIVE_INFINITY) return connection
+      if (atMs >= oldestMs) continue
+      oldest = connection
+      oldestMs = atMs
+    }
+    if (oldest !== undefined) this.#dialUntried(nowMs)
+    return oldest
+  }
+
+  /** The leader's open connection, for what stays where it is set: other nodes hear of a change some milliseconds later. */
+  leaderReady(): RpcConnection | undefined {
+    const { leaderAddress } = this.#known
+    return leaderAddress === undefined ? undefined : this.#open.get(leaderAddress)?.connection
+  }
+
+  readyAt(address: string): RpcConnection | undefined {
+    return this.#open.get(address)?.connection
+  }
+
+  /** Opens a connection to that node. Rejects as {@link connect}. */
+  async connectTo(address: string): Promise<RpcConnection> {
+    try {
+      return await this.#dialOrNote(address)
+    } catch (error) {
+      throw failureOf(new AggregateError([error]), [address])
+    }
+  }
+
+  /** Opens the leader's connection, or gives another when that takes long. Rejects as {@link connect}. */
+  async connectToLeader(): Promise<RpcConnection> {
+    const first = this.ready() ?? (await this.connect())
+    // From the first node the leader is known: now it is dialled.
+    this.ready()
+    const opening = this.#opening.get(this.#known.leaderAddress ?? '')
+    if (opening !== undefined) await settledWithin(this.#world, opening, leaderWaitMs)
+    return this.ready() ?? first
+  }
+
+  /**
+   * The open connection for a call that any node can serve from its own copy, even one cut off from the others: that which will probably answer
+   * first. All nodes are dialled in the background, so that there is a choice.
+   */
+  nearest(): RpcConnection | undefined {
+    const nowMs = this.#nowMs
+    const own = this.#options.node?.address
+    if (own !== undefined && !this.#known.isTroubled(own, nowMs) && this.#open.has(own))
+      return this.readyAt(own)
+    this.#wantsAll = true
+    let best: RpcConnection | undefined
+    let bestCost = Number.POSITIVE_INFINITY
+    for (const { connection, load } of this.#open.values()) {
+      const cost = load.cost(connection.requestsUnderWay, nowMs)
+      if (cost >= bestCost) continue
+      best = connection
+      bestCost = cost
+    }
+    if (best !== undefined) this.#dialUntried(nowMs)
+    return best
+  }
+
+  /** As {@link nearest}, among these addresses only; only they are dialled. */
+  nearestOf(addresses: readonly string[]): string | undefined {
+    const nowMs = this.#nowMs
+    let best: string | undefined
+    let bestCost = Number.POSITIVE_INFINITY
+    for (const address of addresses) {
+      const open = this.#open.get(address)
+      const isTroubled = open === undefined && this.#known.isTroubled(address, nowMs)
+      if (open === undefined && !isTroubled && !this.isClosed) this.#dialInBackground(address)
+      const cost =
+        open?.load.cost(open.connection.requestsUnderWay, nowMs) ?? Number.MAX_VALUE / (isTroubled ? 1 : 2)
+      if (cost >= bestCost) continue
+      best = address
+      bestCost = cost
+    }
+    return best
+  }
+
+  addressOf(node: number): string | undefined {
+    return this.#known.addressOf(node)
+  }
+
+  /** What its greeting took; infinite while it is not connected. It is dialled then, unless that has failed lately. */
+  distanceMs(address: string): number {
+    const open = this.#open.get(address)
+    if (open === undefined && !this.isClosed && !this.#known.isTroubled(address, this.#nowMs))
+      this.#dialInBackground(address)
+    return open?.greetingMs ?? Number.POSITIVE_INFINITY
+  }
+
+  /** A call to the nearest node was answered after `latencyMs`. */
+  answered(connection: RpcConnection, latencyMs: number): void {
+    this.#open.get(connection.address)?.load.answered(latencyMs, this.#nowMs)
+  }
+
+  /** Opens a connection to the first node that answers. Rejects with the most telling failure when none does. Shared by all who wait for one. */
+  connect(): Promise<RpcConnection> {
+    this.#connecting ??= this.#connectAny().finally(() => {
+      this.#connecting = undefined
+    })
+    return this.#connecting
+  }
+
+  /** The node cannot serve now (it knows no leader): others are asked first for a while. The connection stays, for what the node can still do. */
+  avoid(connection: RpcConnection): void {
+    this.#known.troubled(connection.address, this.#nowMs)
+    this.answered(connection, troubleMs)
+  }
+
+  /** The connection gave no answer, or the node said that it serves no more: use another. */
+  distrust(connection: RpcConnection): void {
+    this.#known.troubled(connection.address, this.#nowMs)
+    connection.close()
+  }
+
+  close(): void {
+    if (this.isClosed) return
+    this.#abort.abort()
+    for (const listener of this.#closeListeners.takeAll()) listener()
+    for (const { connection } of [...this.#open.values()]) connection.close()
+  }
+
+  async #connectAny(): Promise<RpcConnection> {
+    const addresses = this.#known.inOrder(this.#nowMs)
+    const open = addresses.map((address) => this.#open.get(address)).find((found) => found !== undefined)
+    if (open !== undefined) return open.connection
+    try {
+      return await dialStaggered(this.#world.timers, addresses, (address) => this.#dialOrNote(address))
+    } catch (cause) {
+      throw failureOf(cause as AggregateError, addresses)
+    }
+  }
+
+  #dialUntried(nowMs: number): void {
+    for (const address of this.#known.inOrder(nowMs)) {
+      if (this.#open.has(address) || this.#known.isTroubled(address, nowMs)) continue
+      if (!this.#known.isWanted(address)) continue
+      this.#dialInBackground(address)
+    }
+  }
+
+  #dialInBackground(address: string): void {
+    if (this.#opening.has(address)) return
+    this.#dialOrNote(address).catch(() => undefined)
+  }
+
+  async #dialOrNote(address: string): Promise<RpcConnection> {
+    try {
+      this.#assertNotForeign(address)
+      return await this.#dial(address)
+    } catch (error) {
+      this.#known.troubled(address, this.#nowMs)
+      if (isForeign(error) && !this.#foreign.has(address))
+        this.#foreign.set(address, { error, atMs: this.#nowMs })
+      throw error
+    }
+  }
+
+  #assertNotForeign(address: string): void {
+    const found = this.#foreign.get(address)
+    if (found === undefined) return
+    if (this.#nowMs - found.atMs < foreignRestMs) throw found.error
+    this.#foreign.delete(address)
+  }
+
+  #hello(): Hello {
+    const { clusterId, greeting, node } = this.#options
+    const spoken = node === undefined ? {} : { credentials: node.credentials(), as: node.principal }
+    return { kind: 'client', clusterId, from: 0, ...greeting, ...spoken }
+  }
+
+  #dial(address: string): Promise<RpcConnection> {
+    const under = this.#opening.get(address)
+    if (under !== undefined) return under
+    const startMs = this.#nowMs
+    const opening = RpcConnection.open(
+      {
+        world: this.#world,
+        address,
+        hello: this.#hello(),
+        as: this.#options.node === undefined ? 'client' : 'node',
+        onLeader: (leader) => this.#known.leaderIs(leader, address),
+        onMembers: (members, version) => this.#learnMembers(members, version),
+        onClosed: (connection) => {
+          if (this.#open.get(address)?.connection === connection) this.#open.delete(address)
+        },
+      },
+      this.#abort.signal,
+      connectTimeoutMs,
+    ).then((connection) => {
+      if (this.#abort.signal.aborted) {
+        connection.close()
+        throw new AlthingError('closed', 'the store has been closed')
+      }
+      this.#opened(connection, startMs)
+      return connection
+    })
+    this.#opening.set(address, opening)
+    const settled = (): void => void this.#opening.delete(address)
+    opening.then(settled, settled)
+    return opening
+  }
+
+  #opened(connection: RpcConnection, startMs: number): void {
+    const nowMs = this.#nowMs
+    const [own, { region }] = [this.#options.greeting?.region, connection.welcome]
+    const isDistant = own !== undefined && region !== undefined && own !== region
+    const load = new NodeLoad(nowMs - startMs, nowMs, isDistant)
+    if (!connection.isClosed)
+      this.#open.set(connection.address, { connection, load, greetingMs: nowMs - startMs })
+    const { members, membersVersion = 0, leader } = connection.welcome
+    this.#learnMembers(members, membersVersion)
+    this.#known.leaderIs(leader, connection.address)
+    if (this.#wantsAll) this.#dialUntried(nowMs)
+  }
+
+  #learnMembers(members: Parameters<KnownEndpoints['learn']>[0], version: number): void {
+    if (!this.#known.learn(members, version)) return
+    for (const address of this.#foreign.keys())
+      if (!this.#known.isWanted(address)) this.#foreign.delete(address)
+    for (const [address, { connection }] of [...this.#open])
+      if (!this.#known.isWanted(address)) connection.close()
+  }
+}
+
+function failureOf({ errors }: AggregateError, addresses: readonly string[]): AlthingError {
+  const found = (errors as unknown[]).find(
+    (error): error is AlthingError => isAlthingError(error) && telling.includes(error.code),
+  )
+  if (found !== undefined) return found
+  const reasons = [...new Set((errors as unknown[]).map(reasonOf))]
+  const problem = `no node of the cluster can be reached (tried ${addresses.join(', ')}): ${reasons.slice(0, reasonsMax).join('; ')}`
+  return new AlthingError('unavailable', problem, { outcome: 'none', cause: errors.at(-1) })
+}
+
+/** Without the address, where the network tells the two apart: nodes mostly fail for the same reason. */
+function reasonOf(error: unknown): string {
+  const reason = isAlthingError(error) ? error.details?.['reason'] : undefined
+  return typeof reason === 'string' ? reason : (error as Error).message
+}
+
+/** What answered there does not speak the protocol; see `NodeNetwork`. */
+function isForeign(error: unknown): error is AlthingError {
+  return isAlthingError(error, 'unavailable') && error.details?.['isForeign'] === true
+}

@@ -1,0 +1,154 @@
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { GroupBeginning } from '../storage/group-beginning.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { NodeStorage, OpenedGroup } from '../storage/node-storage.ts'
+import type { NodeId } from '../replication/replicated-group.ts'
+import type { GroupCopy } from '../store/group-copy.ts'
+import { belongsOn, type GroupDescriptor } from './group-descriptor.ts'
+
+export interface GroupHostOptions {
+  readonly world: World
+  readonly self: NodeId
+  readonly storage: NodeStorage
+  /** Makes a copy over its storage, of the model that the storage names; the caller starts it. */
+  open(id: GroupId, opened: OpenedGroup): Promise<GroupCopy>
+  /** Before its copy is removed: its clients must go elsewhere. */
+  closing(id: GroupId): void
+  /** The disk has failed. */
+  failed(error: unknown): void
+  /** Something could not be done now: calls {@link GroupHost.reconcile} again with the groups of then. */
+  again(): void
+}
+
+/** Group 1: every node has it, and it is not described by itself. */
+export const ownGroup: GroupId = 1
+
+const retryMs = 1_000
+
+/**
+ * The copies of groups that this node runs, whatever they hold. What should be here follows from the descriptors; creating and removing are done one after the other, and each
+ * can be done again: a node that died half-way through goes on where it was.
+ */
+export class GroupHost {
+  readonly #options: GroupHostOptions
+  readonly #copies = new Map<GroupId, GroupCopy>()
+  /** Groups that count this node among their `former` members, and that it has no copy of, nor is about to make one. */
+  #released: readonly GroupId[] = []
+  readonly #releasing = new Set<GroupId>()
+  #wanted: ReadonlyMap<GroupId, GroupDescriptor> | undefined
+  #isWorking = false
+  #isClosed = false
+  #retry: Timer | undefined
+
+  constructor(options: GroupHostOptions) {
+    this.#options = options
+  }
+
+  get copies(): ReadonlyMap<GroupId, GroupCopy> {
+    return this.#copies
+  }
+
+  add(id: GroupId, copy: GroupCopy): void {
+    this.#copies.set(id, copy)
+  }
+
+  /** Runs what lies on the disk: whether it still belongs here shows when group 1 has caught up. */
+  async openAll(): Promise<void> {
+    for (const [id, opened] of this.#options.storage.groups) {
+      if (!this.#copies.has(id)) this.#copies.set(id, await this.#options.open(id, opened))
+    }
+  }
+
+  /** Creates and removes copies until they are those that `groups` wants here. Call it only with groups that are surely not out of date. */
+  reconcile(groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
+    this.#wanted = groups
+    if (this.#isWorking || this.#isClosed) return
+    this.#isWorking = true
+    this.#work().then(
+      () => (this.#isWorking = false),
+      (error: unknown) => this.#failed(error),
+    )
+  }
+
+  /** Says which copies this node has given up, again and again until the descriptors show that it was heard: only then may it get others of these groups. */
+  tick(
+    groups: ReadonlyMap<GroupId, GroupDescriptor>,
+    tell: (group: GroupDescriptor) => Promise<unknown>,
+  ): void {
+    for (const id of this.#released) {
+      const group = groups.get(id)
+      if (group?.former.includes(this.#options.self) !== true || this.#releasing.has(id)) continue
+      this.#releasing.add(id)
+      const done = (): void => void this.#releasing.delete(id)
+      tell(group).then(done, done)
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#retry?.cancel()
+    for (const copy of this.#copies.values()) copy.close()
+  }
+
+  async #work(): Promise<void> {
+    const { storage, self } = this.#options
+    const isHere = (group: GroupDescriptor | undefined): boolean =>
+      group !== undefined && belongsOn(group, self)
+    while (this.#wanted !== undefined && !this.#isClosed) {
+      const wanted = this.#wanted
+      this.#wanted = undefined
+      this.#released = []
+      for (const [id, copy] of [...this.#copies])
+        if (id !== ownGroup && !isHere(wanted.get(id))) await this.#giveUp(id, copy, wanted.has(id))
+      for (const id of [...storage.retired]) if (!wanted.has(id)) await storage.removeGroup(id)
+      for (const group of wanted.values())
+        if (isHere(group) && !this.#copies.has(group.id)) await this.#create(group)
+      this.#released = [...wanted.values()]
+        .filter((group) => group.former.includes(self) && !isHere(group) && !this.#copies.has(group.id))
+        .map(({ id }) => id)
+    }
+  }
+
+  async #create(group: GroupDescriptor): Promise<void> {
+    const { storage, world, self } = this.#options
+    if (this.#isClosed) return
+    const { id, name } = group
+    const opened = storage.groups.get(id) ?? (await storage.createGroup(id, beginningOf(group, self)))
+    const copy = await this.#options.open(id, opened)
+    if (this.#isClosed) {
+      copy.close()
+      return
+    }
+    this.#copies.set(id, copy)
+    copy.group.start()
+    world.logger.log('info', 'group started', { node: self, group: id, name })
+  }
+
+  /** Where the group lives on, this node may get a copy again: what this one stood for in elections is kept. */
+  async #giveUp(id: GroupId, copy: GroupCopy, livesOn: boolean): Promise<void> {
+    const { storage, world, self, closing } = this.#options
+    closing(id)
+    const last = copy.group.giveUp()
+    copy.close()
+    this.#copies.delete(id)
+    await (livesOn ? storage.retireGroup(id, last) : storage.removeGroup(id))
+    const done = livesOn ? 'copy of a group given up' : 'group removed'
+    world.logger.log('info', done, { node: self, group: id })
+  }
+
+  #failed(error: unknown): void {
+    this.#isWorking = false
+    if (this.#isClosed) return
+    const { code, message } = asAlthingError(error)
+    this.#options.world.logger.log('error', 'a group cannot be created or removed', { reason: message })
+    // What a failed disk leaves is for the node to end; all else may pass.
+    if (code === 'disk-failed' || code === 'corrupt') this.#options.failed(error)
+    else this.#retry = this.#options.world.timers.after(retryMs, () => this.#options.again())
+  }
+}
+
+/** A founder knows the others; who comes later, or comes back, waits until the leader calls. */
+function beginningOf({ founders, model, protocol }: GroupDescriptor, self: NodeId): GroupBeginning {
+  return { voters: founders.includes(self) ? founders : [], model, protocol }
+}

@@ -1,0 +1,389 @@
+import { errorText } from '../../core/base/error-text.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { checkRegion } from '../../core/contracts/location.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { consensusProtocols, isConsensusProtocol } from '../../protocols/consensus.ts'
+import { type GroupProtocol, isSyncProtocol, type SyncSet, syncProtocols } from '../../protocols/machine.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { NodeId, ReplicatedGroup } from '../replication/replicated-group.ts'
+import {
+  conflict,
+  contended,
+  type Fields,
+  fieldsOf,
+  optionalWhole,
+  requiredText,
+  requiredWhole,
+} from '../operating/call-fields.ts'
+import { type ClusterProtocol, canMove, namedProtocol } from '../node/cluster-protocol.ts'
+import type { Membership } from '../members/membership.ts'
+import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
+import type { SystemChange, SystemStore } from '../node/system-store.ts'
+import {
+  checkGroupName,
+  type GroupDescriptor,
+  groupKeys,
+  groupsMax,
+  isSettled,
+  moveTo,
+  released,
+  ownGroupName,
+  syncOf,
+} from './group-descriptor.ts'
+import type { KnownGroups } from './known-groups.ts'
+import { ownGroup } from './group-host.ts'
+import { type Place, placeGroup, planGroups } from './plan-groups.ts'
+
+export interface GroupRegistryOptions {
+  readonly world: World
+  /** This node's copy of group 1. */
+  readonly group: ReplicatedGroup
+  readonly protocol: ClusterProtocol
+  readonly system: SystemStore
+  readonly groups: KnownGroups
+  readonly membership: Membership
+  /** Whether this node can hold the model. */
+  knowsModel(name: string): boolean
+}
+
+interface NewGroups {
+  readonly names: readonly string[]
+  readonly replicas?: number
+  /** Absent: stores. */
+  readonly model?: string | undefined
+  readonly leaderRegion?: string | undefined
+  /** Absent: raft. */
+  readonly protocol?: GroupProtocol | undefined
+  readonly minInSync?: number | undefined
+}
+
+const replicasDefault = 3
+const replicasMax = 9
+/** The first version of the messages between nodes whose speakers read the model in a descriptor. Others would take the group for a store. */
+const modelsVersion = 4
+const writeAttempts = 8
+const waitMsDefault = 10_000
+/** Descriptors in one transaction. */
+const writtenMax = 64
+
+/**
+ * What the leader of group 1 sees to: it writes the descriptors. Operators create and remove groups, copies report where they are, and by itself it keeps the copies on members
+ * that stay, evenly.
+ */
+export class GroupRegistry {
+  readonly #options: GroupRegistryOptions
+  #isPlacing = false
+  /** What the last look had before it, if it found nothing to do. */
+  #atRest: { readonly groups: unknown; readonly places: string } | undefined
+
+  constructor(options: GroupRegistryOptions) {
+    this.#options = options
+  }
+
+  /** Voters that stay, and whether they answer now. */
+  places(): Place[] {
+    const { membership } = this.#options
+    const { configuration, records, answering } = membership
+    return configuration.voters
+      .filter((id) => records.get(id)?.state !== 'leaving')
+      .map((id) => ({ id, isAvailable: answering.has(id), ...membership.placeOf(id) }))
+  }
+
+  /** Moves copies, and the right to lead, where that is due. */
+  tick(): void {
+    const { group, groups, system, world } = this.#options
+    if (this.#isPlacing || !group.isLeaderReady || groups.all.size === 0) return
+    const places = this.places()
+    const seen = { groups: groups.all, places: JSON.stringify(places) }
+    if (this.#atRest?.groups === seen.groups && this.#atRest.places === seen.places) return
+    const changed = planGroups([...groups.all.values()], places)
+    this.#atRest = changed.length === 0 ? seen : undefined
+    if (changed.length === 0) return
+    this.#isPlacing = true
+    const changes = changed.map((value) => {
+      const modRevision = groups.revisionOf(value.name)
+      return { key: groupKeys.descriptor(value.id), value, modRevision }
+    })
+    system
+      .change(changes)
+      .catch((error: unknown) => {
+        const reason = errorText(error)
+        world.logger.log('debug', 'descriptors of groups were not written', { reason })
+      })
+      .finally(() => (this.#isPlacing = false))
+  }
+
+  /** The id that the next group gets, unless another change comes between. */
+  get nextId(): GroupId {
+    return this.#options.system.get<number>(groupKeys.counter)?.value ?? ownGroup + 1
+  }
+
+  /** Makes groups, and with them the changes that `more` gives for their ids. `undefined`: another change came between, and nothing was made. */
+  async add(
+    { names, replicas = replicasDefault, leaderRegion, model, protocol, minInSync }: NewGroups,
+    more: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
+  ): Promise<GroupDescriptor[] | undefined> {
+    const { system, groups: known, membership } = this.#options
+    if (model !== undefined || protocol !== undefined) membership.assertAllSpeak(modelsVersion)
+    const taken = names.find((name) => known.named(name) !== undefined)
+    if (taken !== undefined) throw conflict(`there is a group ${taken} already`)
+    if (known.all.size + names.length > groupsMax)
+      throw conflict(`there are ${known.all.size} groups already, and may be ${groupsMax}`)
+    const counter = system.get<number>(groupKeys.counter)
+    const first = this.nextId
+    const added: GroupDescriptor[] = []
+    const places = this.places()
+    for (const name of names) {
+      const members = placeGroup([...known.all.values(), ...added], places, replicas, { name, leaderRegion })
+      added.push({
+        id: first + added.length,
+        name,
+        model,
+        protocol,
+        minInSync,
+        replicas,
+        members,
+        founders: members,
+        placed: [],
+        former: [],
+        leaderRegion,
+      })
+    }
+    const isWritten = await system.change([
+      { key: groupKeys.counter, value: first + added.length, modRevision: counter?.modRevision ?? 0 },
+      ...added.map((value) => ({ key: groupKeys.descriptor(value.id), value, modRevision: 0 })),
+      ...more(added.map(({ id }) => id)),
+    ])
+    return isWritten ? added : undefined
+  }
+
+  /**
+   * Sends the group's copies to `members`, the first of which is to lead, and pins them there. Resolves when that is decided. Rejects with `not-found`, `invalid-argument`
+   * or `conflict`.
+   */
+  async move(id: GroupId, members: readonly NodeId[]): Promise<void> {
+    await this.#rewrite([id], (group) => {
+      this.#checkMove(group, members)
+      return { ...moveTo(group, members), isPinned: true }
+    })
+  }
+
+  /** The groups are led from `region` from now on; `undefined`: from anywhere. Writes nothing where that is so already. Pinned groups keep their leader. */
+  async leadFrom(ids: readonly GroupId[], region: string | undefined): Promise<void> {
+    if (region !== undefined) checkRegion('leaderRegion', region)
+    const { groups } = this.#options
+    const due = ids.filter((id) => groups.all.has(id) && groups.all.get(id)?.leaderRegion !== region)
+    for (let i = 0; i < due.length; i += writtenMax)
+      await this.#rewrite(due.slice(i, i + writtenMax), (group) => ({ ...group, leaderRegion: region }))
+  }
+
+  /** For operators, and for the nodes themselves. */
+  get calls(): Readonly<Record<string, OperatorCall>> {
+    return {
+      'group.list': async () => this.#list(),
+      'group.create': async (argument) => this.#create(argument),
+      'group.remove': async (argument) => this.#remove(argument),
+      'group.move': async (argument) => this.#move(argument),
+      'group.unpin': async (argument) => this.#unpin(argument),
+      'group.leadFrom': async (argument) => this.#leadFrom(argument),
+      'group.settled': async (argument) => this.#settled(argument),
+      'group.sync': async (argument) => this.#sync(argument),
+      'group.released': async (argument) => this.#released(argument),
+    }
+  }
+
+  #list(): Plain {
+    const { voters } = this.#options.membership.configuration
+    const own = {
+      id: ownGroup,
+      name: ownGroupName,
+      replicas: voters.length,
+      members: voters,
+      isSettled: true,
+      ...namedProtocol(this.#options.protocol.name),
+    }
+    const others = [...this.#options.groups.all.values()].map((group): Plain => {
+      const { id, name, replicas, members, model, leaderRegion, isPinned, protocol } = group
+      return {
+        id,
+        name,
+        replicas,
+        members,
+        isSettled: isSettled(group),
+        ...(model !== undefined && { model }),
+        ...(protocol !== undefined && { protocol }),
+        ...(isSyncProtocol(protocol) && { inSync: syncOf(group).inSync }),
+        ...(leaderRegion !== undefined && { leaderRegion }),
+        ...(isPinned === true && { isPinned }),
+      }
+    })
+    return [own, ...others]
+  }
+
+  async #create(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['name', 'replicas', 'waitMs', 'model', 'protocol', 'minInSync'])
+    const name = checkGroupName(requiredText(fields, 'name'))
+    const replicas = optionalWhole(fields, 'replicas') ?? replicasDefault
+    if (replicas > replicasMax) throw conflict(`a group has at most ${replicasMax} replicas`)
+    const model = this.#modelFrom(fields)
+    const replication = replicationFrom(fields, replicas)
+    for (let attempt = 0; attempt < writeAttempts; attempt++) {
+      const [group] = (await this.add({ names: [name], replicas, model, ...replication })) ?? []
+      if (group !== undefined) return this.#created(group, optionalWhole(fields, 'waitMs') ?? waitMsDefault)
+    }
+    throw contended('groups')
+  }
+
+  /** `undefined`: a store. */
+  #modelFrom(fields: Fields): string | undefined {
+    if (fields['model'] === undefined) return undefined
+    const model = requiredText(fields, 'model')
+    if (!this.#options.knowsModel(model))
+      throw invalidArgument('model', model, 'the name of a model that this node has')
+    return model
+  }
+
+  /** Its first leader reports: then the group serves. */
+  async #created({ id, name, members }: GroupDescriptor, waitMs: number): Promise<Plain> {
+    const { groups, membership } = this.#options
+    const isServing = await membership.until(() => (groups.all.get(id)?.placed.length ?? 0) > 0, waitMs)
+    return { id, name, members, isServing }
+  }
+
+  async #remove(argument: Plain): Promise<Plain> {
+    const name = requiredText(fieldsOf(argument, ['name']), 'name')
+    const { system, groups } = this.#options
+    const group = groups.named(name)
+    if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+    if (name.startsWith('shard:')) throw conflict(`group ${name} is a shard: merge it, or remove its store`)
+    if (name.includes(':')) throw conflict(`group ${name} is a partition of a topic: remove the topic`)
+    await system.change([{ key: groupKeys.descriptor(group.id), value: undefined }])
+    return { id: group.id, name }
+  }
+
+  async #move(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['name', 'nodes'])
+    const { id, name } = this.#named(fields)
+    const nodes = fields['nodes'] as readonly NodeId[]
+    await this.move(id, nodes)
+    return { id, name, members: nodes }
+  }
+
+  async #unpin(argument: Plain): Promise<Plain> {
+    const { id, name } = this.#named(fieldsOf(argument, ['name']))
+    await this.#rewrite([id], (group) => ({ ...group, isPinned: undefined }))
+    return { id, name }
+  }
+
+  async #leadFrom(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['name', 'region'])
+    const { id, name } = this.#named(fields)
+    if (name.startsWith('shard:'))
+      throw conflict(`group ${name} is a shard: set the leaderRegion of its store`)
+    const given = fields['region'] ?? undefined
+    const region = given === undefined ? undefined : checkRegion('region', given)
+    const regions = [...new Set(this.places().flatMap((place) => place.region ?? []))]
+    if (region !== undefined && !regions.includes(region))
+      throw invalidArgument(
+        'region',
+        region,
+        `the region of a member: ${regions.join(', ') || 'none has one'}`,
+      )
+    await this.leadFrom([id], region)
+    return { id, name, region }
+  }
+
+  #named(fields: Fields): GroupDescriptor {
+    const name = requiredText(fields, 'name')
+    if (name === ownGroupName) throw conflict(`every member has a copy of group ${name}: it is not placed`)
+    const group = this.#options.groups.named(name)
+    if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+    return group
+  }
+
+  #checkMove({ name, members, former, replicas }: GroupDescriptor, nodes: readonly NodeId[]): void {
+    const places = this.places()
+    const ids = places.map(({ id }) => id)
+    const count = Math.min(replicas, ids.length)
+    const isChoice = Array.isArray(nodes) && nodes.every((id) => ids.includes(id))
+    if (!isChoice || nodes.length !== count || new Set(nodes).size !== count)
+      throw invalidArgument('nodes', nodes, `${count} different ones of the members ${ids.join(', ')}`)
+    for (const { id, isAvailable } of places) {
+      if (!nodes.includes(id) || members.includes(id)) continue
+      if (!isAvailable) throw conflict(`node ${id} does not answer`)
+      if (former.includes(id)) throw conflict(`node ${id} is still giving up its copy of ${name}: try again`)
+    }
+  }
+
+  /** Again, on what is there then, when a descriptor was changed meanwhile. */
+  async #rewrite(
+    ids: readonly GroupId[],
+    change: (group: GroupDescriptor) => GroupDescriptor,
+  ): Promise<void> {
+    const { system } = this.#options
+    for (let attempt = 0; attempt < writeAttempts; attempt++) {
+      const changes = ids.map((id) => {
+        const entry = system.get<GroupDescriptor>(groupKeys.descriptor(id))
+        if (entry === undefined) throw refusal('not-found', `there is no group ${id}`)
+        return { ...entry, value: change(entry.value) }
+      })
+      if (await system.change(changes)) return
+    }
+    throw contended('groups')
+  }
+
+  /** Told by a group's leader: who votes in it now. */
+  async #settled(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['id', 'voters', 'revision'])
+    const voters = (fields['voters'] as readonly NodeId[]).map(Number)
+    return this.#update(fields, (group) => ({ ...group, placed: voters }))
+  }
+
+  /** Asked by a copy of a primary-backup group or a chain: of all that ask on the grounds of one view, the first wins. */
+  async #sync(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['id', 'epoch', 'inSync', 'revision'])
+    const sync: SyncSet = {
+      epoch: requiredWhole(fields, 'epoch'),
+      inSync: (fields['inSync'] as readonly NodeId[]).map(Number),
+    }
+    return this.#update(fields, (group) => ({ ...group, sync }))
+  }
+
+  /** Told by a member that had a copy: it has none any more. */
+  async #released(argument: Plain): Promise<Plain> {
+    const fields = fieldsOf(argument, ['id', 'node', 'revision'])
+    const node = requiredWhole(fields, 'node')
+    return this.#update(fields, (group) => released(group, node))
+  }
+
+  /** What is said of an older plan counts for nothing: it may have come late, and others may have copies, or vote, by now. */
+  async #update(fields: Fields, change: (group: GroupDescriptor) => GroupDescriptor): Promise<Plain> {
+    const { system, membership } = this.#options
+    const entry = system.get<GroupDescriptor>(groupKeys.descriptor(requiredWhole(fields, 'id')))
+    if (entry === undefined || entry.modRevision !== requiredWhole(fields, 'revision')) return null
+    await system.change([{ key: entry.key, value: change(entry.value), modRevision: entry.modRevision }])
+    membership.wake()
+    return null
+  }
+}
+
+/** Of a group that an operator makes. The convergent styles need a model of their own. */
+function replicationFrom(fields: Fields, replicas: number): Pick<NewGroups, 'protocol' | 'minInSync'> {
+  const protocol = fields['protocol'] ?? 'raft'
+  const minInSync = optionalWhole(fields, 'minInSync')
+  if (isConsensusProtocol(protocol)) {
+    if (!canMove(protocol)) {
+      const problem = `a named group cannot run ${protocol}: groups move between members, and ${protocol} lacks the capability 'reconfiguration'`
+      throw refusal('missing-guarantee', problem, { protocol, capability: 'reconfiguration' })
+    }
+    if (minInSync === undefined) return namedProtocol(protocol)
+    throw invalidArgument('minInSync', minInSync, "used with the protocol 'primary-backup' or 'chain'")
+  }
+  if (!isSyncProtocol(protocol)) {
+    const allowed = [...consensusProtocols.filter(canMove), ...syncProtocols]
+    throw invalidArgument('protocol', protocol, `one of ${allowed.join(', ')}`)
+  }
+  if (minInSync !== undefined && minInSync > replicas)
+    throw invalidArgument('minInSync', minInSync, `a whole number from 1 to the ${replicas} replicas`)
+  return { protocol, minInSync }
+}

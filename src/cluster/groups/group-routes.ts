@@ -1,0 +1,136 @@
+import type { Credentials } from '../access/access-control.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { NodeId } from '../replication/replicated-group.ts'
+import type { Member } from '../transport/peer-transport.ts'
+import type { GroupCopy } from '../store/group-copy.ts'
+import { LeaderLink } from '../serving/leader-link.ts'
+import type { AddressBook } from '../members/address-book.ts'
+import { ownGroupName } from './group-descriptor.ts'
+import type { KnownGroups } from './known-groups.ts'
+import { ownGroup } from './group-host.ts'
+
+/** A group as a client's connection to this node meets it. */
+export interface GroupRoute {
+  /** `undefined`: there is no such group. */
+  id(): GroupId | undefined
+  /** This node's copy. Throws `not-found` (there is no such group) or `unavailable` (other nodes have it: `details.members`). */
+  copy(): GroupCopy
+  /** Where the group is served. */
+  members(): readonly Member[]
+  /** Grows with each change of the members. */
+  membersVersion(): number
+  /** As far as this node knows; where it has no copy, the one that should lead. 0: unknown. */
+  leader(): NodeId
+  readonly link: LeaderLink
+}
+
+export interface GroupRoutesOptions {
+  readonly world: World
+  readonly clusterId: string
+  readonly copies: ReadonlyMap<GroupId, GroupCopy>
+  readonly groups: KnownGroups
+  readonly book: AddressBook
+  /** Of this node. */
+  readonly region?: string
+  /** What this node shows of itself to others. */
+  credentials(): Credentials
+}
+
+/** The groups as this node serves them: its own copies, and the way to the others'. */
+export class GroupRoutes {
+  readonly #options: GroupRoutesOptions
+  readonly #own: GroupRoute
+  readonly #named = new Map<string, GroupRoute>()
+
+  constructor(options: GroupRoutesOptions) {
+    this.#options = options
+    const { copies, book } = options
+    this.#own = {
+      id: () => ownGroup,
+      copy: () => copies.get(ownGroup) ?? notStarted(),
+      members: () => book.members,
+      membersVersion: () => this.#configurationIndex,
+      leader: () => copies.get(ownGroup)?.group.leader ?? 0,
+      link: this.#linkTo(undefined),
+    }
+  }
+
+  get own(): GroupRoute {
+    return this.#own
+  }
+
+  /** Without a name: the cluster's own. `undefined`: this node knows no group of that name. */
+  find(name: string | undefined): GroupRoute | undefined {
+    if (name === undefined || name === ownGroupName) return this.#own
+    const known = this.#named.get(name)
+    if (known !== undefined) return known
+    if (this.#options.groups.named(name) === undefined) return undefined
+    const group = this.#describe(name)
+    this.#named.set(name, group)
+    return group
+  }
+
+  /** Forgets the groups that are no more, and returns them. */
+  prune(): GroupRoute[] {
+    const gone = [...this.#named].filter(([, group]) => group.id() === undefined)
+    for (const [name, { link }] of gone) {
+      link.close()
+      this.#named.delete(name)
+    }
+    return gone.map(([, group]) => group)
+  }
+
+  close(): void {
+    this.#own.link.close()
+    for (const { link } of this.#named.values()) link.close()
+  }
+
+  get #configurationIndex(): number {
+    return this.#options.copies.get(ownGroup)?.group.status().configurationIndex ?? 0
+  }
+
+  #describe(name: string): GroupRoute {
+    const { copies, groups, book } = this.#options
+    const members = (): Member[] =>
+      (groups.named(name)?.members ?? []).flatMap((id) => {
+        const address = book.addressOf(id)
+        return address === undefined ? [] : [{ id, address }]
+      })
+    return {
+      id: () => groups.named(name)?.id,
+      members,
+      // Both only grow: where the copies are, and where their nodes listen.
+      membersVersion: () => groups.revisionOf(name) + this.#configurationIndex,
+      copy: () => {
+        const group = groups.named(name)
+        if (group === undefined) throw refusal('not-found', `there is no group ${name}`)
+        return copies.get(group.id) ?? elsewhere(name, members())
+      },
+      leader: () => {
+        const group = groups.named(name)
+        if (group === undefined) return 0
+        return copies.get(group.id)?.group.leader ?? group.members[0] ?? 0
+      },
+      link: this.#linkTo(name),
+    }
+  }
+
+  #linkTo(group: string | undefined): LeaderLink {
+    const { world, clusterId, book, credentials, region } = this.#options
+    const addressOf = (id: NodeId): string | undefined => book.addressOf(id)
+    return new LeaderLink(world, { clusterId, addressOf, credentials, group, region })
+  }
+}
+
+function elsewhere(name: string, members: readonly Member[]): never {
+  const places = members.map(({ address }) => address)
+  throw refusal('unavailable', `this node has no copy of group ${name}; ask ${places.join(', ')}`, {
+    members: places,
+  })
+}
+
+function notStarted(): never {
+  throw refusal('unavailable', 'the node has not started yet')
+}

@@ -1,0 +1,47 @@
+import type { World } from '../../core/contracts/world.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { SystemEntry, SystemStore } from '../node/system-store.ts'
+import { type GroupDescriptor, groupKeys } from './group-descriptor.ts'
+
+/** The groups that exist, as this node's copy of group 1 says. */
+export class KnownGroups {
+  readonly #system: SystemStore
+  #byId: ReadonlyMap<GroupId, GroupDescriptor> | undefined
+  #byName: ReadonlyMap<string, SystemEntry<GroupDescriptor>> | undefined
+
+  /** `changed` is called, a turn of the loop later, when there may be something new. */
+  constructor(world: World, system: SystemStore, changed: () => void) {
+    this.#system = system
+    let isAnnounced = false
+    system.follow(groupKeys.prefix, () => {
+      this.#byId = this.#byName = undefined
+      if (isAnnounced) return
+      isAnnounced = true
+      world.timers.immediate(() => {
+        isAnnounced = false
+        changed()
+      })
+    })
+  }
+
+  get all(): ReadonlyMap<GroupId, GroupDescriptor> {
+    this.#byId ??= new Map([...this.#entries.values()].map(({ value }) => [value.id, value]))
+    return this.#byId
+  }
+
+  named(name: string): GroupDescriptor | undefined {
+    return this.#entries.get(name)?.value
+  }
+
+  /** Of the last change of its descriptor; 0 when there is none. */
+  revisionOf(name: string): number {
+    return this.#entries.get(name)?.modRevision ?? 0
+  }
+
+  get #entries(): ReadonlyMap<string, SystemEntry<GroupDescriptor>> {
+    this.#byName ??= new Map(
+      this.#system.list<GroupDescriptor>(groupKeys.prefix).map((entry) => [entry.value.name, entry]),
+    )
+    return this.#byName
+  }
+}

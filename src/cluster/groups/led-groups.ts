@@ -1,0 +1,128 @@
+import type { World } from '../../core/contracts/world.ts'
+import { hasMoved } from '../../protocols/in-sync/view-rules.ts'
+import { isSyncProtocol } from '../../protocols/machine.ts'
+import { isJoint } from '../../protocols/raft/configuration.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { Configuration, NodeId, ReplicatedGroup } from '../replication/replicated-group.ts'
+import type { GroupCopy } from '../store/group-copy.ts'
+import { CatchUp, following } from '../members/catch-up.ts'
+import { canDecide } from '../members/quorum-safety.ts'
+import { type GroupDescriptor, isSettled, viewOf } from './group-descriptor.ts'
+import { actingLeaders, LeaderSpread } from './leader-spread.ts'
+
+export interface LedGroupsOptions {
+  readonly world: World
+  readonly self: NodeId
+  readonly electionTimeoutMs: number
+  /** Tells the leader of group 1 who votes in the group now. */
+  report(group: GroupDescriptor, voters: readonly NodeId[]): Promise<unknown>
+  isConnected(peer: NodeId): boolean
+  /** See {@link LeaderSpread}. */
+  readonly stableMs?: number
+}
+
+/**
+ * What the leader of a group sees to: that the voters become those of the descriptor, one step at a time, and that the member which should lead does. Looks
+ * only at groups that this node leads.
+ */
+export class LedGroups {
+  readonly #options: LedGroupsOptions
+  readonly #spread: LeaderSpread
+  readonly #catchUps = new Map<GroupId, CatchUp>()
+  readonly #changing = new Set<GroupId>()
+  readonly #reporting = new Set<GroupId>()
+
+  constructor(options: LedGroupsOptions) {
+    this.#options = options
+    this.#spread = new LeaderSpread(options)
+  }
+
+  tick(copies: ReadonlyMap<GroupId, GroupCopy>, groups: ReadonlyMap<GroupId, GroupDescriptor>): void {
+    this.#spread.tick(groups)
+    for (const id of this.#catchUps.keys()) if (!groups.has(id)) this.#catchUps.delete(id)
+    const { self, isConnected } = this.#options
+    const acting = actingLeaders(groups.values(), (id) => id === self || isConnected(id))
+    for (const descriptor of groups.values()) {
+      const group = copies.get(descriptor.id)?.group
+      if (group?.isLeaderReady === true) this.#keep(group, descriptor, acting.get(descriptor.id) ?? 0)
+      else this.#catchUps.delete(descriptor.id)
+    }
+  }
+
+  #keep(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
+    if (isSyncProtocol(descriptor.protocol)) return this.#keepInSync(group, descriptor, leader)
+    const { configuration } = group
+    if (isJoint(configuration) || this.#changing.has(descriptor.id)) return
+    const next = this.#next(group, configuration, descriptor)
+    if (next !== undefined) {
+      this.#change(group, descriptor.id, next)
+      return
+    }
+    if (!hasVoters(configuration, descriptor.members)) return
+    const { configurationIndex, commitIndex } = group.status()
+    // Until it is committed the voters before may be needed again.
+    if (configurationIndex > commitIndex) return
+    if (!isSettled(descriptor)) this.#report(descriptor, configuration.voters)
+    this.#spread.consider(descriptor.id, group, leader)
+  }
+
+  /**
+   * Primary-backup and chain follow the descriptor by themselves. Only the leader of the newest epoch may end a move: it has then seen who left, and will not take
+   * a later copy on that node for the one that it knew.
+   */
+  #keepInSync(group: ReplicatedGroup, descriptor: GroupDescriptor, leader: NodeId): void {
+    const view = viewOf(descriptor, 0)
+    if (view.sync.epoch !== group.status().term || !hasMoved(view)) return
+    if (!isSettled(descriptor)) this.#report(descriptor, descriptor.members)
+    this.#spread.consider(descriptor.id, group, leader)
+  }
+
+  /** New ones learn first; once all of them have caught up they take their places and the others leave, in one change. */
+  #next(
+    group: ReplicatedGroup,
+    now: Configuration,
+    { id, members }: GroupDescriptor,
+  ): Configuration | undefined {
+    const learners = now.learners ?? []
+    const isDone = hasVoters(now, members) && learners.length === 0
+    if (isDone) {
+      this.#catchUps.delete(id)
+      return undefined
+    }
+    const joining = members.filter((member) => !now.voters.includes(member))
+    if (joining.some((member) => !learners.includes(member))) return { voters: now.voters, learners: joining }
+    const nowMs = this.#options.world.clock.monotonicMs()
+    const status = group.status()
+    const caughtUp = this.#catchUpOf(id).observe(nowMs, status)
+    const isReady =
+      joining.every((member) => caughtUp.has(member)) &&
+      canDecide(members, following(status, nowMs, this.#options.electionTimeoutMs))
+    return isReady ? { voters: members } : undefined
+  }
+
+  #catchUpOf(id: GroupId): CatchUp {
+    const known = this.#catchUps.get(id) ?? new CatchUp(this.#options.electionTimeoutMs)
+    this.#catchUps.set(id, known)
+    return known
+  }
+
+  #change(group: ReplicatedGroup, id: GroupId, next: Configuration): void {
+    const { voters, learners = [] } = next
+    this.#options.world.logger.log('info', 'changing the members of a group', { group: id, voters, learners })
+    this.#changing.add(id)
+    // Refused or not: the next look finds what is left to do.
+    group.changeConfiguration(next, () => void this.#changing.delete(id))
+  }
+
+  #report(group: GroupDescriptor, voters: readonly NodeId[]): void {
+    const { id } = group
+    if (this.#reporting.has(id)) return
+    this.#reporting.add(id)
+    const done = (): void => void this.#reporting.delete(id)
+    this.#options.report(group, voters).then(done, done)
+  }
+}
+
+function hasVoters({ voters }: Configuration, members: readonly NodeId[]): boolean {
+  return voters.length === members.length && members.every((id) => voters.includes(id))
+}

@@ -1,0 +1,229 @@
+import type { NodeId } from '../../protocols/raft/types.ts'
+import { type GroupDescriptor, isSettled, moveTo, withEvicted } from './group-descriptor.ts'
+import { type Place, Places } from './places.ts'
+import { familyOf, Shares, type Shift } from './shares.ts'
+
+export type { Place }
+
+type Wish = Pick<GroupDescriptor, 'name' | 'leaderRegion'>
+
+/** More wait for the next look: a transaction is bounded. */
+const changesMax = 32
+/** Copies that a node may be sending and receiving at a time for the sake of balance. Lost copies are made anew regardless. */
+export const movesPerNodeMax = 4
+
+/**
+ * The nodes for a new group: in as many regions and zones as there are, and there those with the fewest copies. The first, who is to lead, is one that leads the fewest
+ * groups.
+ */
+export function placeGroup(
+  groups: readonly GroupDescriptor[],
+  places: readonly Place[],
+  replicas: number,
+  wish: Wish = { name: '' },
+): NodeId[] {
+  return new Plan(groups, places).place(replicas, wish)
+}
+
+/**
+ * The descriptors that should change now; none when nothing is to be done. In the order of their urgency: copies of members that are gone are made elsewhere; copies
+ * that share a region or zone are moved apart; leaders go to their regions; copies, and then leaders, go from the fullest members to the emptiest.
+ */
+export function planGroups(
+  groups: readonly GroupDescriptor[],
+  places: readonly Place[],
+): readonly GroupDescriptor[] {
+  return new Plan(groups, places).changes()
+}
+
+/** Each decision counts those made before it, or all would choose the same member. */
+class Plan {
+  readonly #places: Places
+  readonly #groups = new Map<number, GroupDescriptor>()
+  readonly #changed = new Map<number, GroupDescriptor>()
+  readonly #copies = new Shares(({ members }) => members)
+  readonly #leads = new Shares(({ members }) => members.slice(0, 1))
+  /** Copies on their way, counted where they are sent from and where they go. */
+  readonly #moves = new Map<NodeId, number>()
+  readonly #movingFamilies = new Set<string>()
+
+  constructor(groups: readonly GroupDescriptor[], places: readonly Place[]) {
+    this.#places = new Places(places)
+    for (const group of groups) this.#count(group)
+  }
+
+  place(replicas: number, wish: Wish): NodeId[] {
+    const chosen = this.#filled([], replicas, wish, () => true)
+    const first = this.#bestLeader(chosen, wish)
+    return first === undefined ? [] : withFirst(chosen, first)
+  }
+
+  changes(): readonly GroupDescriptor[] {
+    this.#forEachGroup((group) => this.#repaired(group))
+    this.#forEachGroup((group) => {
+      const next = withEvicted(group, (id) => this.#places.has(id))
+      return next === group ? undefined : next
+    })
+    this.#forEachGroup((group) => this.#movedApart(group))
+    this.#forEachGroup((group) => this.#ledFromItsRegion(group))
+    for (const family of this.#copies.families) this.#spreadCopies(family)
+    for (const family of this.#leads.families) this.#spreadLeaders(family)
+    return [...this.#changed.values()]
+  }
+
+  get #isFull(): boolean {
+    return this.#changed.size >= changesMax
+  }
+
+  #forEachGroup(change: (group: GroupDescriptor) => GroupDescriptor | undefined): void {
+    for (const group of this.#groups.values()) {
+      if (this.#isFull) return
+      const next = change(group)
+      if (next !== undefined) this.#replace(group, next)
+    }
+  }
+
+  #repaired(group: GroupDescriptor): GroupDescriptor | undefined {
+    const kept = group.members.filter((id) => this.#places.has(id))
+    const members = this.#filled(kept, group.replicas, group, (id) => mayGetCopy(group, id))
+    if (members.length === 0 || members.join() === group.members.join()) return undefined
+    return { ...moveTo(group, members), isPinned: undefined }
+  }
+
+  #movedApart(group: GroupDescriptor): GroupDescriptor | undefined {
+    let flaw = this.#places.flawOf(group.members, group.leaderRegion)
+    if (flaw === 0 || !this.#mayMove(group)) return undefined
+    const family = familyOf(group.name)
+    const givers = group.members.toSorted((a, b) => this.#copies.compare(family, b, a))
+    const takers = this.#places.available
+      .filter((id) => mayGetCopy(group, id))
+      .sort((a, b) => this.#copies.compare(family, a, b))
+    let best: Shift | undefined
+    for (const to of takers) {
+      for (const from of givers) {
+        const after = this.#flawAfter({ group, from, to })
+        if (after >= flaw) continue
+        flaw = after
+        best = { group, from, to }
+      }
+    }
+    return best !== undefined && this.#hasRoom(best.to) ? moveTo(group, membersAfter(best)) : undefined
+  }
+
+  #ledFromItsRegion(group: GroupDescriptor): GroupDescriptor | undefined {
+    const { members, leaderRegion, isPinned } = group
+    if (leaderRegion === undefined || isPinned === true) return undefined
+    if (this.#places.leadersAmong(members, leaderRegion).includes(members[0] ?? 0)) return undefined
+    const first = this.#bestLeader(members, group)
+    if (first === undefined || this.#places.regionOf(first) !== leaderRegion) return undefined
+    return { ...group, members: withFirst(members, first) }
+  }
+
+  #spreadCopies(family: string): void {
+    const mayShift = (shift: Shift): boolean =>
+      mayGetCopy(shift.group, shift.to) &&
+      this.#mayMove(shift.group) &&
+      this.#flawAfter(shift) <= this.#places.flawOf(shift.group.members, shift.group.leaderRegion)
+    while (!this.#isFull) {
+      const takers = this.#places.available.filter((id) => this.#hasRoom(id))
+      // A chain moves more data than a direct move, which may be possible again when the others have arrived.
+      const mayChain = !this.#movingFamilies.has(family)
+      const shifts = this.#copies.evening({ family, givers: this.#places.all, takers, mayChain, mayShift })
+      if (shifts.length === 0) return
+      for (const shift of shifts) this.#replace(shift.group, moveTo(shift.group, membersAfter(shift)))
+    }
+  }
+
+  #spreadLeaders(family: string): void {
+    const { available } = this.#places
+    const mayShift = ({ group, to }: Shift): boolean =>
+      group.members.includes(to) &&
+      group.isPinned !== true &&
+      isSettled(group) &&
+      this.#places.leadersAmong(group.members, group.leaderRegion).includes(to)
+    const search = { family, givers: available, takers: available, mayChain: true, mayShift }
+    while (!this.#isFull) {
+      const shifts = this.#leads.evening(search)
+      if (shifts.length === 0) return
+      for (const { group, to } of shifts)
+        this.#replace(group, { ...group, members: withFirst(group.members, to) })
+    }
+  }
+
+  /** `members`, and more of them until there are `replicas` or no more. */
+  #filled(
+    members: readonly NodeId[],
+    replicas: number,
+    wish: Wish,
+    mayGet: (id: NodeId) => boolean,
+  ): NodeId[] {
+    const chosen = [...members]
+    while (chosen.length < replicas) {
+      const able = this.#places.available.filter((id) => !chosen.includes(id) && mayGet(id))
+      const flaws = able.map((id) => this.#places.flawOf([...chosen, id], wish.leaderRegion))
+      const least = Math.min(...flaws)
+      const apart = able.filter((_, i) => flaws[i] === least)
+      const next = this.#copies.lightest(familyOf(wish.name), apart)
+      if (next === undefined) break
+      chosen.push(next)
+    }
+    return chosen
+  }
+
+  #bestLeader(members: readonly NodeId[], { name, leaderRegion }: Wish): NodeId | undefined {
+    return this.#leads.lightest(familyOf(name), this.#places.leadersAmong(members, leaderRegion))
+  }
+
+  #mayMove(group: GroupDescriptor): boolean {
+    const { members, isPinned } = group
+    const hasMajority = members.filter((id) => this.#places.isAvailable(id)).length * 2 > members.length
+    return isPinned !== true && isSettled(group) && hasMajority && this.#hasRoom(members[0] ?? 0)
+  }
+
+  #hasRoom(id: NodeId): boolean {
+    return (this.#moves.get(id) ?? 0) < movesPerNodeMax
+  }
+
+  #flawAfter(shift: Shift): number {
+    return this.#places.flawOf(membersAfter(shift), shift.group.leaderRegion)
+  }
+
+  #replace(group: GroupDescriptor, next: GroupDescriptor): void {
+    this.#copies.remove(group)
+    this.#leads.remove(group)
+    this.#countMoves(group, -1)
+    this.#count(next)
+    this.#changed.set(next.id, next)
+  }
+
+  #count(group: GroupDescriptor): void {
+    this.#groups.set(group.id, group)
+    this.#copies.add(group)
+    this.#leads.add(group)
+    this.#countMoves(group, 1)
+  }
+
+  #countMoves(group: GroupDescriptor, sign: 1 | -1): void {
+    if (isSettled(group)) return
+    const { members, placed, name } = group
+    this.#movingFamilies.add(familyOf(name))
+    if (placed.length === 0) return
+    // The leader sends. Where the first member is the one that comes, it is still the one that goes.
+    const [first = 0] = members
+    const sender = placed.includes(first) ? first : (placed.find((id) => !members.includes(id)) ?? first)
+    for (const to of members.filter((id) => !placed.includes(id)))
+      for (const id of [sender, to]) this.#moves.set(id, (this.#moves.get(id) ?? 0) + sign)
+  }
+}
+
+function membersAfter({ group, from, to }: Shift): NodeId[] {
+  return group.members.map((id) => (id === from ? to : id))
+}
+
+function withFirst(members: readonly NodeId[], first: NodeId): NodeId[] {
+  return [first, ...members.filter((id) => id !== first)]
+}
+
+function mayGetCopy({ members, former }: GroupDescriptor, id: NodeId): boolean {
+  return !members.includes(id) && !former.includes(id)
+}

@@ -1,0 +1,150 @@
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { NodeLocation } from '../../core/contracts/location.ts'
+import { isConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import { peerVersionMin } from '../transport/message-codec.ts'
+import type { ClusterProtocol } from '../node/cluster-protocol.ts'
+import type { Hello } from '../client/protocol.ts'
+import type { SystemStore } from '../node/system-store.ts'
+import type { AddressBook } from './address-book.ts'
+import type { KnownMembers } from './known-members.ts'
+import { type MemberRecord, memberKeys } from './member-record.ts'
+import type { Origin } from './origin.ts'
+
+/** What a member was seen with since this node started. */
+export interface Sighting extends NodeLocation {
+  readonly storageId?: string
+  readonly peerVersion: number
+}
+
+export interface AdmissionOptions {
+  readonly self: NodeId
+  readonly protocol: ClusterProtocol
+  readonly clusterId: string
+  readonly origin: Pick<Origin, 'misfitOf'>
+  readonly system: SystemStore
+  readonly book: AddressBook
+  readonly known: KnownMembers
+  /** Ends what a node that may not take part sends; it calls again, and is told why. */
+  disconnect(peer: NodeId): void
+}
+
+/**
+ * Whether a node that calls as a member may take part. A member that was removed may not; nor one whose data folder is not the one it came with: it
+ * has forgotten votes and entries that the others count on (a wiped disk must come back as a new member).
+ */
+export class Admission {
+  readonly #options: AdmissionOptions
+  readonly #sightings = new Map<NodeId, Sighting>()
+  /** Why members were refused at their last call, where their cluster, origin, protocol or key does not fit. */
+  readonly #misfits = new Map<NodeId, string>()
+  #isChanged = true
+
+  constructor(options: AdmissionOptions) {
+    this.#options = options
+    options.system.follow(memberKeys.prefix, () => (this.#isChanged = true))
+  }
+
+  get sightings(): ReadonlyMap<NodeId, Sighting> {
+    return this.#sightings
+  }
+
+  /** A member is set up otherwise than this node: a likely reason if the node finds no quorum. */
+  get misfit(): string | undefined {
+    return [...this.#misfits].find(([id]) => this.#options.book.isMember(id))?.[1]
+  }
+
+  /** Throws `not-member`, which is final for the caller, or `incompatible-peer`. */
+  admit(hello: Hello): void {
+    const { from, storageId, address, peerVersion = 1, region, zone } = hello
+    if (peerVersion < peerVersionMin) {
+      const problem = `node ${from} speaks version ${peerVersion} of the messages between nodes, this one ${peerVersionMin} and later`
+      throw new AlthingError('incompatible-peer', problem)
+    }
+    this.#assertFits(hello)
+    const { self, system, known: folders, book, protocol } = this.#options
+    const record = system.get<MemberRecord>(memberKeys.record(from))?.value
+    if (record?.state === 'removed') throw removedMember(from)
+    const known = record?.storageId ?? folders.storageIdOf(from) ?? this.#sightings.get(from)?.storageId
+    if (known !== undefined && known !== storageId) throw otherStorage(from, protocol)
+    const isStranger = !book.isMember(from)
+    if (from === self || (isStranger && address === undefined)) {
+      throw new AlthingError('incompatible-peer', `${from} is not another member of this cluster`)
+    }
+    this.#sightings.set(from, {
+      peerVersion,
+      region,
+      zone,
+      ...(storageId === undefined ? {} : { storageId }),
+    })
+    if (isStranger && address !== undefined) book.called(from, address)
+  }
+
+  /**
+   * A look at those who were let in before the records said that they may not be: call it a few times in an election timeout. One that was cut off while it was
+   * removed would otherwise never hear of it, and one with another folder would be counted on.
+   */
+  tick(): void {
+    if (!this.#isChanged) return
+    this.#isChanged = false
+    const { system, known, book, disconnect } = this.#options
+    const records = system.list<MemberRecord>(memberKeys.prefix).map(({ value }) => value)
+    for (const { id, state, storageId } of records) {
+      const seen = this.#sightings.get(id)?.storageId
+      const isOther = storageId !== undefined && seen !== undefined && seen !== storageId
+      if (state !== 'removed' && !isOther) continue
+      if (!this.#sightings.delete(id)) continue
+      book.forget(id)
+      disconnect(id)
+    }
+    known.note(
+      records.flatMap(({ id, storageId }) => (storageId === undefined ? [] : [[id, storageId] as const])),
+    )
+  }
+
+  /** Before its folder is noted: a founder with the wrong protocol may start again with an empty one. */
+  #assertFits(hello: Hello): void {
+    const { self, protocol, book, clusterId, origin } = this.#options
+    const problem =
+      hello.clusterId === clusterId
+        ? (misfitOf(hello, self, protocol) ?? origin.misfitOf(hello))
+        : `node ${hello.from} belongs to cluster ${hello.clusterId}, this node to ${clusterId}`
+    this.#misfits.delete(hello.from)
+    if (problem === undefined) return
+    if (book.isMember(hello.from)) this.#misfits.set(hello.from, problem)
+    throw new AlthingError('incompatible-peer', problem)
+  }
+}
+
+function misfitOf(
+  { from, protocol = 'raft', publicKey }: Hello,
+  self: NodeId,
+  own: ClusterProtocol,
+): string | undefined {
+  if (protocol !== own.name) {
+    const theirs = isConsensusProtocol(protocol) ? protocol : 'an unknown protocol'
+    const advice = 'Start the wrong one again with an empty folder and the same --protocol as the others'
+    return `node ${from} runs ${theirs}, but node ${self} runs ${own.name}. ${advice}`
+  }
+  if (own.publicKeys === undefined || own.publicKeys[from] === publicKey) return undefined
+  return `node ${from} has another public key than node ${self} was given for it. Give all nodes the same --member-keys`
+}
+
+export function removedMember(id: NodeId): AlthingError {
+  return refusal(
+    'not-member',
+    `node ${id} was removed from the cluster: it may not take part any more. Its data folder is of no use to the cluster; to use this machine again, ` +
+      'add it as a new member with an empty folder',
+  )
+}
+
+function otherStorage(id: NodeId, { name }: ClusterProtocol): AlthingError {
+  const advice = protocolCapabilities[name].reconfiguration
+    ? `Replace it: althing member replace ${id}, and join with the token`
+    : `The members of ${name} are fixed: take a backup, and restore it as a new cluster`
+  return refusal(
+    'not-member',
+    `node ${id} comes with another data folder than the one the cluster knows: what it had promised is lost, so it may not take part under its old ` +
+      `number. ${advice}`,
+  )
+}

@@ -1,0 +1,76 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import { settingsPrefix } from '../../core/model/system-keys.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import type { NodeStorage } from '../storage/node-storage.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import { ownGroup } from '../groups/group-host.ts'
+import type { Hello } from '../client/protocol.ts'
+import type { SystemStore } from '../node/system-store.ts'
+import type { AddressBook } from './address-book.ts'
+import type { KnownMembers } from './known-members.ts'
+
+/** Written by a restore. Later members get it with their first snapshot. */
+export const originKey = `${settingsPrefix}origin`
+/** A restored log begins after this position. */
+export const restoredPosition = { index: 1, term: 1 } as const
+
+const noBackup = 'an empty folder'
+
+export interface OriginOptions {
+  readonly self: NodeId
+  readonly host: StoreHost
+  readonly storage: NodeStorage
+  readonly system: SystemStore
+  readonly book: AddressBook
+  readonly known: KnownMembers
+}
+
+/** The state that this node's logs began with. Consensus compares only log positions, so members must compare origins themselves. */
+export class Origin {
+  readonly #options: OriginOptions
+  #isAgreed = false
+
+  constructor(options: OriginOptions) {
+    this.#options = options
+  }
+
+  /** `undefined`: the node was invited, and takes whatever state the leader sends. */
+  get name(): string | undefined {
+    const founders = this.#options.storage.groups.get(ownGroup)?.restored.initialConfiguration.voters
+    return this.#backup ?? (founders?.length === 0 ? undefined : noBackup)
+  }
+
+  misfitOf({ from, origin }: Hello): string | undefined {
+    const { self, book } = this.#options
+    const { name } = this
+    if (origin === undefined) {
+      // An invited node may get other state later, and then lead over this connection. It names its origin when it calls again.
+      const mustWait = this.#backup !== undefined && !this.#hasAgreed() && !book.isMember(from)
+      return mustWait ? `node ${from} has not said which backup its cluster began with` : undefined
+    }
+    if (name === undefined || origin === name) return undefined
+    const advice =
+      'Stop the wrong one, move its folder away, and restore it with the same file and flags as the others'
+    return `node ${from} began with ${origin}, but node ${self} with ${name}. ${advice}`
+  }
+
+  /** Throws `unavailable` while this node's state may not be the cluster's. */
+  assertAgreed(admission: { readonly misfit: string | undefined }): void {
+    if (this.#hasAgreed()) return
+    if (admission.misfit !== undefined) throw refusal('unavailable', admission.misfit)
+    if (this.#backup !== undefined)
+      throw refusal('unavailable', `this node waits for a quorum of members restored from ${this.#backup}`)
+  }
+
+  get #backup(): string | undefined {
+    return this.#options.system.get<string>(originKey)?.value
+  }
+
+  /** Only a quorum of one origin commits an entry. The list of known members remembers that across a restart. */
+  #hasAgreed(): boolean {
+    const { host, known, self } = this.#options
+    this.#isAgreed ||=
+      host.group.appliedIndex > restoredPosition.index || known.storageIdOf(self) !== undefined
+    return this.#isAgreed
+  }
+}

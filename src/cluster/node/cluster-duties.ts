@@ -1,0 +1,332 @@
+import type { Credentials } from '../access/access-control.ts'
+import { anonymous, node, type PrincipalRef } from '../access/principal.ts'
+import { AlthingError, asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { NodeLocation } from '../../core/contracts/location.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import { isConsensusProtocol } from '../../protocols/consensus.ts'
+import type { SyncSet } from '../../protocols/machine.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { ReplicatedGroup } from '../replication/replicated-group.ts'
+import type { NodeStorage } from '../storage/node-storage.ts'
+import type { PeerTransport } from '../transport/peer-transport.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import { BlockDuties, type BlockDutiesOptions } from '../../blocks/files/server/block-duties.ts'
+import { EndpointPool, type NodeSpeaker } from '../client/endpoint-pool.ts'
+import type { ClusterProtocol } from './cluster-protocol.ts'
+import { belongsOn, type GroupDescriptor, isNeeded, viewOf } from '../groups/group-descriptor.ts'
+import type { GroupHost } from '../groups/group-host.ts'
+import { GroupRegistry } from '../groups/group-registry.ts'
+import { GroupRoutes } from '../groups/group-routes.ts'
+import { KnownGroups } from '../groups/known-groups.ts'
+import { LedGroups } from '../groups/led-groups.ts'
+import type { AddressBook } from '../members/address-book.ts'
+import { Admission } from '../members/admission.ts'
+import type { KnownMembers } from '../members/known-members.ts'
+import { MemberCalls } from '../members/member-calls.ts'
+import { MemberDoors, type MemberDoorsOptions } from '../members/member-doors.ts'
+import { Origin } from '../members/origin.ts'
+import { Membership } from '../members/membership.ts'
+import type { MemberSight } from './node-status.ts'
+import { NodeAccess, type NodeAccessOptions } from './node-access.ts'
+import {
+  type Caller,
+  itself,
+  mayRepeat,
+  type OperatorCall,
+  type OperatorCalls,
+  type Plain,
+} from '../operating/operator-calls.ts'
+import type { OperatorLinks } from '../operating/operator-links.ts'
+import { TopicCatalog } from '../../blocks/topics/server/log/topic-catalog.ts'
+import { TopicRegistry } from '../../blocks/topics/server/topic-registry.ts'
+import { TopicServer } from '../../blocks/topics/server/topic-server.ts'
+import { ShardDuties } from '../../blocks/shards/server/shard-duties.ts'
+import { SystemStore } from './system-store.ts'
+import { type GroupsView, TroubledGroups } from '../operating/troubled-groups.ts'
+
+export interface ClusterDutiesOptions extends Pick<BlockDutiesOptions, 'directory' | 'spaceLowBytes'> {
+  readonly world: World
+  readonly self: NodeId
+  readonly clusterId: string
+  readonly protocol: ClusterProtocol
+  readonly address: string
+  readonly storage: NodeStorage
+  readonly storageId: string
+  readonly location: NodeLocation
+  readonly electionTimeoutMs: number
+  /** See {@link LedGroups}. */
+  readonly leaderStableMs?: number | undefined
+  /** Group 1 on this node. */
+  readonly host: StoreHost
+  readonly groupHost: GroupHost
+  readonly book: AddressBook
+  readonly known: KnownMembers
+  readonly transport: PeerTransport
+  readonly operators: OperatorCalls
+  readonly links: OperatorLinks
+  readonly access?: NodeAccessOptions
+  readonly ownDoors: MemberDoorsOptions['own']
+  /** Descriptors of groups may have changed. */
+  groupsChanged(): void
+  /** How this node sees the member. */
+  sightOf(member: NodeId): MemberSight | undefined
+  /** Whether this node can hold the model. */
+  knowsModel(name: string): boolean
+}
+
+const handOnAgainMs = 100
+/** After the first failure: so long an election takes. */
+const handOnWithinMs = 5_000
+
+/** What a node does for its cluster besides holding copies and serving clients: membership and groups, looked after a few times in an election timeout. */
+export class ClusterDuties {
+  readonly system: SystemStore
+  readonly access: NodeAccess
+  readonly groups: KnownGroups
+  readonly origin: Origin
+  readonly admission: Admission
+  readonly membership: Membership
+  readonly doors: MemberDoors
+  readonly routes: GroupRoutes
+  readonly troubled: TroubledGroups
+  readonly catalog: TopicCatalog
+  readonly topics: TopicServer
+  readonly shards: ShardDuties
+  readonly blocks: BlockDuties
+  readonly #options: ClusterDutiesOptions
+  readonly #registry: GroupRegistry
+  readonly #ledGroups: LedGroups
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: ClusterDutiesOptions) {
+    const { world, self, host, groupHost, transport, operators } = options
+    this.#options = options
+    this.system = new SystemStore(host)
+    this.access = new NodeAccess(world, { id: self, host, system: this.system }, options.access ?? {})
+    this.groups = new KnownGroups(world, this.system, () => options.groupsChanged())
+    const shared = { ...options, system: this.system, groups: this.groups }
+    this.origin = new Origin(shared)
+    this.admission = new Admission({
+      ...shared,
+      origin: this.origin,
+      disconnect: (peer) => transport.disconnect(peer),
+    })
+    this.membership = new Membership({
+      ...shared,
+      admission: this.admission,
+      holdsGroups: (id) => this.#someGroup((group) => belongsOn(group, id)),
+      isNeeded: (id, answering) =>
+        this.#someGroup((group) => isNeeded(group, id, answering)) || this.blocks.keeper.needs(id, answering),
+    })
+    this.routes = new GroupRoutes({
+      ...shared,
+      copies: groupHost.copies,
+      region: options.location.region,
+      credentials: () => this.credentials,
+    })
+    this.#registry = new GroupRegistry({ ...shared, group: host.group, membership: this.membership })
+    this.troubled = new TroubledGroups(world, () => this.#groupsView())
+    this.#ledGroups = new LedGroups({
+      ...shared,
+      isConnected: (peer) => transport.isConnected(peer) && !transport.blocked.has(peer),
+      report: (group, voters) => this.#tellOf(group, 'group.settled', { voters }),
+      stableMs: options.leaderStableMs,
+    })
+    const memberCalls = new MemberCalls({
+      ...shared,
+      membership: this.membership,
+      forward: (name, argument) => this.#forward(name, argument),
+    })
+    this.catalog = new TopicCatalog(this.system)
+    const ofTopics = { ...shared, group: host.group, catalog: this.catalog, copies: groupHost.copies }
+    this.topics = new TopicServer(ofTopics)
+    const { leaderCalls, ownCalls } = new TopicRegistry({ ...ofTopics, registry: this.#registry })
+    operators.register(
+      this.#atLeader({ ...memberCalls.calls, ...this.#registry.calls, ...this.access.calls, ...leaderCalls }),
+    )
+    operators.register({ ...this.access.ownCalls, ...ownCalls })
+    this.shards = this.#makeShardDuties()
+    this.blocks = this.#makeBlockDuties()
+    this.doors = this.#makeDoors()
+    operators.register(this.#atLeader({ ...this.shards.calls, ...this.blocks.calls, ...this.doors.calls }))
+  }
+
+  start(): void {
+    this.showViews()
+    this.#arm()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    this.routes.close()
+    this.shards.keeper.close()
+  }
+
+  /** The region and zone of a member. */
+  placeOf(member: NodeId): NodeLocation {
+    return this.membership.placeOf(member)
+  }
+
+  /** Tells a copy what group 1 says of its group. A consensus protocol keeps that in its own log. */
+  showView(id: GroupId, copy: ReplicatedGroup): void {
+    const group = this.groups.all.get(id)
+    if (group === undefined || isConsensusProtocol(group.protocol ?? 'raft')) return
+    copy.setView(viewOf(group, this.groups.revisionOf(group.name)))
+  }
+
+  showViews(): void {
+    for (const [id, { group }] of this.#options.groupHost.copies) this.showView(id, group)
+  }
+
+  changeView(id: GroupId, revision: number, { epoch, inSync }: SyncSet): void {
+    // The machine asks again for as long as the view stays as it is.
+    this.#options.operators.call(['group.sync', { id, revision, epoch, inSync }], itself).catch(() => {})
+  }
+
+  #makeDoors(): MemberDoors {
+    const { world, self, operators, host, ownDoors: own } = this.#options
+    const hasLeader = (): boolean => host.group.isLeaderReady || ![0, self].includes(host.group.leader)
+    return new MemberDoors({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
+  }
+
+  #makeShardDuties(): ShardDuties {
+    const { host, groupHost } = this.#options
+    return new ShardDuties({
+      ...this.#options,
+      group: host.group,
+      copies: groupHost.copies,
+      system: this.system,
+      groups: this.groups,
+      registry: this.#registry,
+      placeOf: (member) => this.placeOf(member),
+      openPool: () => this.#openPool(),
+    })
+  }
+
+  #makeBlockDuties(): BlockDuties {
+    const { transport } = this.#options
+    return new BlockDuties({
+      ...this.#options,
+      system: this.system,
+      membership: this.membership,
+      isConnected: (peer) => transport.isConnected(peer) && !transport.blocked.has(peer),
+      openPool: () => this.#openPool(),
+    })
+  }
+
+  /** Connections to all nodes, in this node's name. Access control may be switched on while they are open. */
+  #openPool(): EndpointPool {
+    const { world, clusterId, address, book, location } = this.#options
+    const principal = (): PrincipalRef => this.principal
+    const node: NodeSpeaker = {
+      get principal() {
+        return principal()
+      },
+      credentials: () => this.credentials,
+    }
+    const endpoints = [address, ...book.members.map((member) => member.address)]
+    return new EndpointPool({ world, endpoints, clusterId, greeting: { region: location.region }, node })
+  }
+
+  #arm(): void {
+    if (this.#isClosed) return
+    this.#timer = this.#options.world.timers.after(this.#options.electionTimeoutMs / 2, () => {
+      this.#tick()
+      this.#arm()
+    })
+  }
+
+  #tick(): void {
+    this.admission.tick()
+    this.membership.tick()
+    this.doors.tick()
+    this.#registry.tick()
+    this.troubled.tick()
+    this.shards.keeper.tick()
+    this.blocks.tick()
+    const { groupHost, self } = this.#options
+    this.showViews()
+    this.#ledGroups.tick(groupHost.copies, this.groups.all)
+    groupHost.tick(this.groups.all, (group) => this.#tellOf(group, 'group.released', { node: self }))
+  }
+
+  /** To the leader of group 1, which passes it over when the group's descriptor has changed since. */
+  #tellOf(
+    { id, name }: GroupDescriptor,
+    call: string,
+    news: Readonly<Record<string, Plain>>,
+  ): Promise<Plain> {
+    const revision = this.groups.revisionOf(name)
+    return this.#options.operators.call([call, { id, revision, ...news }], itself)
+  }
+
+  /** What this node shows of itself where the transport does not prove that it is one. */
+  get credentials(): Credentials {
+    const { nodeKey } = this.access.control
+    return { nodeKey }
+  }
+
+  /** In whose name it calls others. */
+  get principal(): PrincipalRef {
+    return this.access.control.isEnabled ? node : anonymous
+  }
+
+  #groupsView(): GroupsView | undefined {
+    if (!this.#options.host.group.isLeaderReady) return undefined
+    const places = this.#registry.places().map(({ id }) => id)
+    return { groups: this.groups.all.values(), places, answering: this.membership.answering }
+  }
+
+  #someGroup(is: (group: GroupDescriptor) => boolean): boolean {
+    for (const group of this.groups.all.values()) if (is(group)) return true
+    return false
+  }
+
+  /** The calls that only the leader of group 1 can carry out: made anywhere else, they are handed on to it. */
+  #atLeader(calls: Readonly<Record<string, OperatorCall>>): Record<string, OperatorCall> {
+    const { group } = this.#options.host
+    const wrapped = Object.entries(calls).map(([name, call]): [string, OperatorCall] => [
+      name,
+      (argument: Plain, caller: Caller) => {
+        if (group.isLeaderReady) return call(argument, caller)
+        if (caller.isForwarded === true || group.role === 'leader')
+          throw unavailable('this node does not lead')
+        return this.#handOn(name, argument, () => call(argument, caller))
+      },
+    ])
+    return Object.fromEntries(wrapped)
+  }
+
+  /** The leader may go while it does what it was asked for, and most surely when it is the one to be removed: then its successor is asked. */
+  async #handOn(name: string, argument: Plain, callHere: () => Promise<Plain>): Promise<Plain> {
+    const { host, world } = this.#options
+    let endMs: number | undefined
+    for (;;) {
+      try {
+        return await (host.group.isLeaderReady ? callHere() : this.#forward(name, argument))
+      } catch (cause) {
+        const error = asAlthingError(cause)
+        const nowMs = world.clock.monotonicMs()
+        endMs ??= nowMs + handOnWithinMs
+        if (this.#isClosed || !mayRepeat(name, error) || nowMs > endMs) throw error
+      }
+      await pause(world, handOnAgainMs)
+    }
+  }
+
+  #forward(name: string, argument: Plain): Promise<Plain> {
+    const { leader } = this.#options.host.group
+    if (leader === 0 || leader === this.#options.self)
+      return Promise.reject(unavailable('no leader is known: a quorum of the members is needed'))
+    // In this node's own name: that the caller may do it has been checked here.
+    return this.#options.links.to(leader).operate(name, argument)
+  }
+}
+
+function unavailable(problem: string): AlthingError {
+  return refusal('unavailable', problem)
+}

@@ -1,0 +1,720 @@
+import type { AccessControl } from '../access/access-control.ts'
+import { anonymous } from '../access/principal.ts'
+import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { checkLocation, locationOf, type NodeLocation } from '../../core/contracts/location.ts'
+import type { Connection, Timer, World } from '../../core/contracts/world.ts'
+import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import type { SyncSet } from '../../protocols/machine.ts'
+import type { ShardMap } from '../../blocks/shards/model/shard-map.ts'
+import { membersOf } from '../../protocols/raft/configuration.ts'
+import { type Configuration, type NodeId, raftDefaults } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import { peerVersion } from '../transport/message-codec.ts'
+import { type NodeStorage, type OpenedGroup, spaceLowBytesOf } from '../storage/node-storage.ts'
+import { type Member, PeerTransport } from '../transport/peer-transport.ts'
+import type { GroupObserver } from '../replication/group-shell.ts'
+import { machineOf } from '../replication/machines.ts'
+import { type CopyStart, openCopy } from '../replication/replicated-group.ts'
+import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
+import { StoreHost, storeOf } from '../store/store-host.ts'
+import { PartitionHost } from '../../blocks/topics/server/log/partition-host.ts'
+import { ReadPacer } from '../../blocks/topics/server/log/read-pacer.ts'
+import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
+import { ClusterDuties } from './cluster-duties.ts'
+import {
+  addressOf,
+  type ClusterNodeOptions,
+  firstConfiguration,
+  machineOptionsOf,
+  storeOptionsOf,
+  validateMembers,
+} from './cluster-node-options.ts'
+import {
+  type ClusterProtocol,
+  checkProtocol,
+  clusterProtocolOf,
+  liarsTolerated,
+  namedProtocol,
+} from './cluster-protocol.ts'
+import { ClusterServer } from '../serving/cluster-server.ts'
+import { describeConsensus, describeGroups, describeMembers, describeStore } from './describe-node.ts'
+import { Eligibility } from '../operating/drain.ts'
+import { ownGroupName, storeModel } from '../groups/group-descriptor.ts'
+import { GroupHost, ownGroup } from '../groups/group-host.ts'
+import { AddressBook } from '../members/address-book.ts'
+import { removedMember } from '../members/admission.ts'
+import { joinCluster } from '../members/join-cluster.ts'
+import { MemberWatch } from '../members/member-watch.ts'
+import type { KnownMembers } from '../members/known-members.ts'
+import { markRemoved, type NodeFolder, openNodeFolder } from './node-folder.ts'
+import { registerNodeCalls } from '../operating/node-calls.ts'
+import type { DoorAddress, GroupStatus, NodeStatus } from './node-status.ts'
+import { Operations } from '../operating/operations.ts'
+import { OperatorCalls } from '../operating/operator-calls.ts'
+import { type CalledNode, OperatorLinks } from '../operating/operator-links.ts'
+import { ConvergentHost } from '../../blocks/shards/server/convergent-host.ts'
+import { OrderedHost, type OrderedHostOptions } from '../../blocks/shards/server/ordered-host.ts'
+import { convergentModel, shardModel } from '../../blocks/shards/server/shard-copy.ts'
+import { decodeWelcome, encodeHello } from '../client/protocol.ts'
+
+/** Entries that a ready node may be behind what it knows to be committed. */
+const readyLagMax = 1_000
+const catchUpRetryMs = 100
+const diskLow =
+  'the disk of the node that leads is all but full: delete keys, compact, or make room on the disk'
+/** For the answers that are on their way when a node learns that it belongs to the cluster no more. */
+const farewellMs = 500
+
+/**
+ * One member of a cluster: its share of the log on its disk, its copies of groups, and the socket that peers and clients come to. Rejects with
+ * `corrupt`, `conflict`, `disk-failed`, `invalid-argument`, `missing-guarantee`, `not-member` (it was removed), or `unavailable` (address taken) before it has taken any part.
+ */
+export async function openClusterNode(options: ClusterNodeOptions): Promise<ClusterNode> {
+  validateMembers(options)
+  checkLocation(options)
+  checkProtocol('protocol', options.protocol)
+  const { world, id, clusterId, directory = `node-${id}`, files } = options
+  const folder = await openNodeFolder({ world, directory, clusterId, nodeId: id, files })
+  const { storage } = folder
+  try {
+    const kept = storage.groups.get(ownGroup)
+    const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
+    const protocol = clusterProtocolOf(options, beginning)
+    const own = kept ?? (await storage.createGroup(ownGroup, beginning))
+    const node = new ClusterNode({ ...options, directory }, folder, beginning, protocol)
+    await node.start(own)
+    return node
+  } catch (error) {
+    await storage.close()
+    throw error
+  }
+}
+
+export class ClusterNode {
+  readonly id: NodeId
+  readonly location: NodeLocation
+  readonly transport: PeerTransport
+  /** What operators may ask of this node, besides its status. */
+  readonly operators = new OperatorCalls()
+  /** Resolves when the node has failed for good, was removed from the cluster, or was closed (`undefined`). Never rejects. */
+  readonly closed: Promise<AlthingError | undefined>
+  #resolveClosed: (error: AlthingError | undefined) => void = () => {}
+  readonly #options: ClusterNodeOptions & { readonly directory: string }
+  readonly #protocol: ClusterProtocol
+  readonly #world: World
+  readonly #storage: NodeStorage
+  readonly #storageId: string
+  readonly #known: KnownMembers
+  readonly #startedMs: number
+  readonly #book: AddressBook
+  readonly #models: Readonly<Record<string, OpenCopy>>
+  readonly #groupHost: GroupHost
+  readonly #links: OperatorLinks
+  readonly #eligibility: Eligibility
+  readonly #operations: Operations
+  readonly #watch: MemberWatch
+  readonly #advertised: string
+  /** Members that have said that this node is none. */
+  readonly #refusers = new Set<NodeId>()
+  #duties: ClusterDuties | undefined
+  #server: ClusterServer | undefined
+  #address = ''
+  #isCaughtUp = false
+  /** This node stood in a configuration of group 1 that it used. */
+  #wasMember = false
+  #isLeaving = false
+  #catchUpTimer: Timer | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(
+    options: ClusterNodeOptions & { readonly directory: string },
+    folder: NodeFolder,
+    initial: Configuration,
+    protocol: ClusterProtocol = clusterProtocolOf(options, initial),
+  ) {
+    const { world, id, members } = options
+    this.#options = options
+    this.#protocol = protocol
+    this.#world = world
+    this.id = id
+    this.location = locationOf(options)
+    this.#storage = folder.storage
+    this.#storageId = folder.storageId
+    this.#known = folder.known
+    this.#startedMs = world.clock.monotonicMs()
+    this.closed = new Promise((resolve) => (this.#resolveClosed = resolve))
+    this.#advertised = addressOf(options, initial)
+    this.#book = new AddressBook(members, () => this.transport.setMembers(this.#book.reachable))
+    const hello = (): Uint8Array => this.#hello()
+    this.transport = new PeerTransport({
+      world,
+      self: id,
+      members,
+      // An invited node learns its origin later.
+      get hello() {
+        return hello()
+      },
+      answered: (peer, frame) => this.#refusedBy(peer, frame),
+      gossiped: (peer, message) => this.#watch.receive(peer, message),
+    })
+    const pacer = new ReadPacer(world)
+    this.#models = {
+      [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
+      [logModel]: (start, group) => this.#openPartition(start, group, pacer),
+      [shardModel]: (start, group) => OrderedHost.open(start, this.#shardOptions(group)),
+      [convergentModel]: (start, group) => ConvergentHost.open(start, this.#shardOptions(group)),
+      ...options.models,
+    }
+    this.#groupHost = this.#makeGroupHost()
+    this.#eligibility = new Eligibility({
+      world,
+      self: id,
+      copies: () => this.copies.values(),
+      isConnected: (peer) => this.transport.isConnected(peer),
+      electionTimeoutMs: options.raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
+      lookAtSpace: () => void this.#storage.lookAtSpace(),
+    })
+    this.#links = this.#makeLinks()
+    this.#operations = this.#makeOperations()
+    this.#watch = this.#makeWatch()
+  }
+
+  /** Of group 1. */
+  get protocol(): ConsensusProtocol {
+    return this.#protocol.name
+  }
+
+  /** Group 1's copy: the default store. */
+  get host(): StoreHost {
+    const copy = this.copies.get(ownGroup)
+    if (copy === undefined) throw new AlthingError('closed', 'the node has not started')
+    return storeOf(copy)
+  }
+
+  /** This node's copies, by group; they come and go while it runs. */
+  get copies(): ReadonlyMap<GroupId, GroupCopy> {
+    return this.#groupHost.copies
+  }
+
+  /** Of these the ones that hold stores. */
+  get groups(): ReadonlyMap<GroupId, StoreHost> {
+    const stores = new Map<GroupId, StoreHost>()
+    for (const [id, copy] of this.copies) if (copy instanceof StoreHost) stores.set(id, copy)
+    return stores
+  }
+
+  get storage(): NodeStorage {
+    return this.#storage
+  }
+
+  get blobGauges(): ClusterDuties['blocks']['gauges'] | undefined {
+    return this.#duties?.blocks.gauges
+  }
+
+  /** Who may do what at this node. */
+  get access(): AccessControl {
+    if (this.#duties === undefined) throw new AlthingError('closed', 'the node has not started')
+    return this.#duties.access.control
+  }
+
+  get address(): string {
+    return this.#address
+  }
+
+  /** Where the other members reach it. */
+  get advertised(): string {
+    return this.members.find(({ id }) => id === this.id)?.address ?? this.#advertised
+  }
+
+  /** Who belongs to the cluster, as this node's copy of group 1 says. */
+  get members(): readonly Member[] {
+    return this.#book.members
+  }
+
+  get isDraining(): boolean {
+    return this.#server?.isDraining === true
+  }
+
+  get isClosing(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** As the member told the cluster last, also while it is down. */
+  doorsOf(member: NodeId): readonly DoorAddress[] {
+    return this.#duties?.doors.of(member) ?? []
+  }
+
+  /** Throws `unavailable` while this node's state may not be the cluster's. */
+  assertServing(): void {
+    this.#duties?.origin.assertAgreed(this.#duties.admission)
+  }
+
+  /** Serves a caller within this process like one that came over the network. */
+  accept(connection: Connection): void {
+    this.#server?.accept(connection)
+  }
+
+  async start(own: OpenedGroup): Promise<void> {
+    try {
+      await this.#start(own)
+    } catch (error) {
+      // Its timer would keep the process of a node that cannot start.
+      this.#watch.close()
+      throw error
+    }
+  }
+
+  async #start(own: OpenedGroup): Promise<void> {
+    this.#groupHost.add(ownGroup, await this.#openCopy(ownGroup, own))
+    await this.#groupHost.openAll()
+    const { host } = this
+    const { clusterId, listen = this.#advertised, raft, leaderStableMs } = this.#options
+    const shared = { world: this.#world, clusterId, operators: this.operators, transport: this.transport }
+    this.#duties = new ClusterDuties({
+      ...shared,
+      self: this.id,
+      protocol: this.#protocol,
+      address: this.#advertised,
+      directory: this.#options.directory,
+      storage: this.#storage,
+      spaceLowBytes: spaceLowBytesOf(this.#options.files),
+      storageId: this.#storageId,
+      location: this.location,
+      electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
+      host,
+      groupHost: this.#groupHost,
+      links: this.#links,
+      book: this.#book,
+      known: this.#known,
+      access: this.#options.access ?? {},
+      ownDoors: this.#options.doors ?? (() => []),
+      groupsChanged: () => this.#reconcileGroups(),
+      sightOf: (member) => this.#watch.sightOf(member),
+      knowsModel: (name) => this.#models[name] !== undefined,
+      leaderStableMs,
+    })
+    const { routes, admission, access, topics } = this.#duties
+    this.#server = new ClusterServer({
+      ...shared,
+      routes,
+      topics,
+      shards: this.#duties.shards.server,
+      blocks: this.#duties.blocks.server,
+      access: access.control,
+      limits: access.limits,
+      nodeId: this.id,
+      protocol: this.protocol,
+      region: this.location.region,
+      status: () => this.status(),
+      roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
+      assertServing: () => this.assertServing(),
+      admitPeer: (hello) => admission.admit(hello),
+      catchUp: (done) => host.group.readBarrier(done),
+    })
+    registerNodeCalls(this.operators, this)
+    this.#storage.onSpace(() => this.#followSpace())
+    this.#followSpace()
+    this.#configurationChanged(host.group.configuration)
+    this.#compareWithFlags(host.group.configuration)
+    this.#address = await this.#server.listen(listen)
+    for (const { group } of this.copies.values()) group.start()
+    this.#duties.start()
+    this.#eligibility.start()
+    this.#operations.start()
+    this.#watch.start()
+    this.#catchUp()
+    this.#joinWhenNew()
+  }
+
+  status(): NodeStatus {
+    const { host } = this
+    const raft = host.group.status()
+    const problem = this.#problem()
+    const { httpAddress, vitals, clusterId, version = '' } = this.#options
+    const doors = this.#options.doors?.() ?? []
+    return {
+      id: this.id,
+      clusterId,
+      address: this.#address,
+      ...this.location,
+      httpAddress,
+      ...(doors.length > 0 && { doors }),
+      version,
+      ...describeStore(host, raft),
+      consensus: describeConsensus(this.protocol, raft),
+      clients: this.#server?.clients ?? 0,
+      uptimeMs: this.#world.clock.monotonicMs() - this.#startedMs,
+      wallMs: this.#world.clock.wallMs(),
+      vitals: vitals?.(),
+      isReady: problem === undefined,
+      problem,
+      members: describeMembers({
+        self: this.id,
+        members: this.members,
+        raft,
+        transport: this.transport,
+        nowMs: this.#world.clock.monotonicMs(),
+        learnerForMs: (member) => this.#duties?.membership.learnerForMs(member),
+        sightOf: (member) => this.#watch.sightOf(member),
+        placeOf: (member) => this.#duties?.placeOf(member) ?? {},
+        doorsOf: (member) => this.doorsOf(member),
+      }),
+      groups: { copies: this.copies.size, leading: this.#leading },
+      blocked: [...this.transport.blocked],
+      operations: this.#operations.status(),
+    }
+  }
+
+  /** The operator calls of a member, made in this node's own name. */
+  callsOf(member: NodeId): CalledNode {
+    return this.#links.to(member)
+  }
+
+  groupStatuses(): readonly GroupStatus[] {
+    return describeGroups(this.copies, (id) => this.#nameOf(id))
+  }
+
+  /**
+   * Hands over all that this node leads and takes no new clients: those it has are served on, so that it can be stopped without anybody noticing. Resolves with
+   * how many groups it still leads, which others could lead too, after `withinMs` at most.
+   */
+  async drain(withinMs: number): Promise<number> {
+    this.#server?.drain(true)
+    return this.#eligibility.drain(withinMs)
+  }
+
+  /** Takes the drain back. */
+  undrain(): void {
+    this.#server?.drain(false)
+    this.#eligibility.set('draining', false)
+  }
+
+  /** Stops serving and frees the disk. What is under way fails with `closed`. Idempotent. */
+  close(): Promise<void> {
+    return this.#close(undefined)
+  }
+
+  get #leading(): number {
+    return [...this.copies.values()].filter(({ group }) => group.role === 'leader').length
+  }
+
+  #nameOf(id: GroupId): string {
+    return id === ownGroup ? ownGroupName : (this.#duties?.groups.all.get(id)?.name ?? `group ${id}`)
+  }
+
+  #hello(): Uint8Array {
+    return encodeHello({
+      kind: 'peer',
+      clusterId: this.#options.clusterId,
+      from: this.id,
+      peerVersion,
+      origin: this.#duties?.origin.name,
+      storageId: this.#storageId,
+      address: this.#advertised,
+      ...this.location,
+      ...namedProtocol(this.protocol),
+      publicKey: this.#protocol.publicKeys?.[this.id],
+    })
+  }
+
+  #makeGroupHost(): GroupHost {
+    return new GroupHost({
+      world: this.#world,
+      self: this.id,
+      storage: this.#storage,
+      open: (group, opened) => this.#openCopy(group, opened),
+      closing: (group) => {
+        this.#server?.closeGroup((route) => route.id() === group)
+        this.#operations.closing(group)
+      },
+      failed: (error) => void this.#close(asAlthingError(error)),
+      again: () => this.#reconcileGroups(),
+    })
+  }
+
+  #makeWatch(): MemberWatch {
+    return new MemberWatch({
+      world: this.#world,
+      self: this.id,
+      transport: this.transport,
+      hasRegion: this.location.region !== undefined,
+      members: () => this.members,
+      isKnown: (member) =>
+        this.transport.protocolOf(member) !== undefined ||
+        this.#duties?.membership.entry(member)?.value.peerVersion !== undefined,
+      vitals: () => this.#options.vitals?.(),
+      isDiskLow: () => this.#eligibility.hindrances.has('no-space'),
+    })
+  }
+
+  #makeLinks(): OperatorLinks {
+    return new OperatorLinks({
+      world: this.#world,
+      self: this.id,
+      clusterId: this.#options.clusterId,
+      region: this.location.region,
+      operators: this.operators,
+      addressOf: (member) => this.#book.addressOf(member),
+      credentials: () => this.#duties?.credentials ?? {},
+      principal: () => this.#duties?.principal ?? anonymous,
+    })
+  }
+
+  #makeOperations(): Operations {
+    const { clusterId, version = '', replicaCheckMs = 0 } = this.#options
+    return new Operations({
+      world: this.#world,
+      self: this.id,
+      clusterId,
+      version,
+      operators: this.operators,
+      links: this.#links,
+      space: () => this.#storage.space,
+      hindrances: () => this.#eligibility.hindrances,
+      access: () => this.#duties?.access,
+      groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
+      copyOf: (group) => this.copies.get(group),
+      blocks: () => this.#duties?.blocks.forBackup(),
+      troubled: () => this.#duties?.troubled.all ?? [],
+      blockHealth: () => this.#duties?.blocks.keeper.lastHealth(),
+      fail: (error) => void this.#close(error),
+      replicaCheckMs,
+      closed: this.closed,
+    })
+  }
+
+  /** A node without room gives its leaderships up; where no other can lead, it at least lets nothing grow. */
+  #followSpace(): void {
+    const { isLow } = this.#storage.space
+    this.#eligibility.set('no-space', isLow)
+    for (const copy of this.copies.values()) copy.refuseGrowth(isLow ? diskLow : undefined)
+  }
+
+  async #openCopy(id: GroupId, opened: OpenedGroup): Promise<GroupCopy> {
+    const { snapshotEntries, snapshotBytes, snapshotAgeMs, keepEntries } = this.#options
+    const beginning = opened.restored.initialConfiguration
+    const { model = storeModel } = beginning
+    const open = this.#models[model]
+    if (open === undefined) {
+      const problem = `group ${id} holds the model ${model}, which this node does not have`
+      throw refusal('incompatible-peer', problem)
+    }
+    const replication = {
+      world: this.#world,
+      raft: machineOptionsOf(this.#options, beginning, id === ownGroup ? this.#protocol.keyring : undefined),
+      transport: this.transport.group(id),
+      observer: id === ownGroup ? this.#observeOwn() : this.#observe(id),
+      changeView: (revision: number, sync: SyncSet) => this.#duties?.changeView(id, revision, sync),
+      snapshotEntries,
+      snapshotBytes,
+      snapshotAgeMs,
+      keepEntries,
+      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
+    }
+    const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
+    this.#duties?.showView(id, copy.group)
+    this.#eligibility.apply(copy)
+    if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)
+    if (copy instanceof StoreHost) this.#operations.opened(id, copy)
+    return copy
+  }
+
+  #shardOptions(shard: GroupId): OrderedHostOptions {
+    const map = (): ShardMap | undefined => this.#duties?.shards.catalog.withShard(shard)
+    return {
+      world: this.#world,
+      home: () => this.host,
+      settings: () => map()?.settings,
+      spans: () => map()?.shards.find(({ id }) => id === shard)?.spans,
+    }
+  }
+
+  #openPartition(start: CopyStart, group: GroupId, pacer: ReadPacer): Promise<PartitionHost> {
+    return PartitionHost.open(start, {
+      ...this.#options.log,
+      world: this.#world,
+      pacer,
+      address: this.#advertised,
+      settings: () => this.#duties?.catalog.settingsOf(group),
+      fetch: async (from, offset) =>
+        (await this.#links.to(from).operate('segments.read', { group, offset })) as Uint8Array,
+    })
+  }
+
+  #observe(
+    group: GroupId,
+    observer: GroupObserver = this.#options.groupObserver?.(group) ?? {},
+  ): GroupObserver {
+    return {
+      ...observer,
+      stateChanged: (status) => {
+        const { role, term, leader } = status
+        this.#world.logger.log('info', 'raft state changed', { node: this.id, group, role, term, leader })
+        this.#server?.leaderChanged(group, leader)
+        if (group === ownGroup) this.#operations.leaderChanged(leader)
+        observer.stateChanged?.(status)
+      },
+      lostData: (peer, matchIndex) => {
+        this.#world.logger.log('error', 'a member has lost what it had acknowledged: replace it', {
+          group,
+          member: peer,
+          matchIndex,
+        })
+        observer.lostData?.(peer, matchIndex)
+      },
+      failed: (error) => {
+        observer.failed?.(error)
+        void this.#close(error)
+      },
+    }
+  }
+
+  #observeOwn(): GroupObserver {
+    const observer = this.#options.observer ?? {}
+    return {
+      ...this.#observe(ownGroup, observer),
+      configurationChanged: (configuration, index) => {
+        this.#configurationChanged(configuration)
+        observer.configurationChanged?.(configuration, index)
+      },
+      configurationCommitted: (configuration, index) => {
+        // One that catches up commits configurations from before its time; the one in use tells.
+        const isNewest = index >= this.host.group.status().configurationIndex
+        if (isNewest && this.#wasMember && !membersOf(configuration).includes(this.id))
+          this.#leave(removedMember(this.id))
+        observer.configurationCommitted?.(configuration, index)
+      },
+    }
+  }
+
+  #configurationChanged(configuration: Configuration): void {
+    this.#book.configurationChanged(configuration)
+    this.#server?.membersChanged()
+    if (membersOf(configuration).includes(this.id)) this.#wasMember = true
+    this.#duties?.membership.wake()
+  }
+
+  /** The flags are those of the cluster's beginning: what the log says since is what holds. */
+  #compareWithFlags({ voters, addresses = {} }: Configuration): void {
+    const flags = this.#options.members
+    const isSame =
+      flags.length === voters.length &&
+      flags.every(({ id, address }) => voters.includes(id) && (addresses[id] ?? address) === address)
+    if (isSame || flags.length === 0 || voters.length === 0) return
+    this.#world.logger.log('info', 'the members given at the start are not those of the log, which holds', {
+      given: flags,
+      members: this.members,
+    })
+  }
+
+  #reconcileGroups(): void {
+    if (this.#duties === undefined || this.#closing !== undefined) return
+    for (const gone of this.#duties.routes.prune()) this.#server?.closeGroup((route) => route === gone)
+    this.#duties.showViews()
+    // A copy of group 1 that is behind may lack the descriptor of a group whose copy lies here.
+    if (this.#isCaughtUp) this.#groupHost.reconcile(this.#duties.groups.all)
+    this.#duties.membership.wake()
+  }
+
+  #problem(): string | undefined {
+    const { group } = this.host
+    if (group.failure !== undefined) return group.failure.message
+    if (this.#closing !== undefined) return 'closing'
+    const { leader, commitIndex, appliedIndex, configuration } = group.status()
+    if (configuration.voters.length === 0) return 'waiting to be admitted to the cluster'
+    const misfit = this.#duties?.admission.misfit
+    if (leader === 0) return misfit ?? 'no leader is known: a quorum of the members is needed'
+    if (!this.#isCaughtUp) return misfit ?? 'catching up with the leader'
+    if (commitIndex - appliedIndex > readyLagMax)
+      return `${commitIndex - appliedIndex} committed entries are not yet applied`
+    if (this.#eligibility.hindrances.has('no-space'))
+      return 'the disk is almost full: this node does not lead; make room, or delete and compact'
+    if (this.#eligibility.hindrances.has('draining'))
+      return 'draining: it leads nothing and takes no new clients'
+    return undefined
+  }
+
+  /** A read index that has been applied shows that this copy holds all that was committed when the node started. */
+  #catchUp(): void {
+    this.host.group.readBarrier((error) => {
+      if (this.#closing !== undefined) return
+      if (error === undefined) {
+        this.#isCaughtUp = true
+        this.#reconcileGroups()
+      } else this.#catchUpTimer = this.#world.timers.after(catchUpRetryMs, () => this.#catchUp())
+    })
+  }
+
+  #joinWhenNew(): void {
+    const { host } = this
+    if (host.group.configuration.voters.length > 0) return
+    const { join, members, clusterId } = this.#options
+    if (join === undefined) {
+      const problem = 'this node was never admitted to its cluster: start it with its token (althing join)'
+      void this.#close(refusal('not-member', problem))
+      return
+    }
+    joinCluster({
+      world: this.#world,
+      clusterId,
+      id: this.id,
+      secret: join.secret,
+      storageId: this.#storageId,
+      address: this.#advertised,
+      members,
+      isOver: () => this.#closing !== undefined || host.group.configuration.voters.length > 0,
+    }).catch((error: unknown) => this.#close(asAlthingError(error)))
+  }
+
+  /** A peer that this node has called will not have it. */
+  #refusedBy(peer: NodeId, frame: Uint8Array): void {
+    try {
+      decodeWelcome(frame)
+    } catch (error) {
+      if (!isAlthingError(error, 'not-member')) return
+      this.#world.logger.log('warn', 'refused by a member', { peer, reason: error.message })
+      this.#refusers.add(peer)
+      // Where members may lie, the word of a few must not end this node.
+      const liars = liarsTolerated(this.protocol, this.host.group.configuration.voters.length)
+      if (this.#refusers.size > liars) this.#leave(error)
+    }
+  }
+
+  /** The folder is marked, so that the node does not come back under its number. */
+  #leave(reason: AlthingError): void {
+    if (this.#closing !== undefined || this.#isLeaving) return
+    this.#isLeaving = true
+    this.#world.logger.log('error', 'this node belongs to the cluster no more', { reason: reason.message })
+    markRemoved(this.#world.disk, this.#options.directory, reason)
+      .catch((error: unknown) => {
+        const problem = asAlthingError(error).message
+        this.#world.logger.log('warn', 'the folder could not be marked as removed', { reason: problem })
+      })
+      .finally(() => this.#world.timers.after(farewellMs, () => void this.#close(reason)))
+  }
+
+  #close(reason: AlthingError | undefined): Promise<void> {
+    this.#closing ??= this.#shutDown(reason)
+    return this.#closing
+  }
+
+  async #shutDown(reason: AlthingError | undefined): Promise<void> {
+    this.#catchUpTimer?.cancel()
+    this.#eligibility.close()
+    this.#watch.close()
+    this.#duties?.close()
+    this.#groupHost.close()
+    this.#links.close()
+    this.transport.close()
+    await this.#server?.close()
+    await this.#duties?.blocks.close()
+    await this.#duties?.access.close()
+    try {
+      await this.#storage.close()
+    } catch (error) {
+      // After a failed write the log cannot be closed in good order either; the reason is already known.
+      this.#world.logger.log('warn', 'closing the log failed', { reason: asAlthingError(error).message })
+    }
+    this.#resolveClosed(reason)
+  }
+}

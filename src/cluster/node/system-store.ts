@@ -1,0 +1,109 @@
+import { bytesFromText, prefixRange, textFromBytes } from '../../core/base/bytes.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import { encodeCommand } from '../../core/model/codec.ts'
+import { eventKey } from '../../core/model/key-space.ts'
+import type { StoreCommand } from '../../core/model/types.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import { unwrapReply } from '../store/unwrap-reply.ts'
+
+/** A JSON value of the cluster's own keys. */
+export interface SystemEntry<T> {
+  readonly key: string
+  readonly value: T
+  /** 0: there is none. */
+  readonly modRevision: number
+}
+
+/** One key of a change: its new value, or `undefined` to delete it, provided that it has not changed since it was read. */
+export interface SystemChange {
+  readonly key: string
+  readonly value: unknown
+  /** 0: only when there is none. Absent: whatever there is. */
+  readonly modRevision?: number
+}
+
+/** What the cluster keeps of itself in group 1, under keys that begin with a zero byte: read from this node's copy, changed through the leader. */
+export class SystemStore {
+  readonly #host: StoreHost
+
+  constructor(host: StoreHost) {
+    this.#host = host
+  }
+
+  /** As this copy has it: behind the leader's by what is not yet applied here. */
+  get<T>(key: string): SystemEntry<T> | undefined {
+    const kv = this.#host.model.range({ key }).kvs[0]
+    return kv === undefined ? undefined : entryOf<T>(kv)
+  }
+
+  list<T>(prefix: string): SystemEntry<T>[] {
+    return allUnder(this.#host, prefix).map((kv) => entryOf<T>(kv))
+  }
+
+  /** Calls `changed` now, after each change of a key with that prefix, and when the whole copy was replaced. Call `get` or `list` then. */
+  follow(prefix: string, changed: () => void): void {
+    this.#host.onSystemChange((events) => {
+      if (events?.some((event) => eventKey(event).startsWith(prefix)) ?? true) changed()
+    })
+    changed()
+  }
+
+  /** Calls `changed` in the turn of the loop in which any of these keys changes, or the whole copy is replaced. */
+  onChange(changed: () => void): void {
+    this.#host.onSystemChange(changed)
+  }
+
+  /**
+   * Changes the keys together, or none of them: `false` when one has been changed by another meanwhile. On a node that does not lead it rejects with
+   * `unavailable`.
+   */
+  change(changes: readonly SystemChange[]): Promise<boolean> {
+    const compare = changes.flatMap(({ key, modRevision }): Compare[] =>
+      modRevision === undefined ? [] : [{ target: 'modRevision', key, op: '=', value: modRevision }],
+    )
+    const then = changes.map(
+      ({ key, value }): Operation =>
+        value === undefined
+          ? { op: 'delete', key }
+          : { op: 'put', key, value: bytesFromText(JSON.stringify(value)), lease: 0 },
+    )
+    return this.transact(compare, then)
+  }
+
+  /** The same for any operations. */
+  transact(compare: readonly Compare[], then: readonly Operation[]): Promise<boolean> {
+    const stamp = { session: 0, sequence: 0, acknowledged: 0 }
+    const command: StoreCommand = { ...stamp, type: 'txn', compare, then, else: [] }
+    return new Promise((resolve, reject) => {
+      this.#host.mutate(encodeCommand(command), command, (error, reply) => {
+        try {
+          if (error !== undefined || reply === undefined) throw error ?? noReply()
+          resolve(unwrapReply(reply, 'txn').reply.succeeded)
+        } catch (cause) {
+          reject(cause as AlthingError)
+        }
+      })
+    })
+  }
+}
+
+function entryOf<T>({ key, value, modRevision }: KeyValue): SystemEntry<T> {
+  return { key, value: JSON.parse(textFromBytes(value)) as T, modRevision }
+}
+
+function noReply(): AlthingError {
+  return new AlthingError('internal', 'a command was applied without a reply', { outcome: 'unknown' })
+}
+
+/** As this copy has them. A reply is bounded, so it may take more than one. */
+export function allUnder({ model }: StoreHost, prefix: string): KeyValue[] {
+  const { end } = prefixRange(prefix)
+  let found: KeyValue[] = []
+  for (let key = prefix; ; ) {
+    const { kvs, more } = model.range({ key, end })
+    found = found.concat(kvs)
+    if (!more || kvs.length === 0) return found
+    key = `${kvs.at(-1)?.key}\0`
+  }
+}

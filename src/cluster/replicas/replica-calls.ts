@@ -1,0 +1,92 @@
+import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { encodeCommand } from '../../core/model/codec.ts'
+import type { StoreReply } from '../../core/model/types.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import { fieldsOf, requiredText, requiredWhole } from '../operating/call-fields.ts'
+import type { OperatorCalls, Plain } from '../operating/operator-calls.ts'
+import { type CheckpointLog, type ReplicaHash } from './checkpoint-log.ts'
+import { isDamaged } from './compare-replicas.ts'
+
+export interface CheckedGroup {
+  readonly group: number
+  readonly name: string
+  readonly host: StoreHost
+  readonly checkpoints: CheckpointLog
+}
+
+export interface ReplicaCallsOptions {
+  /** `undefined`: this node has no copy of it. */
+  find(group: unknown): CheckedGroup | undefined
+  /** Stops the node: its copy is not what it should be. */
+  fail(error: AlthingError): void
+}
+
+/**
+ * The calls with which the copies of a group are compared:
+ *
+ *     replicas.checkpoint { group }          on its leader -> { index }: where every copy takes its hash
+ *     replicas.hash       { group, index }   -> { index, revision, hash, sessionsHash, recomputed } or { problem }
+ *     replicas.condemn    { group, index, hash, sessionsHash }: most copies have that state there, and are sound; a copy with another stops its node
+ */
+export function registerReplicaCalls(operators: OperatorCalls, options: ReplicaCallsOptions): void {
+  operators.register({
+    'replicas.checkpoint': (argument) => checkpoint(options, argument),
+    'replicas.hash': async (argument) => hashAt(options, argument),
+    'replicas.condemn': async (argument) => condemn(options, argument),
+  })
+}
+
+async function checkpoint(options: ReplicaCallsOptions, argument: Plain): Promise<Plain> {
+  const { host } = groupOf(options, argument)
+  const command = { type: 'checkpoint' } as const
+  const index = await new Promise<number>((resolve, reject) => {
+    host.group.propose(encodeCommand(command), command, (result) => {
+      if (!result.ok) reject(result.error)
+      else if (!(result.reply as StoreReply).ok) reject(refusal('internal', 'a checkpoint was refused'))
+      else resolve(result.index)
+    })
+  })
+  return { index }
+}
+
+function hashAt(options: ReplicaCallsOptions, argument: Plain): Plain {
+  const { host, checkpoints } = groupOf(options, argument)
+  const index = requiredWhole(fieldsOf(argument, ['group', 'index']), 'index')
+  const hash = checkpoints.at(index)
+  if (hash !== undefined) return { ...hash }
+  const { appliedIndex } = host.group
+  if (appliedIndex < index)
+    return { problem: `it has applied ${appliedIndex} of ${index} entries`, isWaiting: true }
+  return { problem: 'it was restored from a snapshot, or started again, after that place', isWaiting: false }
+}
+
+function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
+  const { group, checkpoints } = groupOf(options, argument)
+  const fields = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
+  const own = checkpoints.at(requiredWhole(fields, 'index'))
+  if (own === undefined) return { isStopped: false }
+  const fault = faultOf(own, requiredText(fields, 'hash'), requiredText(fields, 'sessionsHash'))
+  if (fault === undefined) return { isStopped: false }
+  const advice =
+    "replace this node with 'althing member replace', or on pbft restore a backup (docs/blocks/operations.md)"
+  options.fail(
+    new AlthingError(
+      'corrupt',
+      `the copy of group ${group} on this node ${fault} at entry ${own.index}: ${advice}`,
+    ),
+  )
+  return { isStopped: true }
+}
+
+function faultOf(own: ReplicaHash, hash: string, sessionsHash: string): string | undefined {
+  if (isDamaged(own)) return 'was damaged in memory'
+  if (own.hash !== hash || own.sessionsHash !== sessionsHash) return 'differs from most others'
+  return undefined
+}
+
+function groupOf(options: ReplicaCallsOptions, argument: Plain): CheckedGroup {
+  const { group = 1 } = fieldsOf(argument, ['group', 'index', 'hash', 'sessionsHash'])
+  const found = options.find(group)
+  if (found !== undefined) return found
+  throw refusal('not-found', `this node has no copy of group ${String(group)}`)
+}

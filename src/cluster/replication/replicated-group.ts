@@ -1,0 +1,149 @@
+import { assert } from '../../core/base/assert.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import { mayHaveLiars } from '../../protocols/consensus.ts'
+import type { GroupProtocol, GroupView, MakeMachine, Standing } from '../../protocols/machine.ts'
+import { makeRaft } from '../../protocols/raft/make-raft.ts'
+import type { Configuration, LogPosition, NodeId, RaftStatus } from '../../protocols/raft/types.ts'
+import type { ChangeCallback } from './configuration-changes.ts'
+import type { GroupModel } from './group-model.ts'
+import { ContentDigest } from '../snapshots/content-digest.ts'
+import type { GroupFiles } from '../storage/group-files.ts'
+import type { OpenedGroup } from '../storage/node-storage.ts'
+import type { ProposalCallback } from './proposals.ts'
+import { type AnswerCallback, type GroupObserver, GroupShell, type GroupShellOptions } from './group-shell.ts'
+import type { ReadCallback } from './readers.ts'
+
+export type { Configuration, LogPosition, NodeId }
+
+/** Where a member's copy of a group is, and, on the leader, how far the others are. */
+export type ReplicationStatus = Omit<RaftStatus, 'vote' | 'lastTerm' | 'nextDeadlineMs' | 'committedInTerm'>
+
+/** One member's end of the protocol that keeps the copies of a group equal, as those above it see it. {@link GroupShell} is the one there is, and describes the members. */
+export interface ReplicatedGroup {
+  readonly failure: AlthingError | undefined
+  readonly role: ReplicationStatus['role']
+  /** 0: unknown. */
+  readonly leader: NodeId
+  readonly isLeaderReady: boolean
+  readonly appliedIndex: number
+  readonly configuration: Configuration
+  status(): ReplicationStatus
+  standing(): Standing
+  readonly term?: GroupShell['term']
+  readonly unapplied?: GroupShell['unapplied']
+  start(): void
+  propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void
+  readBarrier(done: ReadCallback): void
+  ask(request: unknown, done: AnswerCallback): void
+  setView(view: GroupView): void
+  changeConfiguration(target: Configuration, done: ChangeCallback): void
+  transferLeadership(to: NodeId): void
+  setEligible(isEligible: boolean): void
+  giveUp(): LogPosition
+  fail(cause: unknown): void
+  close(): void
+}
+
+/** What the protocol tells the copy above it. */
+export interface ReplicationEvents {
+  /** This member leads, and its state is the newest. */
+  leaderReady?(): void
+  /** It does not lead, or no more. May come again. */
+  notLeading?(): void
+  /** Commands were applied. */
+  applied?(): void
+  /** The state was replaced by a newer one of the leader. */
+  replaced?(): void
+}
+
+/** What a member's copy of a group starts from. */
+export interface CopyStart {
+  /** The newest snapshot on the disk; absent: the model begins empty. */
+  readonly snapshot: AsyncIterable<Uint8Array> | undefined
+  /** Up to here commands come from the log at the start. */
+  readonly replayedIndex: number
+  readonly files: GroupFiles | undefined
+  /** Absent: raft. */
+  readonly protocol?: GroupProtocol | undefined
+  /** Sets the protocol up over the model; it runs when it is started. A model that shares its state with its protocol brings the `machine`. */
+  replicate(model: GroupModel, events: ReplicationEvents, machine?: MakeMachine): ReplicatedGroup
+}
+
+/** Opens a copy whose share of the storage is `opened`, with the protocol that it was made with. Only nodes pass `machineOf`, so programs load no other protocol than raft. */
+export async function openCopy<Copy>(
+  { storage, restored, files }: OpenedGroup,
+  options: Omit<GroupShellOptions, 'model' | 'storage' | 'restored' | 'configuration' | 'machine'>,
+  open: (start: CopyStart) => Promise<Copy>,
+  machineOf: (protocol?: GroupProtocol | 'raft') => MakeMachine = onlyRaft,
+): Promise<Copy> {
+  const file = restored.snapshot === undefined ? undefined : await storage.openSnapshot()
+  assert(
+    restored.snapshot === undefined || file !== undefined,
+    'the snapshot that the log starts after is on disk',
+  )
+  const { protocol } = restored.initialConfiguration
+  options.observer?.opened?.(restored)
+  try {
+    const digest =
+      mayHaveLiars(protocol) && file !== undefined
+        ? { snapshotDigest: await ContentDigest.of(file.chunks()) }
+        : {}
+    return await open({
+      snapshot: file?.chunks(),
+      replayedIndex: restored.entries.at(-1)?.index ?? 0,
+      files,
+      protocol,
+      replicate: (model, events, machine = machineOf(protocol)) =>
+        new GroupShell({
+          ...options,
+          machine,
+          configuration: restored.initialConfiguration,
+          storage,
+          restored: { ...restored, ...digest },
+          model,
+          observer: telling(events, options.observer ?? {}),
+        }),
+    })
+  } finally {
+    await file?.close()
+  }
+}
+
+function onlyRaft(protocol: GroupProtocol | 'raft' = 'raft'): MakeMachine {
+  assert(protocol === 'raft', 'an embedded group runs on raft', { protocol })
+  return makeRaft
+}
+
+/** The copy hears of everything first. */
+function telling(events: ReplicationEvents, observer: GroupObserver): GroupObserver {
+  return {
+    ...observer,
+    stateChanged: (status) => {
+      if (status.role !== 'leader') events.notLeading?.()
+      observer.stateChanged?.(status)
+    },
+    leaderReady: () => {
+      events.leaderReady?.()
+      observer.leaderReady?.()
+    },
+    applied: (index) => {
+      events.applied?.()
+      observer.applied?.(index)
+    },
+    restored: (snapshot) => {
+      events.replaced?.()
+      observer.restored?.(snapshot)
+    },
+    failed: (error) => {
+      events.notLeading?.()
+      observer.failed?.(error)
+    },
+  }
+}
+
+/** Resolves once this copy has all that was acknowledged before the call. */
+export function caughtUp(group: ReplicatedGroup): Promise<void> {
+  return new Promise((resolve, reject) =>
+    group.readBarrier((error) => (error === undefined ? resolve() : reject(error))),
+  )
+}

@@ -1,0 +1,254 @@
+import type { AccessControl } from '../access/access-control.ts'
+import type { PrincipalRef } from '../access/principal.ts'
+import type { RateLimits } from '../access/rate-limits.ts'
+import { AlthingError, asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Connection, Listener, World } from '../../core/contracts/world.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import { peerVersionMin } from '../transport/message-codec.ts'
+import type { PeerTransport } from '../transport/peer-transport.ts'
+import type { BlockServer } from '../../blocks/files/server/block-server.ts'
+import type { ShardServer } from '../../blocks/shards/server/shard-server.ts'
+import type { TopicServer } from '../../blocks/topics/server/topic-server.ts'
+import { ClientSession } from './client-session.ts'
+import { DelayedConnection } from './delayed-connection.ts'
+import type { GroupRoute, GroupRoutes } from '../groups/group-routes.ts'
+import type { NodeStatus } from '../node/node-status.ts'
+import type { OperatorCalls } from '../operating/operator-calls.ts'
+import { decodeHello, encodeRefusal, type Hello } from '../client/protocol.ts'
+import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import { refOf, SessionAccess } from './session-access.ts'
+
+export interface ClusterServerOptions {
+  readonly world: World
+  readonly routes: GroupRoutes
+  readonly topics: TopicServer
+  readonly shards: ShardServer
+  readonly blocks: BlockServer
+  readonly transport: PeerTransport
+  readonly clusterId: string
+  readonly nodeId: NodeId
+  readonly region?: string
+  readonly operators: OperatorCalls
+  readonly access: AccessControl
+  readonly limits: RateLimits
+  status(): NodeStatus
+  /** What a drill adds to each round trip of a caller from that region. */
+  roundTripMsTo?(region: string | undefined): number
+  /** Whether a node may take part as a peer; throws what it is to be told otherwise. */
+  admitPeer(hello: Hello): void
+  /** Throws while the node may serve no data. */
+  readonly assertServing?: () => void
+  /** Of group 1. */
+  readonly protocol: ConsensusProtocol
+  /** Calls back when what this node knows of the groups is as new as the call. */
+  catchUp(done: (error?: AlthingError) => void): void
+}
+
+/** Client connections past which more are refused. */
+const clientsMax = 10_000
+/** A caller that has not greeted by then is cut off. */
+const helloTimeoutMs = 5_000
+/** Callers that have not greeted yet, past which more are cut off at once. */
+const greetingsMax = 1_024
+
+const answered: ReadonlySet<string> = new Set([
+  'not-member',
+  'not-found',
+  'unavailable',
+  'unauthenticated',
+  'overloaded',
+])
+
+/** The listening end of a node: peers are handed to the transport, clients get a session. */
+export class ClusterServer {
+  readonly #options: ClusterServerOptions
+  readonly #sessions = new Map<ClientSession, GroupRoute>()
+  #listener: Listener | undefined
+  #greetings = 0
+  #isDraining = false
+
+  constructor(options: ClusterServerOptions) {
+    this.#options = options
+    options.access.onChange(() => {
+      for (const session of [...this.#sessions.keys()]) session.accessChanged()
+    })
+  }
+
+  /** Rejects with `unavailable` when the address is taken. */
+  async listen(address: string): Promise<string> {
+    this.#listener = await this.#options.world.network.listen(address, (connection) =>
+      this.#greet(connection),
+    )
+    return this.#listener.address
+  }
+
+  get clients(): number {
+    return this.#sessions.size
+  }
+
+  get isDraining(): boolean {
+    return this.#isDraining
+  }
+
+  /** A caller that did not come by the socket. */
+  accept(connection: Connection): void {
+    this.#greet(connection)
+  }
+
+  /** New clients are told to go elsewhere, for as long as that holds. */
+  drain(isDraining: boolean): void {
+    this.#isDraining = isDraining
+  }
+
+  leaderChanged(group: GroupId, leader: NodeId): void {
+    for (const [session, route] of this.#sessions) if (route.id() === group) session.leaderChanged(leader)
+  }
+
+  /** Tells all clients where their groups are served now. */
+  membersChanged(): void {
+    for (const [session, route] of this.#sessions)
+      session.membersChanged(route.members(), route.membersVersion())
+  }
+
+  /** Its clients connect anew, and find where the group is served now. */
+  closeGroup(isGone: (route: GroupRoute) => boolean): void {
+    for (const [session, route] of [...this.#sessions]) if (isGone(route)) session.close()
+  }
+
+  async close(): Promise<void> {
+    this.#options.routes.close()
+    for (const session of [...this.#sessions.keys()]) session.close()
+    await this.#listener?.close()
+  }
+
+  #greet(connection: Connection): void {
+    if (this.#greetings >= greetingsMax) {
+      this.#refuse(connection, new AlthingError('overloaded', `${greetingsMax} callers have not greeted yet`))
+      return
+    }
+    this.#greetings++
+    const { world, roundTripMsTo } = this.#options
+    const timer = world.timers.after(helloTimeoutMs, () =>
+      this.#refuse(connection, new AlthingError('timeout', 'no greeting')),
+    )
+    let isWaiting = true
+    const finish = (): void => {
+      if (!isWaiting) return
+      isWaiting = false
+      this.#greetings--
+      timer.cancel()
+    }
+    connection.handle({
+      frame: (frame) => {
+        if (!isWaiting) return
+        finish()
+        try {
+          const hello = decodeHello(frame)
+          const delayMs =
+            connection instanceof DelayedConnection ? 0 : (roundTripMsTo?.(hello.region) ?? 0) / 2
+          if (delayMs === 0) this.#admit(connection, hello)
+          else this.#greet(new DelayedConnection(world, connection, delayMs, frame))
+        } catch (error) {
+          this.#refuse(connection, asAlthingError(error))
+        }
+      },
+      closed: finish,
+    })
+  }
+
+  /** The caller is told why, where that is an answer it can use: one that is no Althing at all gets none. */
+  #refuse(connection: Connection, error: AlthingError): void {
+    const reason = error.message
+    this.#options.world.logger.log('warn', 'connection refused', { remote: connection.remoteAddress, reason })
+    if (answered.has(error.code)) connection.send(encodeRefusal(error))
+    connection.close()
+  }
+
+  #admit(connection: Connection, hello: Hello): void {
+    const { clusterId, transport } = this.#options
+    if (hello.kind === 'client' && hello.clusterId !== clusterId && hello.clusterId !== '') {
+      throw new AlthingError(
+        'incompatible-peer',
+        `the caller belongs to cluster ${hello.clusterId}, this node to ${clusterId}`,
+      )
+    }
+    if (hello.kind === 'peer') {
+      if (connection.identity?.isNode === false)
+        throw new AlthingError(
+          'unauthenticated',
+          'the caller has not shown that it is a node of this cluster',
+        )
+      this.#options.admitPeer(hello)
+      transport.accept(hello.from, hello.peerVersion ?? peerVersionMin, connection)
+      return
+    }
+    if (this.#sessions.size >= clientsMax) throw new AlthingError('overloaded', 'too many clients')
+    this.#signIn(connection, hello)
+  }
+
+  #signIn(connection: Connection, hello: Hello): void {
+    const { access, routes } = this.#options
+    const signedIn = (ref: PrincipalRef): void => {
+      const route = routes.find(hello.group)
+      if (route !== undefined) this.#startSession(connection, route, hello, ref)
+      else this.#startSessionLater(connection, hello, ref)
+    }
+    const ref = refOf(access, connection, hello.credentials ?? {}, hello.as)
+    if (!(ref instanceof Promise)) {
+      signedIn(ref)
+      return
+    }
+    // One that has not signed in yet counts as one that has not greeted: checking a password takes time.
+    this.#greetings++
+    ref
+      .then(signedIn)
+      .catch((error: unknown) => this.#refuse(connection, asAlthingError(error)))
+      .finally(() => this.#greetings--)
+  }
+
+  /** The group may have been created a moment ago, and this node be behind. */
+  #startSessionLater(connection: Connection, hello: Hello, ref: PrincipalRef): void {
+    const name = hello.group ?? ''
+    this.#options.catchUp((error) => {
+      const route = this.#options.routes.find(name)
+      if (route !== undefined) this.#startSession(connection, route, hello, ref)
+      else if (error !== undefined) this.#refuse(connection, error)
+      else this.#refuse(connection, refusal('not-found', `there is no group ${name}`))
+    })
+  }
+
+  #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
+    const { clusterId, nodeId, transport, world, operators, status, routes, topics } = this.#options
+    const { access: control, limits } = this.#options
+    const named = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
+    const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
+    const session: ClientSession = new ClientSession({
+      connection,
+      access: new SessionAccess({ control, limits, origin: connection, ref, isCountedElsewhere, ...named }),
+      logger: world.logger,
+      route,
+      routes,
+      topics,
+      shards: this.#options.shards,
+      blocks: this.#options.blocks,
+      assertServing: this.#options.assertServing,
+      isTooLate: this.#isDraining,
+      protocol: route === routes.own ? this.#options.protocol : undefined,
+      region: hello.region,
+      operators,
+      status,
+      block: (peers) => transport.block(peers),
+      ended: () => this.#sessions.delete(session),
+    })
+    this.#sessions.set(session, route)
+    session.welcome({
+      clusterId,
+      nodeId,
+      members: route.members(),
+      membersVersion: route.membersVersion(),
+      leader: route.leader(),
+      region: this.#options.region,
+    })
+  }
+}

@@ -1,0 +1,41 @@
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { checkRegion } from '../../core/contracts/location.ts'
+
+/** Beyond this, callers give up waiting for the answer to their greeting. */
+const roundTripMsMax = 800
+
+/** For drills on one machine: the round trips that nodes put between regions. */
+export class LinkDelays {
+  readonly #roundTripsMs = new Map<string, number>()
+  readonly #regions = new Set<string>()
+
+  /** `eu:us=80ms,eu:asia=300ms`. A duration alone is for all pairs that are not named. Throws `invalid-argument`. */
+  constructor(field: string, text: string) {
+    for (const part of text.split(',')) {
+      const [, a, b, duration = ''] = /^(?:([^:=]*):([^:=]*)=)?([^:=]+)$/.exec(part.trim()) ?? []
+      const pair = a === undefined || b === undefined ? [] : [checkRegion(field, a), checkRegion(field, b)]
+      if (duration === '' || new Set(pair).size < pair.length || this.#roundTripsMs.has(keyOf(pair)))
+        throw invalidArgument(field, part, 'a duration, or REGION:REGION=DURATION; each pair once')
+      const roundTripMs = durationArgument(field, duration, 0)
+      if (roundTripMs > roundTripMsMax) throw invalidArgument(field, part, `at most ${roundTripMsMax}ms`)
+      this.#roundTripsMs.set(keyOf(pair), roundTripMs)
+      for (const region of pair) this.#regions.add(region)
+    }
+  }
+
+  /** Those that are named. */
+  get regions(): readonly string[] {
+    return [...this.#regions]
+  }
+
+  /** 0 within a region, and where either side names none. */
+  roundTripMs(a: string | undefined, b: string | undefined): number {
+    if (a === undefined || b === undefined || a === b) return 0
+    return this.#roundTripsMs.get(keyOf([a, b])) ?? this.#roundTripsMs.get(keyOf([])) ?? 0
+  }
+}
+
+function keyOf(pair: readonly string[]): string {
+  return pair.toSorted().join(':')
+}

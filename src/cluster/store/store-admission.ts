@@ -1,0 +1,195 @@
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import type { Operation } from '../../core/contracts/store.ts'
+import type { StoreModel } from '../../core/model/store-model.ts'
+import { leaseBytes } from '../../core/model/store-size.ts'
+import { accessPrefix, systemPrefix } from '../../core/model/system-keys.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
+import type { StoreCommand } from '../../core/model/types.ts'
+import { checkRequest, type RequestLimits, requestLimits } from './request-limits.ts'
+import { Reserve } from './reserve.ts'
+
+/** Bounds that the leader keeps by refusing commands before they enter the log. They decide no reply of the model, so nodes may differ in them for a while. */
+export interface StoreBounds {
+  /** Used while no quota has been set through the log. See `store-size.ts` for what counts. Default 2 GiB. */
+  readonly quotaBytes: number
+  /** Default 200,000; at most 1,000,000. */
+  readonly leasesMax: number
+  /** Keys that hang on one lease: they go in one revision when it ends. Default 10,000. */
+  readonly keysPerLeaseMax: number
+  /** Sizes of requests, within those of `storeLimits`. */
+  readonly request: Partial<RequestLimits>
+}
+
+export const storeBounds: StoreBounds = {
+  quotaBytes: 2 * 1024 ** 3,
+  leasesMax: 200_000,
+  keysPerLeaseMax: 10_000,
+  request: {},
+}
+
+/** A smaller quota would not hold what one client can have under way. */
+export const quotaBytesMin = 16 * 1024 * 1024
+const quotaBytesMax = 2 ** 50
+
+/** Share of the quota from which on the store is called nearly full. */
+export const softShare = 0.8
+
+/** History up to this share of the quota refuses no write. `HistoryPolicy` keeps it smaller, so a deletion frees its room at once. */
+const freeHistoryShare = 1 / 8
+
+export interface StoreSpace {
+  readonly bytes: number
+  readonly quotaBytes: number
+  /** `nearly-full` from 80 % of the quota on; `full`: whatever grows the store is refused. */
+  readonly state: 'ok' | 'nearly-full' | 'full'
+  /** Why growth is refused, when that is not the quota. */
+  readonly reason?: string
+}
+
+export function spaceOf(
+  bytes: number,
+  quotaBytes: number,
+  reason: string | undefined,
+  usedBytes = bytes,
+): StoreSpace {
+  const isFull = usedBytes >= quotaBytes || reason !== undefined
+  const state = isFull ? 'full' : bytes >= softShare * quotaBytes ? 'nearly-full' : 'ok'
+  return { bytes, quotaBytes, state, reason }
+}
+
+/**
+ * Decides on the leader, before a command enters the log, whether the store may grow by it. A full store refuses puts, except those that its {@link Reserve} takes.
+ * Leases have only their own bound: workers and clean-up need them. The puts of system keys, with which the cluster governs itself, are always let in.
+ * On a disk that is almost full, only those of access control are: taking access away must stay possible, and may need a new token first.
+ */
+export class StoreAdmission {
+  readonly #model: StoreModel
+  readonly #bounds: StoreBounds
+  readonly #limits: RequestLimits | undefined
+  readonly #reserve: Reserve
+  /** Of commands that are on their way through the log: what they add does not show in the model yet. */
+  #bytesUnderWay = 0
+  #refusedFor: string | undefined
+
+  constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}) {
+    this.#model = model
+    this.#reserve = new Reserve((key) => model.get(key))
+    this.#bounds = checkStoreBounds(bounds)
+    this.#limits = requestLimits(this.#bounds.request)
+  }
+
+  get quotaBytes(): number {
+    return this.#model.quotaBytes === 0 ? this.#bounds.quotaBytes : this.#model.quotaBytes
+  }
+
+  get space(): StoreSpace {
+    return spaceOf(this.#model.bytes, this.quotaBytes, this.#refusedFor, this.#usedBytes())
+  }
+
+  /** Refuses growth for another reason than the quota (the disk is all but full), or, with `undefined`, no longer. */
+  refuseGrowth(reason: string | undefined): void {
+    this.#refusedFor = reason
+    if (reason === undefined) this.#reserve.diskRecovered()
+  }
+
+  /** What the command is to be refused with; its outcome is none of this copy. */
+  refusal(command: StoreCommand, dataBytes: number): AlthingError | undefined {
+    if (command.type !== 'txn' && command.type !== 'grantLease') return undefined
+    if (this.#limits !== undefined && command.type === 'txn') {
+      const problem = checkRequest(command, this.#limits)
+      if (problem !== undefined) return problem
+    }
+    const problem = this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
+    // A repeat is answered with the reply of the first copy, and adds nothing.
+    return problem === undefined || this.#model.isRepeat(command) ? undefined : problem
+  }
+
+  started(dataBytes: number): void {
+    this.#bytesUnderWay += dataBytes
+  }
+
+  ended(dataBytes: number): void {
+    this.#bytesUnderWay -= dataBytes
+  }
+
+  #usedBytes(): number {
+    const { bytes, historyBytes } = this.#model.stats
+    return bytes - Math.min(historyBytes, freeHistoryShare * this.quotaBytes)
+  }
+
+  #spaceProblem(command: GrowingCommand, dataBytes: number): AlthingError | undefined {
+    if (command.type === 'grantLease') return undefined
+    const { bytes, leaseCount } = this.#model
+    const { quotaBytes } = this
+    if (
+      this.#refusedFor !== undefined &&
+      grows(command, accessPrefix) &&
+      !this.#reserve.admitsOnLowDisk(command, dataBytes)
+    )
+      return noSpace(this.#refusedFor, { bytes, quotaBytes })
+    const addedBytes = this.#bytesUnderWay + dataBytes
+    if (bytes + addedBytes <= quotaBytes || !grows(command, systemPrefix)) return undefined
+    const usedBytes = this.#usedBytes()
+    if (usedBytes + addedBytes <= quotaBytes) return undefined
+    // Anybody gets a lease, so leases must not use the reserve up.
+    if (this.#reserve.admits(command, usedBytes - leaseCount * leaseBytes, addedBytes, quotaBytes))
+      return undefined
+    return noSpace(
+      `the store has ${bytes} bytes, and its quota is ${quotaBytes}: delete data or raise the quota. 'althing doctor' shows what fills it`,
+      { bytes, quotaBytes },
+    )
+  }
+
+  #leaseProblem(command: GrowingCommand): AlthingError | undefined {
+    if (command.type === 'grantLease') {
+      const { leasesMax } = this.#bounds
+      if (this.#model.leaseCount < leasesMax) return undefined
+      return noSpace(`there are ${leasesMax} leases, the most allowed`, { limit: leasesMax })
+    }
+    return this.#keysPerLeaseProblem(command.then) ?? this.#keysPerLeaseProblem(command.else)
+  }
+
+  #keysPerLeaseProblem(operations: readonly Operation[]): AlthingError | undefined {
+    const limit = this.#bounds.keysPerLeaseMax
+    for (const operation of operations) {
+      if (operation.op !== 'put' || typeof operation.lease !== 'number' || operation.lease === 0) continue
+      if (this.#model.leaseKeyCount(operation.lease) >= limit)
+        return noSpace(`lease ${operation.lease} has ${limit} keys, the most allowed`, { limit })
+    }
+    return undefined
+  }
+}
+
+type GrowingCommand = Extract<StoreCommand, { type: 'txn' | 'grantLease' }>
+
+function grows(command: TxnMutation, exemptPrefix: string): boolean {
+  const isGrowth = (operation: Operation): boolean =>
+    operation.op === 'put' && !operation.key.startsWith(exemptPrefix)
+  return command.then.some(isGrowth) || command.else.some(isGrowth)
+}
+
+function noSpace(message: string, details: Readonly<Record<string, number>>): AlthingError {
+  return refusal('no-space', message, details)
+}
+
+/** With the defaults. Throws `invalid-argument`. */
+export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
+  const bounds = withDefaults(storeBounds, given)
+  validateQuota(bounds.quotaBytes)
+  validateBound('leasesMax', bounds.leasesMax, 1_000_000)
+  validateBound('keysPerLeaseMax', bounds.keysPerLeaseMax, 1_000_000)
+  requestLimits(bounds.request)
+  return bounds
+}
+
+/** Throws `invalid-argument`. */
+export function validateQuota(bytes: number): void {
+  if (Number.isSafeInteger(bytes) && bytes >= quotaBytesMin && bytes <= quotaBytesMax) return
+  throw invalidArgument('quotaBytes', bytes, `an integer from ${quotaBytesMin} to ${quotaBytesMax}`)
+}
+
+function validateBound(field: string, value: number, max: number): void {
+  if (Number.isSafeInteger(value) && value >= 1 && value <= max) return
+  throw invalidArgument(field, value, `an integer from 1 to ${max}`)
+}

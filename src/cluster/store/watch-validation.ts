@@ -1,0 +1,24 @@
+import { type AlthingError, asAlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import type { WatchRequest } from '../../core/contracts/store.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { validateKeyRange } from '../../core/model/validate.ts'
+
+/** Throws `invalid-argument` or `too-large`. */
+export function validateWatch(request: WatchRequest): void {
+  validateKeyRange(request, 'watch')
+  const { fromRevision, progressMs } = request
+  if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
+  if (progressMs !== undefined && !(Number.isFinite(progressMs) && progressMs > 0)) {
+    throw invalidArgument('progressMs', progressMs, 'milliseconds > 0')
+  }
+}
+
+/** What a watch ends with at once: `Store.watch` itself never throws. */
+export function problemOfWatch(request: WatchRequest): AlthingError | undefined {
+  try {
+    validateWatch(request)
+    return undefined
+  } catch (error) {
+    return asAlthingError(error)
+  }
+}

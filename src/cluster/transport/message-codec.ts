@@ -1,0 +1,209 @@
+import { Packr } from 'msgpackr'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { decodeConfiguration, encodeConfiguration } from '../../protocols/raft/configuration.ts'
+import type { Entry, Message, NodeId, SnapshotMeta } from '../../protocols/raft/types.ts'
+import { decodeEntry, encodeEntry, encodedEntryBytes } from '../replication/entry-codec.ts'
+import { fitToKeep } from '../replication/fit-to-keep.ts'
+import { type GroupId, isGroupId } from '../replication/group-id.ts'
+
+/**
+ * Raft messages as bytes: frames between two nodes, each a MessagePack array that begins with the version of the form.
+ *
+ *     [2, from, to, [[group, type, term, ...body], ...]]       messages of any groups, in the order of their sending
+ *
+ * Entries are in the form that the write-ahead log holds, and a configuration is the data of an entry of kind `configuration`. `gossip-frame.ts` has the other kind of frame.
+ */
+const frameVersion = 2
+
+/** What this node speaks, as its greeting says. From version 4 on a group may hold another model than a store, and run another protocol than raft. */
+export const peerVersion = 4
+/** The oldest that it understands. */
+export const peerVersionMin = 3
+
+const packr = new Packr({ useRecords: false, int64AsType: 'number' })
+
+/** What stands in a place; a `snapshot` takes three: index, term and configuration. */
+type Kind = 'boolean' | 'integer' | 'bytes' | 'entries' | 'snapshot'
+type Head = Pick<Message, 'from' | 'to' | 'term'>
+type BodyOf<Type> = Exclude<keyof Extract<Message, { type: Type }>, keyof Head | 'type'>
+
+/** The body of each type of message, in the order of its places. The first type has the code 1, and so on. */
+const bodies = {
+  requestVote: { preVote: 'boolean', lastLogIndex: 'integer', lastLogTerm: 'integer', transfer: 'boolean' },
+  requestVoteReply: { preVote: 'boolean', granted: 'boolean' },
+  appendEntries: {
+    prevLogIndex: 'integer',
+    prevLogTerm: 'integer',
+    leaderCommit: 'integer',
+    round: 'integer',
+    entries: 'entries',
+  },
+  appendEntriesReply: {
+    success: 'boolean',
+    matchIndex: 'integer',
+    rejectedIndex: 'integer',
+    conflictTerm: 'integer',
+    conflictIndex: 'integer',
+    round: 'integer',
+  },
+  installSnapshot: {
+    snapshot: 'snapshot',
+    transferId: 'integer',
+    offset: 'integer',
+    data: 'bytes',
+    done: 'boolean',
+    round: 'integer',
+  },
+  installSnapshotReply: {
+    transferId: 'integer',
+    offset: 'integer',
+    installed: 'boolean',
+    index: 'integer',
+    round: 'integer',
+  },
+  timeoutNow: {},
+  readIndex: { id: 'integer' },
+  readIndexReply: { id: 'integer', index: 'integer' },
+  protocol: { data: 'bytes' },
+} as const satisfies { readonly [Type in Message['type']]: Readonly<Record<BodyOf<Type>, Kind>> }
+
+const types = Object.keys(bodies) as readonly Message['type'][]
+const places = types.map((type) => Object.entries<Kind>(bodies[type]))
+
+export interface GroupMessage {
+  readonly group: GroupId
+  readonly message: Message
+}
+
+export interface PeerFrame {
+  readonly from: NodeId
+  readonly to: NodeId
+  readonly messages: readonly GroupMessage[]
+}
+
+/** All messages go from one node to one other. */
+export function encodeFrame({ from, to, messages }: PeerFrame): Uint8Array {
+  const items = messages.map(itemOf)
+  return packr.pack([frameVersion, from, to, items])
+}
+
+/** Throws `corrupt` on anything that {@link encodeFrame} does not make. */
+export function decodeFrame(bytes: Uint8Array): PeerFrame {
+  try {
+    const fields = new FieldReader(packr.unpack(bytes))
+    const version = fields.integer()
+    if (version !== frameVersion) throw new Error(`unknown version ${version}`)
+    const from = fields.integer()
+    const to = fields.integer()
+    const messages = fields.array().map((item) => groupMessageFrom(new FieldReader(item), from, to))
+    fields.end()
+    return { from, to, messages }
+  } catch (cause) {
+    throw new AlthingError('corrupt', 'malformed frame of raft messages', { cause })
+  }
+}
+
+/** About how many bytes the message takes in a frame; never fewer than it does. */
+export function messageBytes(message: Message): number {
+  switch (message.type) {
+    case 'appendEntries':
+      return message.entries.reduce((sum, entry) => sum + encodedEntryBytes(entry) + 5, messageHeadBytesMax)
+    case 'installSnapshot':
+      return (
+        messageHeadBytesMax +
+        message.data.byteLength +
+        encodeConfiguration(message.snapshot.configuration).byteLength
+      )
+    case 'protocol':
+      return messageHeadBytesMax + message.data.byteLength
+    default:
+      return messageHeadBytesMax
+  }
+}
+
+/** A dozen numbers of nine bytes, and what announces arrays and bytes. */
+const messageHeadBytesMax = 128
+
+function itemOf({ group, message }: GroupMessage): unknown[] {
+  const type = types.indexOf(message.type)
+  const item: unknown[] = [group, type + 1, message.term]
+  for (const [name, kind] of places[type] as [string, Kind][]) {
+    const value = (message as unknown as Readonly<Record<string, unknown>>)[name]
+    if (kind === 'entries') item.push((value as readonly Entry[]).map(encodeEntry))
+    else if (kind === 'snapshot') {
+      const { index, term, configuration } = value as SnapshotMeta
+      item.push(index, term, encodeConfiguration(configuration))
+    } else item.push(value)
+  }
+  return item
+}
+
+function groupMessageFrom(fields: FieldReader, from: NodeId, to: NodeId): GroupMessage {
+  const group = fields.integer()
+  if (!isGroupId(group)) throw new Error('not the number of a group')
+  const code = fields.integer()
+  const type = types[code - 1]
+  if (type === undefined) throw new Error(`unknown message type ${code}`)
+  const message: Record<string, unknown> = { type, from, to, term: fields.integer() }
+  for (const [name, kind] of places[code - 1] as [string, Kind][]) message[name] = fields[kind]()
+  fields.end()
+  return { group, message: message as unknown as Message }
+}
+
+/** Reads the items of an array in order, each with its type checked. */
+class FieldReader {
+  readonly #items: readonly unknown[]
+  #next = 0
+
+  constructor(items: unknown) {
+    if (!Array.isArray(items)) throw new Error('not an array')
+    this.#items = items
+  }
+
+  integer(): number {
+    const value = this.#items[this.#next++]
+    if (!Number.isSafeInteger(value) || (value as number) < 0) throw new Error('not a whole number')
+    return value as number
+  }
+
+  boolean(): boolean {
+    const value = this.#items[this.#next++]
+    if (typeof value !== 'boolean') throw new Error('not a boolean')
+    return value
+  }
+
+  bytes(): Uint8Array {
+    const value = this.#items[this.#next++]
+    if (!(value instanceof Uint8Array)) throw new Error('not bytes')
+    return fitToKeep([value])[0] as Uint8Array
+  }
+
+  array(): readonly unknown[] {
+    const value = this.#items[this.#next++]
+    if (!Array.isArray(value)) throw new Error('not an array')
+    return value
+  }
+
+  entries(): Entry[] {
+    const items = this.array().map((item) => {
+      if (!(item instanceof Uint8Array)) throw new Error('an entry is not bytes')
+      return item
+    })
+    const entries = fitToKeep(items).map(decodeEntry)
+    for (let i = 1; i < entries.length; i++) {
+      if (entries[i]?.index !== (entries[i - 1] as Entry).index + 1)
+        throw new Error('entries are not consecutive')
+    }
+    return entries
+  }
+
+  snapshot(): SnapshotMeta {
+    const index = this.integer()
+    const term = this.integer()
+    return { index, term, configuration: decodeConfiguration(this.bytes()) }
+  }
+
+  end(): void {
+    if (this.#next !== this.#items.length) throw new Error('items left over')
+  }
+}

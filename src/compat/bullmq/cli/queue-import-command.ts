@@ -1,0 +1,55 @@
+import type { Command } from 'commander'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { importQueue, type QueueImportReport } from '../queue-import.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { countingProgress } from '../../../cli/progress.ts'
+import { withStore } from '../../../cli/target.ts'
+
+/** `althing queue import REDIS QUEUE` */
+export function registerQueueImportCommand(queues: Command): void {
+  addCommand(queues, 'import', {
+    about: 'move the jobs of a BullMQ queue that have not begun; if it is interrupted, run it again',
+    takes: {
+      '<redis>': 'URL of the Redis, such as redis://HOST:PORT',
+      '<queue>': 'name of the queue in BullMQ',
+      '--to <queue>': 'name of the queue here (default: the same)',
+      '--prefix <prefix>': ['what the keys of BullMQ begin with', 'bull'],
+      '--dry-run': 'change nothing, and show what would be moved',
+    },
+    run: ({ redis, queue, to, prefix, dryRun, ...target }) =>
+      withStore(target, async (althing) => {
+        const progress = countingProgress('Moving', target.json !== true, String)
+        try {
+          const report = await importQueue(althing, {
+            from: redis,
+            ...{ queue, to, prefix, dryRun },
+            progressed: (jobs) => progress.show(jobs),
+          })
+          progress.end()
+          await print(target.json, report, formatReport(report, dryRun === true))
+        } finally {
+          progress.end()
+        }
+      }),
+  })
+}
+
+function formatReport({ moved, left }: QueueImportReport, isDryRun: boolean): string {
+  const all = moved.waiting + moved.prioritized + moved.delayed
+  const kinds = `${moved.waiting} waiting, ${moved.prioritized} prioritized, ${moved.delayed} delayed`
+  const rest = Object.entries({
+    'at work': left.active,
+    completed: left.completed,
+    failed: left.failed,
+    'waiting for a flow or a scheduler': left.tied,
+    'too large, or with an id that is too long': left.unfit,
+  }).flatMap(([what, count]) => (count === 0 ? [] : [`${count} ${what}`]))
+  return textLines([
+    `${isDryRun ? 'would move' : 'moved'} ${all} jobs: ${kinds}`,
+    ...(rest.length === 0 ? [] : [`still in BullMQ: ${rest.join(', ')}`]),
+    ...(left.schedulers === 0
+      ? []
+      : [`${left.schedulers} schedulers: set them up anew with upsertJobScheduler()`]),
+  ])
+}

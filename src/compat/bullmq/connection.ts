@@ -1,0 +1,91 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type Althing, open } from '../../blocks/althing.ts'
+import { refuseUnknown } from './lacking.ts'
+
+/** As programs with BullMQ have it: the jobs are kept in this Redis, under Althing's own keys. */
+export interface RedisAddress {
+  readonly host?: string
+  readonly port?: number
+  readonly username?: string
+  readonly password?: string
+  readonly db?: number
+  /** `{}` for a connection with TLS. */
+  readonly tls?: object
+  /** BullMQ asks for `null` here. Calls are repeated as Althing does it. */
+  readonly maxRetriesPerRequest?: null
+}
+
+/** An address for `open()`, such as `'file:./data'`; what `open()` returned; or the address of a Redis. */
+export type ConnectionOptions = string | Althing | RedisAddress
+
+interface SharedStore {
+  readonly althing: Promise<Althing>
+  users: number
+}
+
+/** Queues and workers that name the same address have one store. The last of them to close closes it. */
+const shared = new Map<string, SharedStore>()
+
+/** The store of one queue, worker or the like. */
+export class Connection {
+  readonly #given: Althing | undefined
+  readonly #url: string
+  #used: SharedStore | undefined
+
+  constructor(connection: ConnectionOptions) {
+    this.#given = typeof connection === 'object' && 'raw' in connection ? connection : undefined
+    this.#url = this.#given === undefined ? urlOf(connection as string | RedisAddress) : ''
+  }
+
+  /** Opens it at the first call, and again where that has failed. */
+  async open(): Promise<Althing> {
+    if (this.#given !== undefined) return this.#given
+    const used = this.#used ?? this.#share()
+    try {
+      return await used.althing
+    } catch (error) {
+      if (shared.get(this.#url) === used) shared.delete(this.#url)
+      if (this.#used === used) this.#used = undefined
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    const used = this.#used
+    this.#used = undefined
+    if (used === undefined) return
+    used.users -= 1
+    if (used.users > 0) return
+    if (shared.get(this.#url) === used) shared.delete(this.#url)
+    await (await used.althing).close()
+  }
+
+  #share(): SharedStore {
+    const used = shared.get(this.#url) ?? { althing: open(this.#url), users: 0 }
+    shared.set(this.#url, used)
+    used.users += 1
+    this.#used = used
+    return used
+  }
+}
+
+function urlOf(connection: string | RedisAddress): string {
+  if (typeof connection === 'string') return connection
+  const allowed = "an address such as 'file:./data', what open() returned, or { host, port } of a Redis"
+  if (typeof connection !== 'object' || connection === null)
+    throw invalidArgument('connection', connection, allowed)
+  if ('duplicate' in connection || 'sendCommand' in connection)
+    throw invalidArgument(
+      'connection',
+      'a client of Redis',
+      `${allowed}: for a client, write 'redis://HOST:PORT'`,
+    )
+  refuseUnknown('connection', connection, [
+    ...['host', 'port', 'username', 'password', 'db', 'tls', 'maxRetriesPerRequest'],
+  ])
+  const { host = '127.0.0.1', port = 6379, username = '', password, db = 0, tls } = connection
+  if (tls !== undefined) refuseUnknown('connection.tls', tls, [])
+  const user =
+    password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`
+  return `${tls === undefined ? 'redis' : 'rediss'}://${user}${host.includes(':') ? `[${host}]` : host}:${port}/${db}`
+}

@@ -1,0 +1,168 @@
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from 'node:tls'
+import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import { formatAddress, parseAddress } from '../../core/contracts/address.ts'
+import type { ConnectionIdentity, Logger } from '../../core/contracts/world.ts'
+import { handshakesMax } from '../../world/network.ts'
+import { dialReason, listenFailure } from '../../world/system-errors.ts'
+import { handshakeMsMax, shownIdentity } from '../../world/transport-security.ts'
+import { type CertificateFiles, ServerCertificate } from '../../server/server-certificate.ts'
+
+export interface DoorTls extends CertificateFiles {
+  /** With `caFile`: whether a client must show a certificate (default `'required'`). */
+  readonly clientCertificates?: 'required' | 'optional'
+}
+
+export interface DoorListenerOptions {
+  readonly address: string
+  readonly logger: Logger
+  readonly tls?: DoorTls
+  /** The protocols that TLS announces, such as `h2`. */
+  readonly alpn?: string | readonly string[]
+  /** Default 10,000, handshakes included. */
+  readonly connectionsMax?: number
+  /** Why this caller may not be connected now; `undefined`: it may. */
+  objection(origin: CallerOrigin): string | undefined
+  /** While it is false, new connections are closed at once. */
+  takesClients(): boolean
+  /** `isDenied`: because of who the caller is, and not for lack of room. */
+  refused(remoteAddress: string, reason: string, isDenied: boolean): void
+  accept(socket: Socket, origin: CallerOrigin): void
+}
+
+/** After so long without a byte the system asks whether the other machine is still there. */
+const keepAliveMs = 30_000
+const handshakeHint = 'does it speak TLS, and trust the certificate of this node?'
+
+/** The socket of a front door: it secures and bounds connections, and closes those that may not be there. */
+export class DoorListener {
+  readonly #options: DoorListenerOptions
+  readonly #server: Server
+  /** Makes the handshakes; it listens on nothing itself. */
+  readonly #tls: TlsServer | undefined
+  /** All connections, below their TLS. */
+  readonly #sockets = new Set<Socket>()
+  /** By remote address. */
+  readonly #handshakes = new Set<string>()
+  readonly #accepted = new Map<Socket, CallerOrigin>()
+  #address = ''
+
+  /** Rejects with `unavailable` when the address is taken, and with `invalid-argument` when the certificate cannot be used. */
+  static async start(options: DoorListenerOptions): Promise<DoorListener> {
+    const { host, port } = parseAddress(options.address, 'listen')
+    const listener = new DoorListener(options)
+    const server = listener.#server
+    await new Promise<void>((resolve, reject) => {
+      // For good: an error of one connection later on must not end the process.
+      server.on('error', (cause) => reject(listenFailure(options.address, cause)))
+      server.listen(port, host, resolve)
+    })
+    listener.#address = formatAddress(host, (server.address() as AddressInfo).port)
+    return listener
+  }
+
+  private constructor(options: DoorListenerOptions) {
+    this.#options = options
+    this.#tls = options.tls && this.#createTls(options.tls)
+    const settings = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs }
+    this.#server = createServer(settings, (socket) => this.#connected(socket))
+  }
+
+  /** `host:port`, as bound. */
+  get address(): string {
+    return this.#address
+  }
+
+  /** Connections that were accepted and are open. */
+  get clients(): number {
+    return this.#accepted.size
+  }
+
+  /** Closes the connections to which there is an objection by now. */
+  review(): void {
+    for (const [socket, origin] of this.#accepted) {
+      const objection = this.#options.objection(origin)
+      if (objection !== undefined) this.#refuse(socket, objection, true)
+    }
+  }
+
+  /** Cuts the connections that are still open. Idempotent. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve())
+      for (const socket of [...this.#accepted.keys(), ...this.#sockets]) socket.destroy()
+    })
+  }
+
+  #createTls(tls: DoorTls): TlsServer {
+    const { alpn, logger } = this.#options
+    const settings = {
+      ALPNProtocols: alpn === undefined ? undefined : [alpn].flat(),
+      handshakeTimeout: handshakeMsMax,
+      requestCert: tls.caFile !== undefined,
+      // Judged after the handshake, where a client may be allowed to have none.
+      rejectUnauthorized: false,
+    }
+    const server = new ServerCertificate('the front doors', tls, logger).serve((pems) =>
+      createTlsServer({ ...pems, ...settings }, (socket) => this.#secured(socket, tls)),
+    )
+    server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
+      // A load balancer's probe connects and hangs up.
+      if (error.code === 'ECONNRESET') socket.destroy()
+      else this.#refuse(socket, dialReason(error, handshakeHint), false)
+    })
+    return server
+  }
+
+  #connected(socket: Socket): void {
+    socket.on('error', () => socket.destroy())
+    const shortage = this.#shortage()
+    if (shortage !== undefined) return this.#refuse(socket, shortage, false)
+    const name = nameOf(socket)
+    this.#sockets.add(socket)
+    socket.on('close', () => {
+      this.#sockets.delete(socket)
+      this.#handshakes.delete(name)
+    })
+    if (this.#tls === undefined) return this.#admit(socket, undefined)
+    this.#handshakes.add(name)
+    this.#tls.emit('connection', socket)
+  }
+
+  #shortage(): string | undefined {
+    const { connectionsMax = 10_000, takesClients } = this.#options
+    if (!takesClients()) return 'this node is being drained'
+    if (this.#sockets.size >= connectionsMax) return `${connectionsMax} connections are open`
+    return this.#handshakes.size >= handshakesMax ? `${handshakesMax} handshakes are under way` : undefined
+  }
+
+  #secured(socket: TLSSocket, { caFile, clientCertificates }: DoorTls): void {
+    this.#handshakes.delete(nameOf(socket))
+    socket.on('error', () => socket.destroy())
+    // The name was checked once, and must not change.
+    socket.disableRenegotiation()
+    // No certificate is a node's here.
+    const shown = caFile === undefined ? undefined : shownIdentity(socket, clientCertificates, new Set())
+    if (typeof shown === 'string') this.#refuse(socket, shown, true)
+    else this.#admit(socket, shown)
+  }
+
+  #admit(socket: Socket, identity: ConnectionIdentity | undefined): void {
+    const origin = { remoteAddress: nameOf(socket), identity }
+    const objection = this.#options.objection(origin)
+    if (objection !== undefined) return this.#refuse(socket, objection, true)
+    this.#accepted.set(socket, origin)
+    socket.on('close', () => this.#accepted.delete(socket))
+    this.#options.accept(socket, origin)
+  }
+
+  #refuse(socket: Socket, reason: string, isDenied: boolean): void {
+    this.#options.refused(this.#accepted.get(socket)?.remoteAddress ?? nameOf(socket), reason, isDenied)
+    this.#accepted.delete(socket)
+    socket.destroy()
+  }
+}
+
+function nameOf(socket: Socket): string {
+  return formatAddress(socket.remoteAddress, socket.remotePort)
+}

@@ -1,0 +1,45 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type DoorName, doorNames } from '../../cluster/node/node-status.ts'
+import type { NodePlace } from '../../server/cluster-note.ts'
+import { freePorts } from '../../server/free-ports.ts'
+import type { DoorAddresses } from './front-doors.ts'
+
+/** The doors that are wanted on this machine, each with the port of the first node. The other nodes take the next ports. */
+export type DoorPorts = Readonly<Partial<Record<DoorName, number | 'any'>>>
+
+const usualPorts = { etcd: 2379, zookeeper: 2181 } as const
+
+/**
+ * The addresses of the wanted doors, for each node of a cluster on this machine. `former` has an entry for each node: with `'any'` it keeps the
+ * address that it had.
+ */
+export async function localDoors(
+  wanted: DoorPorts,
+  former: readonly (DoorAddresses & Pick<NodePlace, 'address' | 'http'>)[],
+): Promise<DoorAddresses[]> {
+  const nodes = former.map((): Partial<Record<DoorName, string>> => ({}))
+  for (const name of doorNames) {
+    const first = wanted[name]
+    if (first === undefined) continue
+    const portMax = 65_536 - nodes.length
+    if (first !== 'any' && first > portMax)
+      throw invalidArgument(`--${name}`, first, `a port up to ${portMax}`)
+    const free =
+      first === 'any' ? await freePortsBeside([...former, ...nodes], nodes.length, usualPorts[name]) : []
+    nodes.forEach((doors, i) => {
+      doors[name] = first === 'any' ? (former[i]?.[name] ?? `127.0.0.1:${free[i]}`) : `127.0.0.1:${first + i}`
+    })
+  }
+  return nodes
+}
+
+/** A port that a node has been given looks free until that node listens. */
+async function freePortsBeside(
+  nodes: readonly object[],
+  count: number,
+  preferred: number,
+): Promise<number[]> {
+  const given = nodes.flatMap((node): unknown[] => Object.values(node))
+  const ports = await freePorts(count + given.length, preferred)
+  return ports.filter((port) => !given.includes(`127.0.0.1:${port}`))
+}

@@ -1,0 +1,83 @@
+import type { Sent } from '../../core/contracts/protobuf.ts'
+import type { Plain } from '../../cluster/operating/operator-calls.ts'
+import { clusterMethods as methods, type member } from './admin-messages.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { etcdError } from './etcd-status.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import { Operator } from './operator.ts'
+import { type Handler, unary } from './service.ts'
+
+/** Less than etcdctl waits for an answer. */
+const waitMs = 4_000
+
+/** etcd's members are the nodes of the cluster. */
+export const clusterService: readonly Handler[] = [
+  unary(methods.list, async ({ linearizable }, call) => {
+    if (linearizable) await call.door.doorway.node.access.caughtUp()
+    return listed(call)
+  }),
+  unary(methods.add, () => {
+    throw new GrpcError('unimplemented', 'althing: a node joins with an invitation: use `althing member add`')
+  }),
+  unary(methods.remove, async ({ id }, call) => {
+    const operator = await operatorFor(call, 'member.remove', id)
+    const answer = await operator.operate('member.remove', { id, waitMs }, { 'not-found': 'memberNotFound' })
+    assertDone(answer, 'isRemoved')
+    return await listedAnew(call)
+  }),
+  unary(methods.promote, async ({ id }, call) => {
+    const operator = await operatorFor(call, 'member.promote', id)
+    if (isVoter(call, id)) throw etcdError('memberNotLearner')
+    assertDone(
+      await operator.operate('member.promote', { id, waitMs }, { 'not-found': 'memberNotFound' }),
+      'isVoter',
+    )
+    return await listedAnew(call)
+  }),
+  unary(methods.update, async ({ id, peerUrls }, call) => {
+    const operator = await operatorFor(call, 'member.updateAddress', id)
+    const address =
+      peerUrls.length === 1 ? /^[a-z]+:\/\/([^/@]+:\d+)$/.exec(peerUrls[0] ?? '')?.[1] : undefined
+    if (address === undefined) throw etcdError('memberBadUrls')
+    const refusals = { 'not-found': 'memberNotFound', 'invalid-argument': 'memberBadUrls' } as const
+    assertDone(await operator.operate('member.updateAddress', { id, address, waitMs }, refusals), 'isDone')
+    return await listedAnew(call)
+  }),
+]
+
+export function isVoter(call: EtcdCall, id: number): boolean {
+  return call.door.doorway.node.host.group.configuration.voters.includes(id)
+}
+
+async function operatorFor(call: EtcdCall, what: string, id: number): Promise<Operator> {
+  const operator = await Operator.admit(call, what)
+  if (!call.door.doorway.node.members.some((each) => each.id === id)) throw etcdError('memberNotFound')
+  return operator
+}
+
+/** A change that takes longer goes on by itself, which is what a timeout says. */
+function assertDone(answer: Plain, field: string): void {
+  if ((answer as Readonly<Record<string, Plain>>)[field] !== true) throw etcdError('timeout')
+}
+
+/** A node that has removed itself cannot catch up, and answers with what it has. */
+async function listedAnew(call: EtcdCall) {
+  await call.door.doorway.node.access.caughtUp().catch(() => {})
+  return listed(call)
+}
+
+function listed(call: EtcdCall) {
+  const { doorway } = call.door
+  const members = doorway.node.members.map(({ id, address }): Sent<typeof member> => {
+    const door = doorway.advertised('etcd', id)
+    const clientUrls = door === undefined ? [] : [`${door.hasTls ? 'https' : 'http'}://${door.address}`]
+    return {
+      id,
+      name: `node-${id}`,
+      peerUrls: [`althing://${address}`],
+      clientUrls,
+      isLearner: !isVoter(call, id),
+    }
+  })
+  return { header: call.header(), members }
+}

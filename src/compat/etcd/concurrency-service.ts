@@ -1,0 +1,115 @@
+import type { ByteString } from '../../core/base/bytes.ts'
+import type { Received } from '../../core/contracts/protobuf.ts'
+import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
+import { electionMethods, type leaderKey, lockMethods } from './admin-messages.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { etcdError } from './etcd-status.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import { safe } from './ranges.ts'
+import { type Handler, hasLeader, serverStream, unary } from './service.ts'
+import { firstOf, type Place, WaitingLine } from './waiting-line.ts'
+
+/** Of the lease that a caller gets who names none. As in etcd, nobody renews it. */
+const defaultTtlMs = 60_000
+const waits = { isEndless: true }
+
+/** etcd's Lock and Election services. `closing` fires before the door ends its calls. */
+export function concurrencyService(closing: AbortSignal): readonly Handler[] {
+  return [
+    unary(
+      lockMethods.lock,
+      async ({ name, lease }, call) => {
+        const { place, revision } = await takeTurn(call, { name, lease, value: new Uint8Array(0) }, closing)
+        return { header: call.header(revision), key: place.key }
+      },
+      waits,
+    ),
+    unary(lockMethods.unlock, async ({ key }, call) => {
+      if (key === '') throw etcdError('emptyKey')
+      const { revision } = await call.store.txn({ then: [{ op: 'delete', key }] }, call.options)
+      return { header: call.header(revision) }
+    }),
+    unary(
+      electionMethods.campaign,
+      async (asked, call) => {
+        const { place, lease, revision } = await takeTurn(call, asked, closing)
+        const leader = { name: asked.name, key: place.key, rev: place.createRevision, lease }
+        return { header: call.header(revision), leader }
+      },
+      waits,
+    ),
+    unary(electionMethods.proclaim, async ({ leader, value }, call) => {
+      const reply = await asLeader(call, leader, (key) => ({ op: 'put', key, value, lease: 'keep' }))
+      if (!reply.succeeded) throw new GrpcError('unknown', 'election: not leader')
+      return { header: call.header(reply.revision) }
+    }),
+    unary(electionMethods.resign, async ({ leader }, call) => {
+      const { revision } = await asLeader(call, leader, (key) => ({ op: 'delete', key }))
+      return { header: call.header(revision) }
+    }),
+    unary(electionMethods.leader, async ({ name }, call) => {
+      const { revision, kvs } = await new WaitingLine(call.store, name).read({
+        keysOnly: false,
+        signal: call.signal,
+      })
+      const kv = firstOf(kvs)
+      if (kv === undefined) throw new GrpcError('unknown', 'election: no leader')
+      return await leaderResponse(call, kv, revision)
+    }),
+    serverStream(electionMethods.observe, async function* ({ name }, call) {
+      for await (const { kv, revision } of new WaitingLine(call.store, name).firsts(call.signal))
+        yield await leaderResponse(call, kv, revision)
+    }),
+  ]
+}
+
+interface Turn {
+  readonly place: Place
+  readonly lease: bigint
+  readonly revision: number
+}
+
+/** A caller who gives up leaves the line. One whom this node sends away keeps its place, and may ask again at another node. */
+async function takeTurn(
+  call: EtcdCall,
+  asked: { readonly name: ByteString; readonly lease: bigint; readonly value: Uint8Array },
+  closing: AbortSignal,
+): Promise<Turn> {
+  const { store, door, signal } = call
+  const granted =
+    asked.lease === 0n ? await store.grantLease({ ttlMs: defaultTtlMs }, call.options) : undefined
+  const lease = granted === undefined ? asked.lease : door.leaseIds.idOf(granted.lease)
+  const line = new WaitingLine(store, asked.name)
+  const key = line.prefix + lease.toString(16)
+  const place = await line.enter(key, asked.value, await door.leaseIds.leaseOf(lease, call.options))
+  try {
+    const revision = await line.awaitTurn(place, signal)
+    signal.throwIfAborted()
+    return { place, lease, revision }
+  } catch (error) {
+    // If that fails too, the key goes with its lease.
+    if (signal.aborted && !closing.aborted && hasLeader(door)) await line.leave(place).catch(() => {})
+    throw error
+  }
+}
+
+/** Does it only while the key is the one that the campaign made. */
+function asLeader(
+  call: EtcdCall,
+  leader: Received<typeof leaderKey> | undefined,
+  operation: (key: ByteString) => Operation,
+): Promise<TxnReply> {
+  if (leader === undefined) throw new GrpcError('unknown', '"leader" field must be provided')
+  const { key, rev } = leader
+  if (key === '') throw etcdError('emptyKey')
+  const compare = [
+    { target: 'createRevision', key, op: '=', value: safe(Math.max(rev, 0)) },
+    { target: 'version', key, op: '>', value: 0 },
+  ] as const
+  return call.store.txn({ compare, then: [operation(key)] }, call.options)
+}
+
+async function leaderResponse(call: EtcdCall, kv: KeyValue, revision: number) {
+  await call.door.leaseIds.reach([kv])
+  return { header: call.header(revision), kv: call.door.leaseIds.show(kv) }
+}

@@ -1,0 +1,189 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Received, Sent } from '../../core/contracts/protobuf.ts'
+import type { KeyRange, Watch, WatchBatch, WatchEvent } from '../../core/contracts/store.ts'
+import {
+  type event,
+  eventType,
+  watchFilter,
+  type watchRequest,
+  type watchResponse,
+} from '../../engines/etcd/messages.ts'
+import { eventRevision, keyValueBytes } from '../../core/model/key-space.ts'
+import { clientRange } from '../../core/model/system-keys.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { etcdError, reasonOf, statusOf } from './etcd-status.ts'
+import { caughtUpCopy } from './own-copy.ts'
+import { keyRangeOf, safe } from './ranges.ts'
+import type { Send } from './service.ts'
+
+export type AskedWatch = NonNullable<Received<typeof watchRequest>['create']>
+export type WatchResponse = Sent<typeof watchResponse>
+
+/** How often an idle watch hears how far the store is. */
+const progressMs = 5_000
+/** A watch that cannot be set within this time ends its stream, so that the client tries another node. */
+const openWithinMs = 7_000
+/** A response ends after the revision that fills it. Most clients take 4 MiB. */
+const responseBytesMax = 1024 * 1024
+
+/** One watch of etcd on one watch of the store. While the client does not read, neither does this, and the store sets the watch aside. */
+export class EtcdWatcher {
+  readonly #call: EtcdCall
+  readonly #send: Send<WatchResponse>
+  readonly #id: bigint
+  readonly #asked: AskedWatch
+  readonly #range: KeyRange
+  #watch: Watch | undefined
+  #batches: AsyncIterator<WatchBatch> | undefined
+  /** All events up to this revision have been sent. */
+  #sentRevision = 0
+  /** The revision of the last event that was sent. */
+  #eventRevision = 0
+  /** Of the store when the watch was set, if the watch starts later than that. */
+  #newestRevision = Number.POSITIVE_INFINITY
+  #onAdvance: (() => void) | undefined
+  #isClosed = false
+
+  constructor(call: EtcdCall, send: Send<WatchResponse>, id: bigint, asked: AskedWatch) {
+    this.#call = call
+    this.#send = send
+    this.#id = id
+    this.#asked = asked
+    this.#range = keyRangeOf({ key: asked.key || '\u0000', rangeEnd: asked.rangeEnd })
+  }
+
+  /** Sets the watch. */
+  async open(): Promise<void> {
+    const { startRevision, prevKv: previous } = this.#asked
+    const { doorway } = this.#call.door
+    if (startRevision - 1 > doorway.node.host.model.revision)
+      this.#newestRevision = (await caughtUpCopy(doorway)).revision
+    const from = startRevision > 0 ? { fromRevision: safe(startRevision) } : {}
+    const watch = this.#call.store.watch({ ...this.#range, ...from, previous, progressMs })
+    this.#watch = watch
+    this.#batches = watch[Symbol.asyncIterator]()
+    const timer = doorway.world.timers.after(openWithinMs, () => watch.close())
+    const created = await this.#batches.next().finally(() => timer.cancel())
+    if (created.done) throw etcdError('timeout')
+    this.#sentRevision = created.value.revision
+  }
+
+  /** Tells the client that the watch is set, and sends events until the watch ends. Rejects with what should end the whole stream. */
+  async deliver(): Promise<void> {
+    try {
+      const { startRevision } = this.#asked
+      // Some clients resume after this revision. With the newest, a second break would cost them the events that are still to come.
+      await this.#tell({
+        header: this.#call.header(Math.min(this.#sentRevision, this.#newestRevision)),
+        created: true,
+      })
+      if (startRevision < 0) await this.#cancelAsCompacted(0)
+      while (!this.#isClosed) {
+        const next = await this.#batches?.next()
+        if (next === undefined || next.done) break
+        await this.#take(next.value)
+      }
+    } catch (error) {
+      if (!isAlthingError(error, 'permission-denied')) throw error
+      await this.#tell({ canceled: true, cancelReason: reasonOf(statusOf(error)) })
+    } finally {
+      this.close()
+    }
+  }
+
+  /** Resolves when all events up to `revision`, which this node's copy has, were sent. One caller at a time. */
+  async reach(revision: number): Promise<void> {
+    const needed = this.#lastChangeUpTo(revision)
+    while (!this.#isClosed && this.#sentRevision < needed) {
+      await new Promise<void>((resolve) => {
+        this.#onAdvance = resolve
+      })
+    }
+    this.#advance(revision)
+  }
+
+  isPast(revision: number): boolean {
+    return !this.#isClosed && this.#eventRevision > revision
+  }
+
+  /** Nothing is sent afterwards. Idempotent. */
+  close(): void {
+    this.#isClosed = true
+    this.#watch?.close()
+    this.#onAdvance?.()
+  }
+
+  /** Where the history is gone, the store's next word on its progress has to do. */
+  #lastChangeUpTo(revision: number): number {
+    const { model } = this.#call.door.doorway.node.host
+    if (this.#isClosed || this.#sentRevision >= revision || this.#sentRevision < model.compactRevision)
+      return revision
+    return (
+      model.eventsBetween(clientRange(this.#range), this.#sentRevision + 1, revision).at(-1)?.revision ?? 0
+    )
+  }
+
+  async #take(batch: WatchBatch): Promise<void> {
+    if (batch.kind === 'resync') return await this.#cancelAsCompacted(batch.fromRevision)
+    if (batch.kind === 'events') await this.#sendEvents(batch.events)
+    else if (this.#asked.progressNotify && batch.revision >= this.#asked.startRevision - 1)
+      await this.#tell({ header: this.#call.header(batch.revision) })
+    this.#advance(batch.revision)
+  }
+
+  #advance(revision: number): void {
+    this.#sentRevision = Math.max(this.#sentRevision, revision)
+    this.#onAdvance?.()
+  }
+
+  /** The store keeps no events of the revision that it was compacted to, so a watch from just there is told the next one. */
+  async #cancelAsCompacted(fromRevision: number): Promise<void> {
+    const { compactRevision } = await caughtUpCopy(this.#call.door.doorway)
+    await this.#tell({ canceled: true, compactRevision: Math.max(compactRevision, fromRevision + 1) })
+    this.close()
+  }
+
+  async #sendEvents(all: readonly WatchEvent[]): Promise<void> {
+    const { filters, fragment: canFragment } = this.#asked
+    const events = all.filter(
+      ({ type }) => !filters.includes(type === 'put' ? watchFilter.noPut : watchFilter.noDelete),
+    )
+    await this.#call.door.leaseIds.reach(
+      events.map((each) => (each.type === 'put' ? each.kv : each.previous)),
+    )
+    let part: Sent<typeof event>[] = []
+    let bytes = 0
+    for (const [index, each] of events.entries()) {
+      part.push(this.#show(each))
+      bytes += bytesOf(each)
+      const revision = eventRevision(each)
+      const next = events[index + 1]
+      const isMidway = next !== undefined && eventRevision(next) === revision
+      if (next !== undefined && (bytes < responseBytesMax || (isMidway && !canFragment))) continue
+      this.#eventRevision = revision
+      // Some clients resume after the header's revision, so it is that of the last event.
+      const sent = this.#tell({ header: this.#call.header(revision), events: part, fragment: isMidway })
+      // Go's client drops the fragments that it has if another watch gets a word in.
+      if (!isMidway) await sent
+      part = []
+      bytes = 0
+    }
+  }
+
+  #show(change: WatchEvent): Sent<typeof event> {
+    const { leaseIds } = this.#call.door
+    const prevKv = change.previous && leaseIds.show(change.previous)
+    if (change.type === 'put') return { type: eventType.put, kv: leaseIds.show(change.kv), prevKv }
+    return { type: eventType.delete, kv: { key: change.key, modRevision: change.modRevision }, prevKv }
+  }
+
+  #tell(response: WatchResponse): Promise<void> | undefined {
+    if (this.#isClosed) return undefined
+    return this.#send({ header: response.header ?? this.#call.header(), ...response, watchId: this.#id })
+  }
+}
+
+function bytesOf(change: WatchEvent): number {
+  const own = change.type === 'put' ? keyValueBytes(change.kv) : change.key.length
+  return own + (change.previous === undefined ? 0 : keyValueBytes(change.previous))
+}

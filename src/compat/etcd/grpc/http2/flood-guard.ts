@@ -1,0 +1,35 @@
+import type { Clock } from '../../../../core/contracts/world.ts'
+import type { FrameWriter } from './frame-writer.ts'
+import { Http2Error } from './frames.ts'
+
+/** Enough to cancel every call of a full connection twice. */
+const pointsMax = 20_000
+const pointsPerMs = 1
+/** Clients answer DATA with updates of both windows, and with a ping that measures the line. */
+const pointsPerReplyFrame = 4
+
+/** Bounds the frames that carry no request: pings, settings, resets, window updates, empty and unknown frames. Time and replies earn a client more of them. */
+export class FloodGuard {
+  readonly #clock: Clock
+  readonly #writer: Pick<FrameWriter, 'replyFrames'>
+  #points = pointsMax
+  #earned: number
+
+  constructor(clock: Clock, writer: Pick<FrameWriter, 'replyFrames'>) {
+    this.#clock = clock
+    this.#writer = writer
+    this.#earned = this.#earnedSoFar()
+  }
+
+  /** Throws an `Http2Error`. */
+  spend(points = 1): void {
+    const earned = this.#earnedSoFar()
+    this.#points = Math.min(pointsMax, this.#points + earned - this.#earned) - points
+    this.#earned = earned
+    if (this.#points < 0) throw new Http2Error('enhanceYourCalm', 'too many frames carry no request')
+  }
+
+  #earnedSoFar(): number {
+    return this.#clock.monotonicMs() * pointsPerMs + this.#writer.replyFrames * pointsPerReplyFrame
+  }
+}

@@ -1,0 +1,280 @@
+import type { Duplex } from 'node:stream'
+import { errorText } from '../../../../core/base/error-text.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import { FloodGuard } from './flood-guard.ts'
+import { FrameReader } from './frame-reader.ts'
+import { FrameWriter } from './frame-writer.ts'
+import {
+  errorCodes,
+  type Frame,
+  frameFlags,
+  frameTypes,
+  type Http2Code,
+  Http2Error,
+  payloadBytesMax,
+  settingIds,
+  settingsPayload,
+  unpadded,
+  windowBytesDefault,
+  windowBytesMax,
+  words,
+} from './frames.ts'
+import { HeaderDecoder } from './hpack.ts'
+import { Http2Stream, receiveWindowBytes, type StreamHost } from './http2-stream.ts'
+import { isRegular, requestHeadersOf } from './request-headers.ts'
+
+export interface Http2Options {
+  readonly world: Pick<World, 'clock' | 'timers' | 'logger'>
+  readonly streamsMax: number
+  /** While its streams hold more than this, a connection gets no new ones. */
+  readonly unsentBytesMax: number
+  /** Calls `done` once, when it works on the request no more. That may be long after the client has reset the stream. */
+  serve(stream: Http2Stream, done: () => void): void
+}
+
+const headerListBytesMax = 16 * 1024
+/** It is given back on receipt. The windows of the streams hold a client back. */
+const connectionWindowBytes = 4 * 1024 * 1024
+const greetWithinMs = 10_000
+/** A connection that has not answered one ping by the time of the next is cut. */
+const pingEveryMs = 30_000
+/** The client gets this long to read the last frames and hang up. */
+const lingerMs = 2_000
+/** Frames may still be on their way for streams that were reset here. */
+const resetsRememberedMax = 1_024
+/** New settings make the connection look at all its streams. */
+const settingsPoints = 100
+const nothing = Buffer.alloc(0)
+
+/** The server's side of HTTP/2 (RFC 9113), as far as gRPC needs it: no push, no priorities, no CONNECT. */
+export class Http2Connection implements StreamHost {
+  readonly writer: FrameWriter
+  readonly #socket: Duplex
+  readonly #options: Http2Options
+  readonly #reader = new FrameReader()
+  readonly #decoder = new HeaderDecoder(headerListBytesMax)
+  readonly #guard: FloodGuard
+  readonly #streams = new Map<number, Http2Stream>()
+  readonly #resets = new Set<number>()
+  #timer: Timer
+  #state: 'new' | 'open' | 'draining' | 'ended' = 'new'
+  #lastSeenId = 0
+  #lastServedId = 0
+  /** Requests for which `done` has not been called. */
+  #serving = 0
+  #owedBytes = 0
+  #isPingAnswered = true
+
+  constructor(socket: Duplex, options: Http2Options) {
+    const { clock, timers } = options.world
+    this.#socket = socket
+    this.#options = options
+    this.writer = new FrameWriter(socket, timers)
+    this.#guard = new FloodGuard(clock, this.writer)
+    this.#timer = timers.after(greetWithinMs, () => this.destroy())
+    const settings = settingsPayload({
+      maxConcurrentStreams: options.streamsMax,
+      initialWindowSize: receiveWindowBytes,
+      maxHeaderListSize: headerListBytesMax,
+    })
+    this.writer.frame(frameTypes.settings, 0, 0, settings)
+    this.writer.frame(frameTypes.windowUpdate, 0, 0, words(connectionWindowBytes - windowBytesDefault))
+    socket.on('error', () => this.destroy())
+    socket.on('close', () => this.destroy())
+    socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    socket.resume()
+  }
+
+  /** Tells the client to go elsewhere, and ends the connection after the streams under way. Idempotent. */
+  close(): void {
+    if (this.#state === 'draining' || this.#state === 'ended') return
+    this.#state = 'draining'
+    this.#goAway('none', '')
+    if (this.#streams.size === 0) this.#end()
+  }
+
+  /** Idempotent. */
+  destroy(): void {
+    this.#closeStreams()
+    this.#timer.cancel()
+    this.#socket.destroy()
+  }
+
+  forget(streamId: number, code: Http2Code | undefined): void {
+    this.#streams.delete(streamId)
+    if (code !== undefined) this.#reset(streamId, code)
+    if (this.#state === 'draining' && this.#streams.size === 0) this.#end()
+  }
+
+  #read(chunk: Buffer): void {
+    if (this.#state !== 'ended') this.#reader.add(chunk)
+    try {
+      while (this.#state !== 'ended') {
+        const frame = this.#reader.next()
+        if (frame === undefined) return
+        this.#handle(frame)
+      }
+    } catch (error) {
+      if (error instanceof Http2Error) this.#goAway(error.code, error.message)
+      else {
+        this.#options.world.logger.log('error', 'a connection of HTTP/2 failed', { error: errorText(error) })
+        this.#goAway('internal', '')
+      }
+      this.#end()
+    }
+  }
+
+  #handle(frame: Frame): void {
+    const { type, flags, streamId, payload } = frame
+    if (this.#state === 'new') this.#greeted(frame)
+    if (type === frameTypes.headers) return this.#takeHeaders(frame)
+    if (type === frameTypes.data) return this.#takeData(frame)
+    this.#guard.spend()
+    const isAck = (flags & frameFlags.ack) !== 0
+    if (type === frameTypes.reset) this.#streamOf(streamId)?.close()
+    else if (type === frameTypes.windowUpdate) this.#widen(streamId, payload.readUInt32BE(0) & windowBytesMax)
+    else if (type === frameTypes.settings && !isAck) this.#takeSettings(payload)
+    else if (type === frameTypes.ping && !isAck) this.writer.frame(type, frameFlags.ack, 0, payload)
+    else if (type === frameTypes.ping) this.#isPingAnswered = true
+  }
+
+  #greeted({ type, flags }: Frame): void {
+    if (type !== frameTypes.settings || (flags & frameFlags.ack) !== 0)
+      throw new Http2Error('protocol', 'the first frame must be SETTINGS')
+    this.#state = 'open'
+    this.#after(pingEveryMs, () => this.#ping())
+  }
+
+  #ping(): void {
+    if (!this.#isPingAnswered) return this.destroy()
+    this.#isPingAnswered = false
+    this.writer.frame(frameTypes.ping, 0, 0, words(0, 0))
+    this.#after(pingEveryMs, () => this.#ping())
+  }
+
+  #takeHeaders({ flags, streamId, payload }: Frame): void {
+    if (streamId % 2 === 0) throw new Http2Error('protocol', `a client may not open stream ${streamId}`)
+    const fields = this.#decoder.decode(payload)
+    const isLast = (flags & frameFlags.endStream) !== 0
+    if (streamId <= this.#lastSeenId)
+      return this.#takeTrailers(streamId, isLast && !!fields?.every(isRegular))
+    this.#lastSeenId = streamId
+    if (fields === undefined) return this.#refuse(streamId, 'enhanceYourCalm')
+    const headers = requestHeadersOf(fields)
+    if (headers === undefined) return this.#refuse(streamId, 'protocol')
+    if (!this.#hasRoom()) return this.#refuse(streamId, 'refusedStream')
+    const stream = new Http2Stream(this, streamId, headers)
+    this.#streams.set(streamId, stream)
+    this.#lastServedId = streamId
+    this.#serving++
+    this.#options.serve(stream, this.#done)
+    if (isLast) stream.take(nothing, 0, true)
+  }
+
+  readonly #done = (): void => {
+    this.#serving--
+  }
+
+  /** Work for streams that were reset counts too, or a client could start any amount of it (CVE-2023-44487). */
+  #hasRoom(): boolean {
+    const { streamsMax, unsentBytesMax } = this.#options
+    const isFull = this.#streams.size >= streamsMax || this.#serving >= 2 * streamsMax
+    return this.#state === 'open' && !isFull && this.writer.unsentBytes <= unsentBytesMax
+  }
+
+  #takeTrailers(streamId: number, isValid: boolean): void {
+    this.#guard.spend()
+    const stream = this.#streams.get(streamId)
+    if (stream === undefined) {
+      if (this.#resets.has(streamId)) return
+      const code = streamId === this.#lastSeenId ? 'streamClosed' : 'protocol'
+      throw new Http2Error(code, `stream ${streamId} cannot be opened after stream ${this.#lastSeenId}`)
+    }
+    stream.takeTrailers(isValid)
+  }
+
+  #takeData(frame: Frame): void {
+    const { flags, streamId, payload } = frame
+    const chunk = unpadded(frame)
+    const isLast = (flags & frameFlags.endStream) !== 0
+    const stream = this.#streamOf(streamId)
+    if (chunk.length === 0 && (stream === undefined || !isLast)) this.#guard.spend()
+    this.#owedBytes += payload.length
+    if (this.#owedBytes >= connectionWindowBytes / 4) {
+      this.writer.frame(frameTypes.windowUpdate, 0, 0, words(this.#owedBytes))
+      this.#owedBytes = 0
+    }
+    if (stream !== undefined) stream.take(chunk, payload.length, isLast)
+    else if (!this.#resets.has(streamId)) this.#refuse(streamId, 'streamClosed')
+  }
+
+  #widen(streamId: number, bytes: number): void {
+    if (streamId !== 0) return this.#streamOf(streamId)?.widen(bytes)
+    if (bytes === 0) throw new Http2Error('protocol', 'a window must grow by at least 1')
+    checkWindow(this.writer.windowBytes + bytes)
+    this.writer.windowBytes += bytes
+    this.writer.flushSoon()
+  }
+
+  #takeSettings(payload: Buffer): void {
+    this.#guard.spend(settingsPoints)
+    for (let at = 0; at < payload.length; at += 6) {
+      const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
+      const isFrameSize = value >= payloadBytesMax && value < 2 ** 24
+      if ((id === settingIds.enablePush && value > 1) || (id === settingIds.maxFrameSize && !isFrameSize))
+        throw new Http2Error('protocol', `setting ${id} may not be ${value}`)
+      if (id === settingIds.headerTableSize) this.writer.owesTableSize = true
+      if (id === settingIds.initialWindowSize) this.writer.streamWindowBytes = checkWindow(value)
+    }
+    for (const stream of this.#streams.values()) {
+      checkWindow(stream.windowBytes)
+      stream.offer()
+    }
+    this.writer.frame(frameTypes.settings, frameFlags.ack, 0, nothing)
+  }
+
+  /** `undefined`: it is closed. */
+  #streamOf(streamId: number): Http2Stream | undefined {
+    if (streamId > this.#lastSeenId || streamId % 2 === 0)
+      throw new Http2Error('protocol', `stream ${streamId} was never opened`)
+    return this.#streams.get(streamId)
+  }
+
+  #refuse(streamId: number, code: Http2Code): void {
+    this.#guard.spend()
+    this.#reset(streamId, code)
+  }
+
+  #reset(streamId: number, code: Http2Code): void {
+    this.writer.frame(frameTypes.reset, 0, streamId, words(errorCodes[code]))
+    const resets = this.#resets.add(streamId)
+    if (resets.size > resetsRememberedMax) resets.delete(resets.values().next().value as number)
+  }
+
+  #goAway(code: Http2Code, reason: string): void {
+    const payload = Buffer.concat([words(this.#lastServedId, errorCodes[code]), Buffer.from(reason)])
+    this.writer.frame(frameTypes.goAway, 0, 0, payload)
+  }
+
+  #end(): void {
+    this.#closeStreams()
+    this.writer.end()
+    this.#after(lingerMs, () => this.destroy())
+  }
+
+  #closeStreams(): void {
+    this.#state = 'ended'
+    for (const stream of this.#streams.values()) stream.close()
+  }
+
+  #after(delayMs: number, callback: () => void): void {
+    this.#timer.cancel()
+    this.#timer = this.#options.world.timers.after(delayMs, callback)
+  }
+}
+
+function checkWindow(bytes: number): number {
+  if (bytes > windowBytesMax)
+    throw new Http2Error('flowControl', `a window has ${bytes} bytes, but may have ${windowBytesMax}`)
+  return bytes
+}

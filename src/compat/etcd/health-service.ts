@@ -1,0 +1,46 @@
+import { int, message, one, utf8 } from '../../core/contracts/protobuf.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { method } from '../../engines/etcd/messages.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import { type Handler, hasLeader, serverStream, unary } from './service.ts'
+
+const request = message({ service: one(1, utf8) })
+const response = message({ status: one(1, int) })
+const statuses = { serving: 1, notServing: 2, serviceUnknown: 3 } as const
+const lookEveryMs = 500
+
+export const healthMethods = {
+  check: method('Health/Check', request, response, 'grpc.health.v1'),
+  watch: method('Health/Watch', request, response, 'grpc.health.v1'),
+}
+
+/** gRPC's health service: a node serves while it knows a leader. As in etcd, only the server as a whole has a status. */
+export const healthService: readonly Handler[] = [
+  unary(
+    healthMethods.check,
+    ({ service }, call) => {
+      if (service !== '') throw new GrpcError('notFound', 'unknown service')
+      return { status: healthOf(service, call) }
+    },
+    { isPublic: true },
+  ),
+  serverStream(healthMethods.watch, ({ service }, call) => changesOfHealth(service, call), {
+    isPublic: true,
+  }),
+]
+
+function healthOf(service: string, call: EtcdCall): number {
+  if (service !== '') return statuses.serviceUnknown
+  return hasLeader(call.door) ? statuses.serving : statuses.notServing
+}
+
+async function* changesOfHealth(service: string, call: EtcdCall): AsyncGenerator<{ status: number }> {
+  let told: number | undefined
+  while (!call.signal.aborted) {
+    const status = healthOf(service, call)
+    if (status !== told) yield { status }
+    told = status
+    await pause(call.door.doorway.world, lookEveryMs, call.signal)
+  }
+}

@@ -1,0 +1,62 @@
+import { methods, type ReceivedOperation, type SentOperationResponse } from '../../engines/etcd/messages.ts'
+import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
+import { etcdError } from './etcd-status.ts'
+import { caughtUpCopy, readSerializable } from './own-copy.ts'
+import { checkRange, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
+import { type Handler, unary } from './service.ts'
+import { checkPut, checkTxn } from './txn-checks.ts'
+import { runTxn } from './txn.ts'
+
+export const kvService: readonly Handler[] = [
+  unary(methods.range, async (asked, call) => {
+    checkRange(asked)
+    const request = storeRangeOf(asked)
+    const found = await (asked.serializable
+      ? readSerializable(call, (options) => readRange(call, request, options))
+      : readRange(call, request, call.options))
+    await call.door.leaseIds.reach(found.kvs)
+    return rangeResponseOf(call, asked, found, call.header(found.revision))
+  }),
+
+  unary(methods.put, async (put, call) => {
+    checkPut(put)
+    if (put.prevKv || put.ignoreValue || put.ignoreLease) {
+      const { header, response } = await runAlone(call, { put })
+      return { ...response?.put, header }
+    }
+    const lease = await call.door.leaseIds.leaseOf(put.lease, call.options)
+    const { revision } = await call.store.txn(
+      { then: [{ op: 'put', key: put.key, value: put.value, lease }] },
+      call.options,
+    )
+    return { header: call.header(revision) }
+  }),
+
+  unary(methods.deleteRange, async (deletion, call) => {
+    if (deletion.key === '') throw etcdError('emptyKey')
+    const { header, response } = await runAlone(call, { delete: deletion })
+    return { ...response?.delete, header }
+  }),
+
+  unary(methods.txn, (txn, call) => {
+    checkTxn(txn)
+    return runTxn(call, txn)
+  }),
+
+  unary(methods.compact, async ({ revision }, call) => {
+    // The store takes a revision that is compacted already; etcd refuses it.
+    const { compactRevision } = await caughtUpCopy(call.door.doorway)
+    if (revision > 0) await call.store.compact(safe(revision), call.options)
+    if (revision < 0 || (compactRevision > 0 && revision <= compactRevision)) throw etcdError('compacted')
+    return { header: call.header() }
+  }),
+]
+
+async function runAlone(
+  call: EtcdCall,
+  operation: Partial<ReceivedOperation>,
+): Promise<{ header: ResponseHeader | undefined; response: SentOperationResponse | undefined }> {
+  const success = [{ range: undefined, put: undefined, delete: undefined, txn: undefined, ...operation }]
+  const { header, responses } = await runTxn(call, { compare: [], success, failure: [] })
+  return { header, response: responses?.[0] }
+}

@@ -1,0 +1,130 @@
+import type { RightSet } from '../../cluster/access/grants.ts'
+import { needAny, needRange } from '../../cluster/access/requirements.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { type LeaseId, type LeaseStatus, storeLimits } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { methods } from '../../engines/etcd/messages.ts'
+import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
+import { etcdError, statusOf } from './etcd-status.ts'
+import { chosenPrefix } from './lease-ids.ts'
+import { caughtUpCopy } from './own-copy.ts'
+import { type Handler, type Send, twoWayStream, unary } from './service.ts'
+
+interface Renewal {
+  readonly header: ResponseHeader
+  readonly id: bigint
+  readonly ttl: number
+}
+
+/** What etcd grants at least, with its default timing. */
+const ttlSecondsMin = 2
+/** A client renews all its leases on one stream, and each renewal waits for a quorum. */
+const renewalsUnderWayMax = 256
+const leaderSearch = { attemptsMax: 50, pauseMs: 100 }
+
+export const leaseService: readonly Handler[] = [
+  unary(methods.leaseGrant, async (request, call) => {
+    const { leaseIds, doorway } = call.door
+    const ttl = Math.max(request.ttl, ttlSecondsMin)
+    if (ttl * 1_000 > storeLimits.leaseTtlMsMax) throw etcdError('leaseTtlTooLarge')
+    const { lease } = await call.store.grantLease({ ttlMs: ttl * 1_000 }, call.options)
+    if (request.id === 0n) return { header: call.header(), id: leaseIds.idOf(lease), ttl }
+    if (await leaseIds.choose(request.id, lease, call.options))
+      return { header: call.header(), id: request.id, ttl }
+    await doorway.own.revokeLease(lease, call.options)
+    throw etcdError('leaseExists')
+  }),
+
+  unary(methods.leaseRevoke, async ({ id }, call) => {
+    const { leaseIds, doorway } = call.door
+    const lease = await existing(id, call)
+    if (!leaseIds.isChosen(id))
+      return { header: call.header((await call.store.revokeLease(lease, call.options)).revision) }
+    // Ending a lease takes the right to write its keys, and the caller need not have that for the key that names it.
+    const keys = await keysOf(lease, call)
+    const rights = leaseRights(call)
+    for (const key of keys) needRange(rights, 'write', { key })
+    return { header: call.header((await doorway.own.revokeLease(lease, call.options)).revision) }
+  }),
+
+  twoWayStream(methods.leaseKeepAlive, keepAlive),
+
+  unary(methods.leaseTimeToLive, async ({ id, keys: wantsKeys }, call) => {
+    const rights = leaseRights(call)
+    const status = id === 0n ? undefined : await measured(await existing(id, call), call)
+    if (status === undefined) return { header: call.header(), id, ttl: -1 }
+    const keys = wantsKeys ? await keysOf(status.lease, call) : []
+    return {
+      header: call.header(),
+      id,
+      ttl: Math.floor((status.remainingMs ?? 0) / 1_000),
+      grantedTtl: Math.ceil(status.ttlMs / 1_000),
+      keys: keys.filter((key) => rights.covers('read', { key })),
+    }
+  }),
+
+  unary(methods.leaseLeases, async (_, call) => {
+    const copy = await caughtUpCopy(call.door.doorway)
+    leaseRights(call)
+    const leases = Array.from(copy.leaseTtls(), ({ lease }) => ({ id: call.door.leaseIds.idOf(lease) }))
+    return { header: call.header(), leases }
+  }),
+]
+
+/** Throws `permission-denied` for a caller who may not use leases. */
+function leaseRights({ door, principal }: EtcdCall): RightSet {
+  const rights = door.doorway.node.access.principal(principal).rightsIn(undefined)
+  needAny(rights, 'lease')
+  return rights
+}
+
+async function existing(id: bigint, call: EtcdCall): Promise<LeaseId> {
+  if (id === 0n) throw etcdError('leaseNotFound')
+  return await call.door.leaseIds.leaseOf(id, call.options)
+}
+
+async function keysOf(lease: LeaseId, call: EtcdCall): Promise<readonly string[]> {
+  const copy = await caughtUpCopy(call.door.doorway)
+  return copy.lease(lease)?.keys.filter((key) => !key.startsWith(chosenPrefix)) ?? []
+}
+
+/** Only the leader knows how much time is left, and another node may answer until the leader is found. */
+async function measured(lease: LeaseId, call: EtcdCall): Promise<LeaseStatus | undefined> {
+  const { own, world } = call.door.doorway
+  for (let attempts = 0; attempts < leaderSearch.attemptsMax && !call.grpc.isEnded; attempts++) {
+    const status = await own.lease(lease, call.options)
+    if (status === undefined || status.remainingMs !== undefined) return status
+    await pause(world, leaderSearch.pauseMs, call.signal)
+  }
+  throw etcdError('noLeader')
+}
+
+/** Renews side by side, and answers in the order asked. */
+async function keepAlive(
+  requests: AsyncIterable<{ readonly id: bigint }>,
+  send: Send<Renewal>,
+  call: EtcdCall,
+): Promise<void> {
+  const underWay: Promise<void>[] = []
+  for await (const { id } of requests) {
+    const answer = Promise.all([renew(id, call), underWay.at(-1)]).then(
+      ([renewal]) => send(renewal),
+      (error: unknown) => call.grpc.fail(statusOf(error)),
+    )
+    underWay.push(answer)
+    if (underWay.length >= renewalsUnderWayMax) await underWay.shift()
+  }
+  await underWay.at(-1)
+}
+
+/** A lease that has ended is answered with a time of 0. */
+async function renew(id: bigint, call: EtcdCall): Promise<Renewal> {
+  try {
+    const lease = await call.door.leaseIds.leaseOf(id, call.options)
+    const ttlMs = lease === 0 ? 0 : (await call.store.keepLeaseAlive(lease, call.options)).ttlMs
+    return { header: call.header(), id, ttl: Math.ceil(ttlMs / 1_000) }
+  } catch (error) {
+    if (!isAlthingError(error, 'lease-not-found')) throw error
+    return { header: call.header(), id, ttl: 0 }
+  }
+}

@@ -1,0 +1,144 @@
+import { anonymous } from '../../cluster/access/principal.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { pause, pollUntil } from '../../core/contracts/waiting.ts'
+import type { ServedMethod } from '../../engines/etcd/messages.ts'
+import { EtcdCall, type EtcdDoor } from './etcd-call.ts'
+import { etcdError } from './etcd-status.ts'
+import type { GrpcCall } from './grpc/grpc-call.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import type { GrpcRoute } from './grpc/grpc-server.ts'
+
+/*
+ * A service is a list of handlers:
+ *
+ *     export const kvService = [unary(methods.put, async (request, call) => ({ header: call.header(revision) })), ...]
+ *
+ * A handler refuses by throwing: a `GrpcError` goes out as it is, and an `AlthingError` as etcd's nearest refusal.
+ */
+export interface Handler extends HandlerOptions {
+  readonly path: string
+  run(call: EtcdCall): Promise<Uint8Array | undefined>
+}
+
+export interface HandlerOptions {
+  /** Nobody is asked who they are: the call's principal is anonymous. */
+  readonly isPublic?: boolean
+  /** It may wait for ever, so a node that stops ends it at once. Default: streams do. */
+  readonly isEndless?: boolean
+}
+
+/** Resolves when the client has room for more. */
+export type Send<Response> = (response: Response) => Promise<void> | undefined
+
+/** A stream that needs a leader ends after this many looks in a row have found none: an election must not end it. */
+const leaderlessLooksMax = 3
+const leaderLookEveryMs = 1_000
+
+export function unary<Request, Response>(
+  method: ServedMethod<Request, Response>,
+  handle: (request: Request, call: EtcdCall) => NoInfer<Response> | Promise<NoInfer<Response>>,
+  options: HandlerOptions = {},
+): Handler {
+  return {
+    ...options,
+    path: method.path,
+    run: async (call) =>
+      method.encodeResponse(await handle(decode(method, await call.grpc.receive(), call), call)),
+  }
+}
+
+/** The next response is asked for when the client has room for it. */
+export function serverStream<Request, Response>(
+  method: ServedMethod<Request, Response>,
+  handle: (request: Request, call: EtcdCall) => AsyncIterable<NoInfer<Response>>,
+  options: HandlerOptions = {},
+): Handler {
+  const run = async (call: EtcdCall): Promise<undefined> => {
+    const request = decode(method, await call.grpc.receive(), call)
+    call.grpc.begin()
+    for await (const response of handle(request, call)) {
+      await call.grpc.send(method.encodeResponse(response))
+      if (call.grpc.isEnded) break
+    }
+  }
+  return { isEndless: true, ...options, path: method.path, run }
+}
+
+/** The call ends when `handle` does. */
+export function twoWayStream<Request, Response>(
+  method: ServedMethod<Request, Response>,
+  handle: (requests: AsyncIterable<Request>, send: Send<Response>, call: EtcdCall) => Promise<void>,
+  options: HandlerOptions = {},
+): Handler {
+  const run = async (call: EtcdCall): Promise<undefined> => {
+    await handle(
+      requestsOf(method, call),
+      (response) => call.grpc.send(method.encodeResponse(response)),
+      call,
+    )
+  }
+  return { isEndless: true, ...options, path: method.path, run }
+}
+
+/** Puts before a handler what all calls go through: is there a leader, and who calls? */
+export function routeOf(
+  door: EtcdDoor,
+  { path, run, isPublic = false, isEndless = false }: Handler,
+): GrpcRoute {
+  const serve = async (grpc: GrpcCall): Promise<Uint8Array | undefined> => {
+    if (grpc.metadata('hasleader') === 'true') {
+      if (!hasLeader(door) && !(await leaderComes(door, grpc))) throw etcdError('noLeader')
+      if (isEndless) void endWithoutLeader(door, grpc)
+    }
+    const token = grpc.metadata('token') ?? grpc.metadata('authorization')
+    const principal = isPublic ? anonymous : door.identify(token, grpc.origin)
+    const call = new EtcdCall(door, grpc, principal instanceof Promise ? await principal : principal)
+    try {
+      return await run(call)
+    } finally {
+      call.release()
+    }
+  }
+  return { path, isEndless, serve }
+}
+
+export function hasLeader({ doorway }: EtcdDoor): boolean {
+  return doorway.node.host.group.leader !== 0
+}
+
+/** A client that moves here from a dead leader arrives during the election. If it were refused, Go's client would give its watches up. */
+function leaderComes(door: EtcdDoor, { signal }: GrpcCall): Promise<boolean> {
+  const timeoutMs = leaderlessLooksMax * leaderLookEveryMs
+  return pollUntil(door.doorway.world, () => hasLeader(door), { everyMs: 20, timeoutMs, signal })
+}
+
+async function endWithoutLeader(door: EtcdDoor, grpc: GrpcCall): Promise<void> {
+  for (let looks = 0; looks < leaderlessLooksMax; looks = hasLeader(door) ? 0 : looks + 1) {
+    await pause(door.doorway.world, leaderLookEveryMs, grpc.signal)
+    if (grpc.isEnded) return
+  }
+  grpc.fail(etcdError('noLeader'))
+}
+
+async function* requestsOf<Request>(
+  method: ServedMethod<Request, never>,
+  call: EtcdCall,
+): AsyncGenerator<Request> {
+  const { grpc } = call
+  for (let bytes = await grpc.receive(); bytes !== undefined; bytes = await grpc.receive())
+    yield decode(method, bytes, call)
+}
+
+function decode<Request>(
+  method: ServedMethod<Request, never>,
+  bytes: Uint8Array | undefined,
+  call: EtcdCall,
+): Request {
+  if (bytes === undefined) throw new GrpcError('internal', 'grpc: the call has no request')
+  call.door.doorway.count(call.principal, call.grpc.origin, bytes.byteLength)
+  try {
+    return method.decodeRequest(bytes)
+  } catch (error) {
+    throw new GrpcError('internal', `grpc: error unmarshalling request: ${errorText(error)}`)
+  }
+}

@@ -1,0 +1,107 @@
+import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
+import { type PrincipalRef, principalRefFrom } from '../../cluster/access/principal.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { SystemStore } from '../../cluster/node/system-store.ts'
+import { accessPrefix } from '../../core/model/system-keys.ts'
+import type { Doorway } from '../endpoints/doorway.ts'
+
+/** The public keys with which one node has signed, newest first, in base64url. */
+interface SignerRecord {
+  readonly version: 1
+  readonly keys: readonly string[]
+}
+
+interface Signer {
+  readonly privateKey: KeyObject
+  readonly publicKey: string
+}
+
+interface Claim {
+  readonly principal: PrincipalRef
+  readonly endsAtMs: number
+}
+
+export const tokenLifeMs = 12 * 3_600_000
+/** A node makes a key at its first sign-in after each start. The tokens of older keys end early. */
+const keysPerNode = 16
+/** Tokens whose signature need not be checked again; past it the oldest is forgotten. */
+const checkedMax = 10_000
+/** `etcd.NODE.PUBLIC-KEY.CLAIM.SIGNATURE` */
+const form = /^(etcd\.(\d{1,10})\.([\w-]{43})\.([\w-]{1,400}))\.([\w-]{86})$/
+/** What precedes the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
+const privateKeyHead = Buffer.from('302e020100300506032b657004220420', 'hex')
+
+/**
+ * The tokens that etcd's clients get for a password. A token names the user and the epoch of the password, and the node signs it. So a sign-in writes
+ * nothing, and the token ends with the password or the user. The private key never leaves the node's memory, and the store has the public one:
+ * every node accepts the token, also after a restart, and a backup is of no help in forging one.
+ */
+export class SignInTokens {
+  readonly #doorway: Doorway
+  readonly #system: SystemStore
+  readonly #checked = new Map<string, Claim>()
+  #signer: Promise<Signer> | undefined
+
+  constructor(doorway: Doorway) {
+    this.#doorway = doorway
+    this.#system = new SystemStore(doorway.node.host)
+  }
+
+  async issue(principal: PrincipalRef): Promise<string> {
+    this.#signer ??= this.#makeSigner().catch((error: unknown) => {
+      this.#signer = undefined
+      throw error
+    })
+    const { privateKey, publicKey } = await this.#signer
+    const { node, world } = this.#doorway
+    const claim: Claim = { principal, endsAtMs: Math.round(world.clock.wallMs()) + tokenLifeMs }
+    const text = `etcd.${node.id}.${publicKey}.${Buffer.from(jsonBytes(claim)).toString('base64url')}`
+    return `${text}.${sign(null, Buffer.from(text), privateKey).toString('base64url')}`
+  }
+
+  /** Whom the token names, as far as this node's copy knows its key. Whether that user is still valid is not looked at. */
+  read(token: string): PrincipalRef | undefined {
+    const claim = this.#checked.get(token) ?? this.#check(token)
+    return claim !== undefined && claim.endsAtMs > this.#doorway.world.clock.wallMs()
+      ? claim.principal
+      : undefined
+  }
+
+  #check(token: string): Claim | undefined {
+    const [, text, node, x = '', payload = '', signature = ''] = form.exec(token) ?? []
+    if (text === undefined) return undefined
+    if (this.#system.get<SignerRecord>(signerKey(Number(node)))?.value.keys.includes(x) !== true)
+      return undefined
+    const key = createPublicKey({ format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } })
+    if (!verify(null, Buffer.from(text), key, Buffer.from(signature, 'base64url'))) return undefined
+    const { principal, endsAtMs } = JSON.parse(Buffer.from(payload, 'base64url').toString()) as Claim
+    const claim = { principal: principalRefFrom(principal), endsAtMs }
+    if (claim.principal[0] !== 'user') return undefined
+    if (this.#checked.size >= checkedMax) this.#checked.delete(this.#checked.keys().next().value ?? '')
+    this.#checked.set(token, claim)
+    return claim
+  }
+
+  async #makeSigner(): Promise<Signer> {
+    const { node, world, own } = this.#doorway
+    const der = Buffer.concat([privateKeyHead, world.random.bytes(32)])
+    const privateKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' })
+    const publicKey = String(createPublicKey(privateKey).export({ format: 'jwk' }).x)
+    const key = signerKey(node.id)
+    await this.#doorway.caughtUp()
+    const before = this.#system.get<SignerRecord>(key)
+    const keys = [publicKey, ...(before?.value.keys ?? [])].slice(0, keysPerNode)
+    const { succeeded } = await own.txn({
+      compare: [{ target: 'modRevision', key, op: '=', value: before?.modRevision ?? 0 }],
+      then: [{ op: 'put', key, value: jsonBytes({ version: 1, keys } satisfies SignerRecord) }],
+    })
+    // Only an earlier attempt of this node, whose answer was lost, can have come between.
+    if (!succeeded) throw refusal('unavailable', 'the key that signs tokens could not be stored: try again')
+    return { privateKey, publicKey }
+  }
+}
+
+function signerKey(node: number): string {
+  return `${accessPrefix}signers/${node}`
+}

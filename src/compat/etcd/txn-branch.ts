@@ -1,0 +1,128 @@
+import type {
+  KeyRange,
+  KeyValue,
+  Operation,
+  OperationReply,
+  RangeRequest,
+  TxnReply,
+} from '../../core/contracts/store.ts'
+import type { ReceivedOperation, SentOperationResponse } from '../../engines/etcd/messages.ts'
+import { rangeEnd } from '../../core/model/key-space.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import { type Found, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
+
+type ReplyTo<Op> = Extract<OperationReply, { op: Op }>
+
+/** One of etcd's operations, and where its own lie among those of the store. */
+interface Step {
+  readonly asked: ReceivedOperation
+  readonly from: number
+  readonly to: number
+}
+
+/** Ranges, puts and deletes of etcd as one branch of a transaction of the store, and the way back for their replies. */
+export class Branch {
+  readonly operations: Operation[] = []
+  readonly #call: EtcdCall
+  readonly #steps: Step[] = []
+
+  private constructor(call: EtcdCall) {
+    this.#call = call
+  }
+
+  /** A put with `ignoreValue` must have been given its value; the key of one with `ignoreLease` must be known to exist. */
+  static async of(call: EtcdCall, asked: readonly ReceivedOperation[]): Promise<Branch> {
+    const branch = new Branch(call)
+    const { operations } = branch
+    for (const each of asked) {
+      const from = operations.length
+      if (each.range !== undefined) operations.push({ op: 'range', ...storeRangeOf(each.range) })
+      if (each.delete !== undefined) branch.#addDelete(keyRangeOf(each.delete), each.delete.prevKv)
+      if (each.put !== undefined) {
+        const { key, value, prevKv, ignoreLease } = each.put
+        const lease = ignoreLease ? 'keep' : await call.door.leaseIds.leaseOf(each.put.lease, call.options)
+        operations.push({ op: 'put', key, value, lease, previous: prevKv })
+      }
+      branch.#steps.push({ asked: each, from, to: operations.length })
+    }
+    return branch
+  }
+
+  /** One for each operation asked. As in etcd, each has the revision that the transaction had reached by then. */
+  async responses({
+    revision,
+    replies,
+  }: Pick<TxnReply, 'revision' | 'replies'>): Promise<SentOperationResponse[]> {
+    const call = this.#call
+    const { leaseIds } = call.door
+    const firstChange = replies.findIndex(isChange)
+    const responses: SentOperationResponse[] = []
+    for (const { asked, from, to } of this.#steps) {
+      const header = { revision: firstChange >= to ? revision - 1 : revision }
+      if (asked.range !== undefined) {
+        const found = await this.#whole(from, replies, revision)
+        await leaseIds.reach(found.kvs)
+        responses.push({ range: rangeResponseOf(call, asked.range, found, header) })
+        continue
+      }
+      const own = replies.slice(from, to)
+      const previous = own.flatMap(previousOf)
+      await leaseIds.reach(previous)
+      const prevKvs = previous.map((kv) => leaseIds.show(kv))
+      const deleted = own.reduce((sum, reply) => sum + (reply.op === 'delete' ? reply.deleted : 0), 0)
+      responses.push(
+        asked.put === undefined
+          ? { delete: { header, deleted, prevKvs } }
+          : { put: { header, prevKv: prevKvs[0] } },
+      )
+    }
+    return responses
+  }
+
+  /** The store takes no deletes that overlap, so each gets what the earlier ones have left. */
+  #addDelete(range: KeyRange, previous: boolean): void {
+    let parts = [range]
+    for (const earlier of this.operations)
+      if (earlier.op === 'delete') parts = parts.flatMap((part) => without(part, earlier))
+    for (const part of parts) this.operations.push({ op: 'delete', ...part, previous })
+  }
+
+  /** The rest of a range that did not fit into the reply is read at the revision that shows the same. */
+  async #whole(index: number, replies: readonly OperationReply[], revision: number): Promise<Found> {
+    const request = this.operations[index] as RangeRequest
+    const found = replies[index] as ReplyTo<'range'>
+    if (!isCut(request, found)) return found
+    if (request.revision !== undefined) return await readRest(this.#call, request, found, request.revision)
+    const changes = this.operations.map((other, at) => isChange(replies[at]) && overlap(other, request))
+    const isChangedLater = changes.includes(true, index)
+    if (isChangedLater && changes.indexOf(true) < index)
+      throw new GrpcError(
+        'unknown',
+        'althing: the transaction was applied, but a range between its writes is too large to return',
+      )
+    return await readRest(this.#call, request, found, isChangedLater ? revision - 1 : revision)
+  }
+}
+
+function isChange(reply: OperationReply | undefined): boolean {
+  return reply?.op === 'put' || (reply?.op === 'delete' && reply.deleted > 0)
+}
+
+function previousOf(reply: OperationReply): KeyValue | readonly KeyValue[] {
+  return reply.op === 'range' ? [] : (reply.previous ?? [])
+}
+
+function overlap(a: KeyRange, b: KeyRange): boolean {
+  const from = a.key > b.key ? a.key : b.key
+  return [rangeEnd(a), rangeEnd(b)].every((end) => end === null || end > from)
+}
+
+/** In the order of the keys. */
+function without(range: KeyRange, hole: KeyRange): KeyRange[] {
+  if (!overlap(range, hole)) return [range]
+  const [end, holeEnd] = [rangeEnd(range), rangeEnd(hole)]
+  const before = range.key < hole.key ? [{ key: range.key, end: hole.key }] : []
+  const after = holeEnd !== null && (end === null || holeEnd < end) ? [{ key: holeEnd, end }] : []
+  return [...before, ...after]
+}

@@ -1,0 +1,78 @@
+import type { Received } from '../../core/contracts/protobuf.ts'
+import { type KeyRange, storeLimits } from '../../core/contracts/store.ts'
+import type { putRequest, ReceivedOperation, ReceivedTxn } from '../../engines/etcd/messages.ts'
+import { isInRange, rangeEnd } from '../../core/model/key-space.ts'
+import { etcdError } from './etcd-status.ts'
+import { checkRange, keyRangeOf } from './ranges.ts'
+
+interface Writes {
+  readonly puts: ReadonlySet<string>
+  readonly deletes: readonly KeyRange[]
+}
+
+/** Refuses what etcd refuses without a look at the store, and in its order. */
+export function checkTxn(txn: ReceivedTxn): void {
+  checkForm(txn, storeLimits.txnOperationsMax)
+  writesOf(txn.success)
+  writesOf(txn.failure)
+}
+
+export function checkPut(put: Received<typeof putRequest>): void {
+  if (put.key === '') throw etcdError('emptyKey')
+  if (put.ignoreValue && put.value.byteLength > 0) throw etcdError('valueProvided')
+  if (put.ignoreLease && put.lease !== 0n) throw etcdError('leaseProvided')
+}
+
+/** An inner transaction may have as many operations as the outer ones have left, which also bounds the depth. */
+function checkForm({ compare, success, failure }: ReceivedTxn, operationsMax: number): void {
+  const count = Math.max(compare.length, success.length, failure.length)
+  if (count > operationsMax) throw etcdError('tooManyOperations')
+  if (compare.some(({ key }) => key === '')) throw etcdError('emptyKey')
+  for (const operation of [...success, ...failure]) {
+    const { range, put, delete: deletion, txn } = operation
+    if (Object.values(operation).filter((kind) => kind !== undefined).length !== 1)
+      throw etcdError('keyNotFound')
+    if (range !== undefined) checkRange(range)
+    if (put !== undefined) checkPut(put)
+    if (deletion?.key === '') throw etcdError('emptyKey')
+    if (txn !== undefined) checkForm(txn, operationsMax - count)
+  }
+}
+
+/** A key that may be put must not be put again or deleted. Deletes may overlap. */
+function writesOf(operations: readonly ReceivedOperation[]): Writes {
+  const puts = new Set<string>()
+  let deletes: KeyRange[] = []
+  for (const operation of operations) {
+    const own = writesOfOne(operation)
+    for (const key of own.puts) {
+      if (puts.has(key) || isDeleted(key, deletes)) throw etcdError('duplicateKey')
+    }
+    if (own.deletes.length > 0) {
+      for (const key of puts) if (isDeleted(key, own.deletes)) throw etcdError('duplicateKey')
+      deletes = deletes.concat(own.deletes)
+    }
+    for (const key of own.puts) puts.add(key)
+    // Ten times what one path can hold: the check above takes the product of the two.
+    if (puts.size + deletes.length > 10 * storeLimits.txnOperationsMax) throw etcdError('tooManyOperations')
+  }
+  return { puts, deletes }
+}
+
+function writesOfOne({ put, delete: deletion, txn }: ReceivedOperation): Writes {
+  if (txn === undefined)
+    return {
+      puts: new Set(put === undefined ? [] : [put.key]),
+      deletes: deletion === undefined ? [] : [keyRangeOf(deletion)],
+    }
+  // Only one of its branches will run.
+  const [success, failure] = [writesOf(txn.success), writesOf(txn.failure)]
+  return {
+    puts: new Set([...success.puts, ...failure.puts]),
+    deletes: [...success.deletes, ...failure.deletes],
+  }
+}
+
+function isDeleted(key: string, deletes: readonly KeyRange[]): boolean {
+  return deletes.some((range) => isInRange(key, range.key, rangeEnd(range)))
+}

@@ -1,0 +1,165 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Compare, KeyRange, KeyValue, ReadOptions, TxnReply } from '../../core/contracts/store.ts'
+import {
+  compareTarget,
+  type ReceivedOperation,
+  type ReceivedTxn,
+  type SentOperationResponse,
+  type SentTxnResponse,
+} from '../../engines/etcd/messages.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { etcdError } from './etcd-status.ts'
+import { GrpcError } from './grpc/grpc-error.ts'
+import { readSerializable } from './own-copy.ts'
+import { keyRangeOf, readRange } from './ranges.ts'
+import { Branch } from './txn-branch.ts'
+import { type AskedCompare, isUnchanged, judge, storeCompareOf, type Verdict } from './txn-compares.ts'
+
+/** The branch that a transaction takes, and those of the transactions in it. `undefined` stands for a plain operation. */
+interface Path {
+  readonly succeeded: boolean
+  readonly inner: readonly (Path | undefined)[]
+}
+
+/** Each failed attempt means that another client's write has gone through. */
+const attemptsMax = 200
+
+/**
+ * Carries out a transaction that has passed its checks. Most are one transaction of the store. The others (nested ones, comparisons of ranges or leases, puts
+ * that keep a value or a lease) are decided on a read of one revision, and then committed if what decided them is still true.
+ */
+export async function runTxn(call: EtcdCall, txn: ReceivedTxn): Promise<SentTxnResponse> {
+  const compare = txn.compare.map(storeCompareOf)
+  if (compare.every((each) => each !== undefined) && txn.success.every(isPlain) && txn.failure.every(isPlain))
+    return await runPlain(call, txn, compare)
+  for (let attempts = 0; attempts < attemptsMax && !call.grpc.isEnded; attempts++) {
+    const response = await new Attempt(call).run(txn)
+    if (response !== undefined) return response
+  }
+  throw etcdError('tooManyRequests')
+}
+
+function isPlain({ txn, put }: ReceivedOperation): boolean {
+  return txn === undefined && (put === undefined || !(put.ignoreValue || put.ignoreLease))
+}
+
+async function runPlain(
+  call: EtcdCall,
+  txn: ReceivedTxn,
+  compare: readonly Compare[],
+): Promise<SentTxnResponse> {
+  const [success, failure] = [await Branch.of(call, txn.success), await Branch.of(call, txn.failure)]
+  const all = [...txn.success, ...txn.failure]
+  const isSerializable = all.length > 0 && all.every(({ range }) => range?.serializable)
+  const run = (options: ReadOptions): Promise<TxnReply> =>
+    call.store.txn({ compare, then: success.operations, else: failure.operations }, options)
+  const reply = await (isSerializable ? readSerializable(call, run) : run(call.options))
+  const { succeeded, revision } = reply
+  return {
+    header: call.header(revision),
+    succeeded,
+    responses: await (succeeded ? success : failure).responses(reply),
+  }
+}
+
+/** As in etcd, all comparisons, also those of inner transactions, see the store as it was before the transaction. */
+class Attempt {
+  readonly #call: EtcdCall
+  readonly #operations: ReceivedOperation[] = []
+  readonly #guards: Compare[] = []
+  #isGuarded = true
+  /** Of the first read, and so of all. */
+  #revision: Promise<number> | undefined
+
+  constructor(call: EtcdCall) {
+    this.#call = call
+  }
+
+  /** `undefined`: the store has changed meanwhile, and nothing was applied. */
+  async run(txn: ReceivedTxn): Promise<SentTxnResponse | undefined> {
+    const call = this.#call
+    const path = await this.#decide(txn).catch((error: unknown) => {
+      if (!isAlthingError(error, 'compacted')) throw error
+    })
+    if (path === undefined) return undefined
+    const branch = await Branch.of(call, this.#operations)
+    const reply = await this.#commit(branch)
+    if (!reply.succeeded) return undefined
+    const responses = await branch.responses(reply)
+    return { ...responseOf(path, responses.values()), header: call.header(reply.revision) }
+  }
+
+  async #commit({ operations }: Branch): Promise<TxnReply> {
+    const { store, options } = this.#call
+    const revision = await this.#revision
+    if (revision !== undefined && operations.every((operation) => operation.op === 'range')) {
+      const then = operations.map((range) => ({ revision, ...range }))
+      const newest = Math.max(revision, ...then.map((range) => range.revision))
+      const reply = await store.txn({ then }, options)
+      // A range of a later revision than the comparisons saw: they must see that too.
+      return { ...reply, revision, succeeded: newest === revision }
+    }
+    if (!this.#isGuarded) {
+      const text =
+        'althing: a transaction that writes cannot depend on a comparison that a new key in its range would change'
+      throw new GrpcError('unimplemented', text)
+    }
+    return await store.txn({ compare: this.#guards, then: operations }, options)
+  }
+
+  async #decide(txn: ReceivedTxn): Promise<Path> {
+    const verdicts = await Promise.all(txn.compare.map((compare) => this.#judge(compare)))
+    const failed = verdicts.filter(({ holds }) => !holds)
+    // One comparison that still fails is enough.
+    const deciding =
+      failed.length === 0 ? verdicts : [failed.find(({ guards }) => guards !== undefined) ?? failed[0]]
+    for (const verdict of deciding) {
+      if (verdict?.guards === undefined) this.#isGuarded = false
+      else this.#guards.push(...verdict.guards)
+    }
+    const succeeded = failed.length === 0
+    const inner: (Path | undefined)[] = []
+    for (const operation of succeeded ? txn.success : txn.failure) {
+      if (operation.txn === undefined) this.#operations.push(await this.#settle(operation))
+      inner.push(operation.txn && (await this.#decide(operation.txn)))
+    }
+    return { succeeded, inner }
+  }
+
+  async #judge(compare: AskedCompare): Promise<Verdict> {
+    const kvs = await this.#read(keyRangeOf(compare), compare.target !== compareTarget.value)
+    await this.#call.door.leaseIds.reach(kvs)
+    return judge(compare, kvs, (await this.#revision) ?? 0, this.#call.door.leaseIds)
+  }
+
+  /** A put that keeps something needs its key to exist. */
+  async #settle(operation: ReceivedOperation): Promise<ReceivedOperation> {
+    const { put } = operation
+    if (put === undefined || isPlain(operation)) return operation
+    const { key, ignoreValue } = put
+    const [kv] = await this.#read({ key }, !ignoreValue)
+    if (kv === undefined) throw etcdError('keyNotFound')
+    this.#guards.push(ignoreValue ? isUnchanged(key, kv) : { target: 'version', key, op: '>', value: 0 })
+    return ignoreValue ? { ...operation, put: { ...put, value: kv.value } } : operation
+  }
+
+  async #read(range: KeyRange, keysOnly: boolean): Promise<readonly KeyValue[]> {
+    const call = this.#call
+    if (this.#revision !== undefined)
+      return (await readRange(call, { ...range, keysOnly, revision: await this.#revision }, call.options)).kvs
+    const first = readRange(call, { ...range, keysOnly }, call.options)
+    this.#revision = first.then(({ revision }) => revision)
+    await this.#revision
+    return (await first).kvs
+  }
+}
+
+function responseOf(
+  { succeeded, inner }: Path,
+  plain: Iterator<SentOperationResponse, undefined>,
+): SentTxnResponse {
+  const responses = inner.map((path) =>
+    path === undefined ? (plain.next().value ?? {}) : { txn: responseOf(path, plain) },
+  )
+  return { header: {}, succeeded, responses }
+}

@@ -1,0 +1,125 @@
+import type { Received } from '../../core/contracts/protobuf.ts'
+import { untilFired } from '../../core/contracts/waiting.ts'
+import { methods, type watchRequest } from '../../engines/etcd/messages.ts'
+import type { EtcdCall } from './etcd-call.ts'
+import { etcdError, reasonOf, statusOf } from './etcd-status.ts'
+import { type AskedWatch, EtcdWatcher, type WatchResponse } from './etcd-watcher.ts'
+import { caughtUpCopy } from './own-copy.ts'
+import { type Handler, type Send, twoWayStream } from './service.ts'
+
+/**
+ * When its last watch is cancelled, etcd3 closes all its channels, and a call that it has just begun fails. Our events precede the reply to their write,
+ * so that call is often the one after the write. Holding the answer back lets it get under way.
+ */
+const lastCancelHeldMs = 10
+
+/** The id in a response that is about no single watch. */
+const noWatch = -1n
+const watchersMax = 100_000
+
+export const watchService: readonly Handler[] = [
+  twoWayStream(methods.watch, (requests, send, call) => new WatchCall(call, send).serve(requests)),
+]
+
+/** The watches of one stream. Requests are handled one by one: clients match the answers to them by their order. */
+class WatchCall {
+  readonly #call: EtcdCall
+  readonly #send: Send<WatchResponse>
+  readonly #watchers = new Map<bigint, EtcdWatcher>()
+  /** Sends the answer that is held back, before any later one. */
+  #sendHeld: (() => void) | undefined
+  #nextId = 0n
+  #isProgressAsked = false
+  #isProgressUnderWay = false
+
+  constructor(call: EtcdCall, send: Send<WatchResponse>) {
+    this.#call = call
+    this.#send = send
+  }
+
+  async serve(requests: AsyncIterable<Received<typeof watchRequest>>): Promise<void> {
+    try {
+      for await (const { create, cancel, progress } of requests) {
+        this.#sendHeld?.()
+        if (create !== undefined) await this.#create(create)
+        else if (cancel !== undefined) await this.#cancel(cancel.watchId)
+        else if (progress !== undefined) this.#reportProgress().catch((error: unknown) => this.#fail(error))
+      }
+      // A client that has no more to ask still listens.
+      await untilFired(this.#call.signal)
+    } finally {
+      for (const watcher of this.#watchers.values()) watcher.close()
+    }
+  }
+
+  async #create(asked: AskedWatch): Promise<void> {
+    if (asked.rangeEnd !== '' && asked.rangeEnd !== '\u0000' && asked.rangeEnd <= (asked.key || '\u0000'))
+      return await this.#refuse('mvcc: watcher range is empty')
+    if (asked.watchId !== 0n && this.#watchers.has(asked.watchId))
+      return await this.#refuse('mvcc: duplicate watch ID provided on the WatchStream')
+    if (this.#watchers.size >= watchersMax) return await this.#refuse(reasonOf(etcdError('tooManyRequests')))
+    while (asked.watchId === 0n && this.#watchers.has(this.#nextId)) this.#nextId++
+    const id = asked.watchId === 0n ? this.#nextId : asked.watchId
+    const watcher = new EtcdWatcher(this.#call, this.#send, id, asked)
+    try {
+      await watcher.open()
+    } catch (error) {
+      const status = statusOf(error)
+      // Another node may serve the stream. A refusal would be final.
+      if (status.code === 'unavailable') throw status
+      return await this.#refuse(reasonOf(status))
+    }
+    if (asked.watchId === 0n) this.#nextId++
+    this.#watchers.set(id, watcher)
+    watcher.deliver().catch((error: unknown) => this.#fail(error))
+  }
+
+  async #refuse(cancelReason: string): Promise<void> {
+    await this.#send({
+      header: this.#call.header(),
+      watchId: noWatch,
+      created: true,
+      canceled: true,
+      cancelReason,
+    })
+  }
+
+  /** As in etcd, an id that is not in use gets no answer, and a watch that was compacted keeps its id until then. */
+  async #cancel(watchId: bigint): Promise<void> {
+    const watcher = this.#watchers.get(watchId)
+    if (watcher === undefined) return
+    watcher.close()
+    this.#watchers.delete(watchId)
+    const answer = () => this.#send({ header: this.#call.header(), watchId, canceled: true })
+    if (this.#watchers.size > 0) return await answer()
+    const sendHeld = (): void => {
+      timer.cancel()
+      this.#sendHeld = undefined
+      void answer()
+    }
+    const timer = this.#call.door.doorway.world.timers.after(lastCancelHeldMs, sendHeld)
+    this.#sendHeld = sendHeld
+  }
+
+  /** Clients resume all their watches from the revision told, so it goes out only when each has been sent all its events up to it. */
+  async #reportProgress(): Promise<void> {
+    this.#isProgressAsked = true
+    if (this.#isProgressUnderWay) return
+    this.#isProgressUnderWay = true
+    while (this.#isProgressAsked && !this.#call.grpc.isEnded) {
+      this.#isProgressAsked = false
+      const { revision } = await caughtUpCopy(this.#call.door.doorway)
+      // Also those that are created meanwhile.
+      for (const watcher of this.#watchers.values()) await watcher.reach(revision)
+      // Never behind an event that was sent: a client would step back, and see it again.
+      if ([...this.#watchers.values()].some((watcher) => watcher.isPast(revision)))
+        this.#isProgressAsked = true
+      else await this.#send({ header: this.#call.header(revision), watchId: noWatch })
+    }
+    this.#isProgressUnderWay = false
+  }
+
+  #fail(error: unknown): void {
+    this.#call.grpc.fail(statusOf(error))
+  }
+}

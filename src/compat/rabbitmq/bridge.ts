@@ -1,0 +1,122 @@
+import { detached } from '../../core/base/async-context.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { retry, settledWithin } from '../../core/contracts/waiting.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { type BridgedMessage, type BridgeEnd, type BridgePlace, isRefused } from './bridge-end.ts'
+import { type BridgedQueue, QueueEnd } from './queue-end.ts'
+
+export interface BridgeOptions {
+  /** A queue here, or one elsewhere: see {@link rabbit}. */
+  readonly from: BridgedQueue | BridgePlace
+  readonly to: BridgedQueue | BridgePlace
+  /** Messages under way at a time, and so how many it holds in memory. With 1 they keep their order. Default 100. */
+  readonly concurrency?: number
+  /** Gives up waiting for the first connection. */
+  readonly signal?: AbortSignal
+}
+
+const backoff = { minMs: 100, maxMs: 5_000 }
+/** Messages under way when a bridge is closed have so long to arrive. */
+const graceMs = 5_000
+
+/** Moves messages from one queue to another until it is closed. */
+export class Bridge {
+  readonly #world: World
+  readonly #ends: readonly [BridgeEnd, BridgeEnd]
+  readonly #closing = sharedAbortController()
+  readonly #running: Promise<void>
+  #closed: Promise<void> | undefined
+  #moved = 0
+  #isStuck = false
+
+  constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
+    this.#world = world
+    this.#ends = [from, to]
+    this.#running = detached(() =>
+      from.receive((message, lost) => detached(() => this.#move(to, message, lost)), {
+        concurrency,
+        signal: this.#closing.signal,
+      }),
+    )
+  }
+
+  /** Messages that have arrived since it was opened. */
+  get moved(): number {
+    return this.#moved
+  }
+
+  /** Takes no more messages, and gives those under way 5 s to arrive; the others stay where they were. Idempotent. */
+  close(): Promise<void> {
+    this.#closed ??= this.#close()
+    return this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #move(to: BridgeEnd, message: BridgedMessage, lost: AbortSignal): Promise<void> {
+    const mayRepeat = (error: unknown): boolean => {
+      if (isRefused(error) || lost.aborted) return false
+      if (!this.#isStuck)
+        logUserError(this.#world, 'warn', 'a bridge cannot deliver, and tries again', error, {
+          id: message.id,
+        })
+      this.#isStuck = true
+      return true
+    }
+    await retry(this.#world, () => to.send(message), {
+      timeoutMs: Infinity,
+      backoff,
+      mayRepeat,
+      signal: this.#closing.signal,
+    })
+    this.#isStuck = false
+    this.#moved += 1
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort()
+    await settledWithin(this.#world, this.#running, graceMs)
+    await Promise.all(this.#ends.map((end) => end.close()))
+    await this.#running
+  }
+}
+
+/** Resolves once both sides are connected, and waits for those that cannot be reached yet. */
+export async function openBridge({
+  world,
+  ...options
+}: BridgeOptions & { readonly world: World }): Promise<Bridge> {
+  const { concurrency } = withDefaults({ concurrency: 100 }, options)
+  wholeNumber('concurrency', concurrency, 1, 10_000)
+  const from = await connected(world, 'from', options)
+  try {
+    return new Bridge(world, from, await connected(world, 'to', options), concurrency)
+  } catch (error) {
+    await from.close()
+    throw error
+  }
+}
+
+async function connected(
+  world: World,
+  role: 'from' | 'to',
+  { [role]: place, signal }: BridgeOptions,
+): Promise<BridgeEnd> {
+  if (!('connect' in place)) return new QueueEnd(place)
+  return await retry(world, () => place.connect(world, role), {
+    timeoutMs: Infinity,
+    backoff,
+    mayRepeat: (error) => {
+      const mayPass = isAlthingError(error) && error.retryable
+      if (mayPass) world.logger.log('warn', 'a bridge waits for a broker', { error: error.message })
+      return mayPass
+    },
+    signal,
+  })
+}

@@ -1,0 +1,56 @@
+import { errorText } from '../../core/base/error-text.ts'
+import { untilFired } from '../../core/contracts/waiting.ts'
+import { reject, retryAfter } from '../../blocks/queues/job-errors.ts'
+import type { JobOptions } from '../../blocks/queues/job-options.ts'
+import type { ProcessOptions } from '../../blocks/queues/queue.ts'
+import type { Handler } from '../../blocks/queues/worker.ts'
+import {
+  type BridgedMessage,
+  type BridgeEnd,
+  isRefused,
+  type BridgeReceiveOptions,
+  type Take,
+} from './bridge-end.ts'
+
+/** A queue of any payload. */
+export interface BridgedQueue {
+  add(data: never, options: JobOptions): Promise<unknown>
+  process(handler: Handler<unknown>, options: ProcessOptions): { drain(): Promise<void> }
+}
+
+/** A queue of a store. A job that the other side refuses is put with the dead ones. */
+export class QueueEnd implements BridgeEnd {
+  readonly #queue: BridgedQueue
+
+  constructor(queue: BridgedQueue) {
+    this.#queue = queue
+  }
+
+  async send({ id, header, data }: BridgedMessage): Promise<void> {
+    // Of a job only what is said of any message: those that it had to wait for are not here.
+    const { subject, type, version, source, correlationId, priority, ttlMs: ttl } = header
+    const { traceparent, contentType, headers } = header
+    const said = { subject, type, version, source, correlationId, priority, ttl }
+    // One that was added before is not added again.
+    await this.#queue.add(data as never, { ...said, traceparent, contentType, headers, id })
+  }
+
+  async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
+    const worker = this.#queue.process(
+      async ({ id, header, data, signal: lost }) => {
+        try {
+          await take({ id, header, data }, lost)
+        } catch (error) {
+          const reason = error instanceof Error ? error : errorText(error)
+          // The bridge was closed, which is no failure of the job.
+          throw isRefused(error) ? reject(reason) : retryAfter(0, reason, { counts: false })
+        }
+      },
+      { concurrency },
+    )
+    await untilFired(signal)
+    await worker.drain()
+  }
+
+  async close(): Promise<void> {}
+}

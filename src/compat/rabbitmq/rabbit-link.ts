@@ -1,0 +1,78 @@
+import type { ChannelModel, ConfirmChannel } from 'amqplib'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { loadOptionalPackage } from '../../core/contracts/optional-package.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+type Library = Pick<typeof import('amqplib'), 'connect'>
+
+const connectTimeoutMs = 10_000
+const closeTimeoutMs = 2_000
+
+/** A connection to RabbitMQ with one channel, which confirms what is published. Each failure ends it. */
+export interface RabbitLink {
+  readonly channel: ConfirmChannel
+  /** Fires when it has ended. */
+  readonly closed: AbortSignal
+  close(): Promise<void>
+}
+
+export async function openRabbitLink(
+  world: Pick<World, 'timers'>,
+  url: string,
+  name: string,
+): Promise<RabbitLink> {
+  const library = await loadOptionalPackage<Library>(
+    'amqplib',
+    '2.4.4',
+    'the bridge to RabbitMQ',
+    async () => (await import('amqplib')) as unknown as Library,
+  )
+  const closed = new AbortController()
+  const socketOptions = {
+    noDelay: true,
+    timeout: connectTimeoutMs,
+    clientProperties: { connection_name: 'althing bridge' },
+  }
+  let connection: ChannelModel | undefined
+  const close = async (): Promise<void> => {
+    if (connection !== undefined) await closeConnection(world, connection)
+  }
+  try {
+    connection = await library.connect(url, socketOptions)
+    connection.on('error', () => {})
+    connection.on('close', () => closed.abort())
+    const channel = await connection.createConfirmChannel()
+    channel.on('error', () => {})
+    channel.on('close', () => {
+      closed.abort()
+      void close()
+    })
+    return { channel, closed: closed.signal, close }
+  } catch (error) {
+    await close()
+    throw rabbitError(name, error)
+  }
+}
+
+async function closeConnection(world: Pick<World, 'timers'>, connection: ChannelModel): Promise<void> {
+  // It rejects where it is closed already.
+  await settledWithin(world, connection.close(), closeTimeoutMs)
+  // A broker that hangs does not answer. An error ends all that waits for it; where the connection is closed, nothing does.
+  const { stream } = connection.connection as { readonly stream?: { destroy(error: Error): void } }
+  stream?.destroy(new Error('the bridge was closed'))
+}
+
+/** `name` is that of the place. */
+export function rabbitError(name: string, cause: unknown): AlthingError {
+  const { code } = cause as { readonly code?: unknown }
+  const text = errorText(cause)
+  const told = { cause, outcome: 'unknown' } as const
+  if (code === 404) return new AlthingError('not-found', `${name} does not exist: ${text}`, told)
+  if (code === 403) return new AlthingError('permission-denied', `${name} refuses this user: ${text}`, told)
+  // The library gives the refusal of a login as text alone.
+  if (/\b(?:ACCESS[-_]REFUSED|NOT[-_]ALLOWED)\b/.test(text))
+    return new AlthingError('unauthenticated', `${name} refuses the connection: ${text}`, told)
+  return new AlthingError('unavailable', `${name} cannot be reached: ${text}`, told)
+}

@@ -1,0 +1,147 @@
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { parseExactJson } from '../../core/base/exact-json.ts'
+import { valueJson } from '../../core/contracts/values.ts'
+import type { Headers } from '../../core/messages/message.ts'
+import type { BridgedMessage } from './bridge-end.ts'
+
+/** What is used of the properties of AMQP 0-9-1. */
+export interface RabbitProperties {
+  readonly messageId?: string | undefined
+  readonly type?: string | undefined
+  readonly appId?: string | undefined
+  readonly correlationId?: string | undefined
+  readonly priority?: number | undefined
+  /** Milliseconds, as a text. */
+  readonly expiration?: string | undefined
+  readonly contentType?: string | undefined
+  readonly headers?: Readonly<Record<string, unknown>> | undefined
+  /** Seconds. */
+  readonly timestamp?: number | undefined
+  readonly replyTo?: string | undefined
+  readonly contentEncoding?: string | undefined
+}
+
+export interface RabbitMessage {
+  readonly content: Buffer
+  readonly properties: RabbitProperties
+  readonly fields: { readonly exchange: string; readonly routingKey: string }
+}
+
+/** Properties that messages have no field for are headers of these names. */
+const kept = {
+  timestamp: 'amqp-timestamp',
+  replyTo: 'amqp-reply-to',
+  contentEncoding: 'amqp-content-encoding',
+} as const
+const keptNames = Object.entries(kept) as readonly [keyof typeof kept, string][]
+
+/** RabbitMQ acts on these itself: they told of the way that the message came. */
+const ofTheBroker = /^(?:CC|BCC|x-death|x-(?:first|last)-death-.*)$/
+const priorityMax = 255
+
+/** `newId` names a message that has no id of its own. */
+export function fromRabbit(
+  { content, properties, fields }: RabbitMessage,
+  nowMs: number,
+  newId: () => string,
+): BridgedMessage {
+  const { messageId, type, appId, correlationId, priority, expiration } = properties
+  const { traceparent, dataversion, ...others } = properties.headers ?? {}
+  const headers: Record<string, unknown> = others
+  const version = typeof dataversion === 'number' && dataversion >= 1 ? Math.floor(dataversion) : undefined
+  for (const [property, name] of keptNames)
+    if (properties[property] !== undefined) headers[name] = properties[property]
+  const { data, contentType } = dataIn(content, properties)
+  return {
+    id: messageId === undefined || messageId === '' ? newId() : messageId,
+    header: {
+      atMs: nowMs,
+      subject: fields.exchange === '' ? undefined : fields.routingKey,
+      type,
+      version,
+      source: appId,
+      correlationId,
+      priority,
+      // 0: only for a consumer that was there, as the bridge was.
+      ttlMs: Number(expiration ?? 0) || undefined,
+      traceparent: typeof traceparent === 'string' ? traceparent : undefined,
+      contentType,
+      headers: Object.keys(headers).length === 0 ? undefined : plain(headers),
+    },
+    data,
+  }
+}
+
+export function toRabbit(
+  { id, header, data }: BridgedMessage,
+  nowMs: number,
+): { readonly content: Buffer; readonly properties: RabbitProperties } {
+  const { atMs, type, version, source, correlationId, priority, ttlMs, traceparent, contentType } = header
+  const headers: Record<string, string | number | boolean> = {}
+  for (const [name, value] of Object.entries(header.headers ?? {}))
+    if (!ofTheBroker.test(name)) headers[name] = value
+  if (version !== undefined) headers['dataversion'] = version
+  if (traceparent !== undefined) headers['traceparent'] = traceparent
+  const properties: Record<string, unknown> = {
+    messageId: id,
+    type,
+    appId: source,
+    correlationId,
+    priority: priority === undefined ? undefined : Math.min(priorityMax, Math.max(0, priority)),
+    expiration: ttlMs === undefined ? undefined : String(Math.max(0, Math.ceil(atMs + ttlMs - nowMs))),
+    contentType: contentType ?? 'application/json',
+    timestamp: Math.floor(atMs / 1_000),
+  }
+  for (const [property, name] of keptNames) {
+    if (headers[name] !== undefined) properties[property] = headers[name]
+    delete headers[name]
+  }
+  return { content: contentOf(data, properties), properties: { ...properties, headers } }
+}
+
+type Kind = 'json' | 'text' | 'bytes'
+
+function kindOf({ contentType, contentEncoding }: RabbitProperties): Kind {
+  if (contentEncoding !== undefined && !/^utf-?8$/i.test(contentEncoding)) return 'bytes'
+  if (contentType === undefined || /^[^;]*[/+]json\s*(?:;|$)/i.test(contentType)) return 'json'
+  return /^text\//i.test(contentType) ? 'text' : 'bytes'
+}
+
+/** JSON as the value, text as a text, and all else as base64. Content that is not of its type gets one that fits. */
+function dataIn(
+  content: Buffer,
+  properties: RabbitProperties,
+): { readonly data: unknown; readonly contentType: string | undefined } {
+  const { contentType } = properties
+  const kind = kindOf(properties)
+  if (kind === 'bytes') return { data: content.toString('base64'), contentType }
+  if (content.length === 0 && kind === 'json') return { data: undefined, contentType }
+  let text: string
+  try {
+    text = textFromBytes(content)
+  } catch {
+    return { data: content.toString('base64'), contentType: 'application/octet-stream' }
+  }
+  if (kind === 'text') return { data: text, contentType }
+  try {
+    return { data: parseExactJson(text, 'shared'), contentType }
+  } catch {
+    return { data: text, contentType: 'text/plain' }
+  }
+}
+
+function contentOf(data: unknown, properties: RabbitProperties): Buffer {
+  const kind = kindOf(properties)
+  // Another sender may have named a type of text or bytes for a value that is neither.
+  if (kind === 'json' || typeof data !== 'string') return Buffer.from(valueJson('data', data, 'shared'))
+  return Buffer.from(data, kind === 'text' ? 'utf8' : 'base64')
+}
+
+/** AMQP has tables, lists, times and bytes too: they become JSON texts. */
+function plain(headers: Readonly<Record<string, unknown>>): Headers {
+  const isPlain = (value: unknown): value is string | number | boolean =>
+    ['string', 'number', 'boolean'].includes(typeof value)
+  return Object.fromEntries(
+    Object.entries(headers).map(([name, value]) => [name, isPlain(value) ? value : JSON.stringify(value)]),
+  )
+}

@@ -1,0 +1,269 @@
+import type { ConsumeMessage, Options } from 'amqplib'
+import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
+import { Backoff } from '../../core/base/backoff.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { InOrder } from '../../core/base/in-order.ts'
+import { withoutCredentials } from '../../core/base/url-text.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { pause, retry, untilFired } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { randomId } from '../../core/block/names.ts'
+import {
+  type BridgedMessage,
+  type BridgeEnd,
+  type BridgePlace,
+  isRefused,
+  type Take,
+  type BridgeReceiveOptions,
+} from './bridge-end.ts'
+import { openRabbitLink, rabbitError, type RabbitLink } from './rabbit-link.ts'
+import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
+
+export interface RabbitOptions {
+  /** It must exist. */
+  readonly queue?: string
+  /** To send to an exchange in place of a queue. It must exist. */
+  readonly exchange?: string
+  /** For the exchange. Default: the subject of the message. */
+  readonly routingKey?: string
+}
+
+const backoff = { minMs: 100, maxMs: 5_000 }
+/** An operator may raise the broker's limit, so it is forgotten after a while. */
+const sizeLimitKeptMs = 60_000
+const maxShortTextBytes = 255
+
+/** A queue of RabbitMQ, or an exchange to send to. Needs the package `amqplib`. */
+export function rabbit(url: string, options: RabbitOptions): BridgePlace {
+  const { queue, exchange } = options
+  if (typeof url !== 'string' || !/^amqps?:\/\//.test(url))
+    throw invalidArgument(
+      'url',
+      typeof url === 'string' ? withoutCredentials(url) : url,
+      "'amqp://USER:PASSWORD@HOST:PORT/VHOST' or 'amqps://...'",
+    )
+  if ((queue === undefined) === (exchange === undefined))
+    throw invalidArgument('queue', queue, 'given, or an exchange in its place')
+  if (queue !== undefined && options.routingKey !== undefined)
+    throw invalidArgument('routingKey', options.routingKey, 'left out, or given with an exchange')
+  return {
+    connect: async (world, role) => {
+      if (role === 'from' && queue === undefined)
+        throw invalidArgument('from', `exchange ${exchange}`, 'a queue: bind one to the exchange')
+      const end = new RabbitEnd(world, url, options)
+      await end.check()
+      return end
+    },
+  }
+}
+
+class RabbitEnd implements BridgeEnd {
+  readonly #world: World
+  readonly #url: string
+  readonly #options: RabbitOptions
+  readonly #name: string
+  /** Ids of messages that no queue took. */
+  readonly #returned = new Set<unknown>()
+  #link: Promise<RabbitLink> | undefined
+  #isClosed = false
+  /** `NAME.refused`, on a connection of its own: a failure there must not make RabbitMQ deliver everything again. */
+  #aside: RabbitEnd | undefined
+  /** One at a time: a returned message may have no id to tell it from the others. */
+  readonly #asides = new InOrder()
+  #sizeLimit = { bytes: Infinity, untilMs: 0 }
+
+  constructor(world: World, url: string, options: RabbitOptions) {
+    this.#world = world
+    this.#url = url
+    this.#options = options
+    const { queue, exchange } = options
+    this.#name = `${queue === undefined ? `exchange ${exchange}` : `queue ${queue}`} of RabbitMQ at ${withoutCredentials(url)}`
+  }
+
+  /** Throws `not-found` where the queue or exchange does not exist. */
+  async check(): Promise<void> {
+    const { queue, exchange } = this.#options
+    const { channel } = await this.#linked()
+    try {
+      if (queue !== undefined) await channel.checkQueue(queue)
+      if (exchange !== undefined) await channel.checkExchange(exchange)
+    } catch (error) {
+      await this.close()
+      throw rabbitError(this.#name, error)
+    }
+  }
+
+  async send(message: BridgedMessage): Promise<void> {
+    const { queue, exchange = '', routingKey = message.header.subject ?? '' } = this.#options
+    const { content, properties } = toRabbit(message, this.#world.clock.wallMs())
+    this.#assertFits(content, { ...properties, routingKey: queue ?? routingKey })
+    this.#returned.delete(message.id)
+    await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)
+    if (this.#returned.delete(message.id))
+      throw new AlthingError('unavailable', `${this.#name} has no queue for the message`, { outcome: 'none' })
+  }
+
+  async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
+    const queue = this.#options.queue as string
+    const underWay = new Set<Promise<void>>()
+    const pauses = new Backoff(this.#world.random, backoff)
+    const untilEnded = async (): Promise<void> => {
+      while (underWay.size > 0) await Promise.all(underWay)
+    }
+    while (!signal.aborted) {
+      // Those of a lost connection come again: with them, there would be more than allowed.
+      await untilEnded()
+      try {
+        const link = await this.#linked()
+        await link.channel.prefetch(concurrency)
+        const { consumerTag } = await link.channel.consume(queue, (message) => {
+          // The queue was deleted, or has moved to another node.
+          if (message === null) return void link.close()
+          const moving = this.#move(link, message, take, signal).finally(() => underWay.delete(moving))
+          underWay.add(moving)
+        })
+        pauses.reset()
+        await untilFired(anySignal([link.closed, signal]))
+        if (signal.aborted) await link.channel.cancel(consumerTag)
+      } catch (error) {
+        this.#world.logger.log('warn', 'a bridge waits for RabbitMQ', { error: errorText(error) })
+      }
+      await pause(this.#world, pauses.nextMs(), signal)
+    }
+    await untilEnded()
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    const link = await this.#link?.catch(() => undefined)
+    await Promise.all([link?.close(), this.#aside?.close()])
+  }
+
+  async #move(link: RabbitLink, message: ConsumeMessage, take: Take, signal: AbortSignal): Promise<void> {
+    try {
+      try {
+        await take(this.#bridged(message), link.closed)
+      } catch (error) {
+        if (!isRefused(error)) throw error
+        const reason = errorText(error).slice(0, 1_000)
+        await withAnySignal([link.closed, signal], (either) => this.#putAside(message, reason, either))
+      }
+      link.channel.ack(message)
+    } catch (error) {
+      // It is not acknowledged: RabbitMQ delivers it again after the end of this connection.
+      this.#world.logger.log('info', 'a message stays in RabbitMQ', { error: errorText(error) })
+    }
+  }
+
+  #bridged(message: ConsumeMessage): BridgedMessage {
+    try {
+      return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world))
+    } catch (cause) {
+      throw invalidArgument('headers', errorText(cause), 'what JSON can say')
+    }
+  }
+
+  /** Into a queue beside this one, as it is. */
+  async #putAside(
+    { content, properties }: ConsumeMessage,
+    error: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    signal.throwIfAborted()
+    const { logger } = this.#world
+    const queue = `${this.#options.queue}.refused`
+    const aside = (this.#aside ??= new RabbitEnd(this.#world, this.#url, { queue }))
+    const { CC: _, BCC: __, ...headers } = properties.headers ?? {}
+    // It must not vanish there, and RabbitMQ checks who a user says to be.
+    const { expiration: _ttl, userId: _user, ...others } = properties
+    const options = { ...others, headers: { ...headers, 'althing-error': error } }
+    const id: unknown = properties.messageId
+    let isLogged = false
+    const mayRepeat = (cause: unknown): boolean => {
+      if (!isLogged)
+        logger.log('warn', 'a message cannot be put aside, and waits', { queue, id, error: errorText(cause) })
+      isLogged = true
+      return true
+    }
+    const attempt = async (): Promise<void> => {
+      // Once its connection has ended the message comes again, and would be put aside twice.
+      signal.throwIfAborted()
+      await aside.#keep(queue, content, options)
+    }
+    await this.#asides.run(() =>
+      retry(this.#world, attempt, { timeoutMs: Infinity, backoff, mayRepeat, signal }),
+    )
+    logger.log('warn', 'a message that cannot be stored was put aside', { queue, id, error })
+  }
+
+  /** Declares the queue only if it is missing: an operator may have made it with other arguments. */
+  async #keep(queue: string, content: Buffer, options: Options.Publish): Promise<void> {
+    const link = await this.#linked()
+    for (;;) {
+      this.#returned.clear()
+      await this.#publish(link, '', queue, content, options)
+      if (this.#returned.size === 0) return
+      await link.channel.assertQueue(queue, { durable: true })
+    }
+  }
+
+  /** RabbitMQ answers these messages by closing the channel, which fails all others in flight too. */
+  #assertFits(content: Buffer, fields: RabbitProperties & { readonly routingKey: string }): void {
+    const { bytes, untilMs } = this.#sizeLimit
+    if (content.length > bytes && this.#world.clock.monotonicMs() < untilMs)
+      throw refusal('too-large', `the message has ${content.length} bytes, but RabbitMQ allows ${bytes}`)
+    const names = Object.keys(fields.headers ?? {}).map((name) => ['the name of a header', name] as const)
+    for (const [field, value] of [...Object.entries(fields), ...names])
+      if (typeof value === 'string' && Buffer.byteLength(value) > maxShortTextBytes)
+        throw invalidArgument(field, value, `at most ${maxShortTextBytes} bytes for RabbitMQ`)
+  }
+
+  async #publish(
+    { channel }: RabbitLink,
+    exchange: string,
+    routingKey: string,
+    content: Buffer,
+    properties: Options.Publish,
+  ): Promise<void> {
+    const confirmed = createDeferred<void>()
+    const options = { ...properties, mandatory: true, persistent: true }
+    try {
+      channel.publish(exchange, routingKey, content, options, (error: unknown) =>
+        error === null ? confirmed.resolve() : confirmed.reject(rabbitError(this.#name, error)),
+      )
+    } catch (error) {
+      // Headers may be too large for the protocol, or of a wrong type.
+      if (error instanceof RangeError || error instanceof TypeError)
+        throw invalidArgument('headers', errorText(error), 'what AMQP can carry')
+      throw rabbitError(this.#name, error)
+    }
+    await confirmed.promise
+  }
+
+  async #linked(): Promise<RabbitLink> {
+    if (this.#isClosed) throw new AlthingError('closed', 'the bridge was closed', { outcome: 'none' })
+    const opening = (this.#link ??= this.#open())
+    try {
+      return await opening
+    } catch (error) {
+      if (this.#link === opening) this.#link = undefined
+      throw error
+    }
+  }
+
+  async #open(): Promise<RabbitLink> {
+    const link = await openRabbitLink(this.#world, this.#url, this.#name)
+    link.channel.on('return', ({ properties }) => this.#returned.add(properties.messageId))
+    link.channel.on('error', (error: unknown) => {
+      // The protocol has no other way to learn `max_message_size`.
+      const [, bytes] = /larger than (?:configured )?max size (\d+)/.exec(errorText(error)) ?? []
+      const untilMs = this.#world.clock.monotonicMs() + sizeLimitKeptMs
+      if (bytes !== undefined) this.#sizeLimit = { bytes: Number(bytes), untilMs }
+    })
+    void untilFired(link.closed).then(() => {
+      this.#link = undefined
+    })
+    return link
+  }
+}

@@ -1,0 +1,67 @@
+import type { Command } from 'commander'
+import { isLoopback } from '../../../core/contracts/address.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { open } from '../../../blocks/althing.ts'
+import { namingOptions } from '../../../cli/address-options.ts'
+import { certificateFiles, durationMs } from '../../../cli/arguments.ts'
+import { addCommand, required, type Typed } from '../../../cli/command-form.ts'
+import { commandWorld, targetUrl } from '../../../cli/target.ts'
+import { untilStopped } from '../../../cli/until-stopped.ts'
+import { leaveRoomForBuffers } from '../../../world/heap-room.ts'
+
+const takes = {
+  '--url <url>':
+    'URL of the store that has the files (or $ALTHING_URL; default: the store that runs in this project)',
+  '--blobs <url>': 'where the bytes are, if not in the store (or $ALTHING_BLOBS_URL)',
+  '--keys <file>': [
+    "access keys, read again when they change: a line 'ID SECRET', or 'ID SECRET TOKEN', for each",
+    required,
+  ],
+  '--listen <address>': ['address for clients', '127.0.0.1:7482'],
+  '--cert <file>': 'certificate for HTTPS (PEM), read again when it changes',
+  '--key <file>': 'key of that certificate (PEM)',
+  '--insecure': 'accept other machines without TLS, for example behind a proxy that adds it',
+  '--abort-uploads-after <duration>':
+    'abort unfinished uploads in parts so long after their start, such as 7d (default: never)',
+} as const
+
+const more = `
+Example:
+  $ echo "app $(openssl rand -hex 20)" > s3.keys
+  $ althing s3 --keys s3.keys
+`
+
+/** `althing s3`: serves files to S3's clients, until SIGTERM or SIGINT. */
+export function registerS3Command(program: Command): void {
+  const about = 'serve files to programs that speak S3, such as the AWS SDKs and rclone'
+  addCommand(program, 's3', { about, isLocal: true, takes, more, run: runS3 })
+}
+
+async function runS3(options: Typed<typeof takes>): Promise<void> {
+  const { listen, keys: keysFile, cert: certFile, key: keyFile } = options
+  const tls = certificateFiles('--', certFile, keyFile)
+  if (!isLoopback(listen) && tls === undefined && options.insecure !== true)
+    throw invalidArgument(
+      '--listen',
+      listen,
+      'an address of this machine (127.0.0.1, localhost or [::1]) without --cert and --key; ' +
+        'behind a proxy that adds TLS, or in a trusted network, use --insecure',
+    )
+  const abortUploadsAfterMs = durationMs('--abort-uploads-after', options.abortUploadsAfter)
+  const { S3Endpoint } = await import('../s3-endpoint.ts')
+  const url = await targetUrl(commandWorld(), options)
+  const blobs = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
+  const althing = await open(url, { blobs })
+  try {
+    const endpoint = await namingOptions({ '--listen': listen }, () =>
+      S3Endpoint.start(althing, { url, blobs, listen, keysFile, tls, abortUploadsAfterMs }),
+    )
+    leaveRoomForBuffers()
+    const stopped = untilStopped()
+    process.stdout.write(`${JSON.stringify({ event: 'listening', address: endpoint.address })}\n`)
+    await stopped
+    await endpoint.close()
+  } finally {
+    await althing.close()
+  }
+}

@@ -1,0 +1,176 @@
+import { byteStringFromText } from '../../core/base/bytes.ts'
+import { blobLimits } from '../../core/contracts/blobs.ts'
+import { commonPrefixOf, type Listing, type ObjectList } from '../../blocks/files/buckets/key-walk.ts'
+import type { StoredObject } from '../../blocks/files/buckets/object-rules.ts'
+import { type StoredUpload, Uploads } from '../../blocks/files/buckets/uploads.ts'
+import { quotedEtag } from './object-headers.ts'
+import { owner, type S3Call, type S3Reply, xmlReply } from './s3-call.ts'
+import { wrongArgument } from './s3-error.ts'
+import { encodedPath, wholeIn } from './s3-request.ts'
+import { isoTime } from './s3-time.ts'
+import type { Xml } from './xml.ts'
+
+/** What all listings of a bucket take, and how they write keys. */
+interface Asked extends Listing {
+  show(key: string | undefined): string | undefined
+  readonly echo: Xml
+}
+
+export async function listObjects(call: S3Call): Promise<S3Reply> {
+  const asked = askedIn(call, 'max-keys', call.query.get('marker'))
+  const list = await listed(call, asked)
+  return xmlReply('ListBucketResult', {
+    ...pageOf(call, asked, list),
+    Marker: asked.show(asked.after),
+    NextMarker: asked.show(list.next),
+    Contents: list.objects.map((object) => ({ ...described(asked, object), Owner: owner })),
+  })
+}
+
+export async function listObjectsV2(call: S3Call): Promise<S3Reply> {
+  const { query } = call
+  const [type = '', token, startAfter] = ['list-type', 'continuation-token', 'start-after'].map((name) =>
+    query.get(name),
+  )
+  if (type !== '2') throw wrongArgument('list-type', type, '2')
+  const after = token ? Buffer.from(token, 'base64url').toString() : startAfter
+  if (token && tokenOf(after) !== token)
+    throw wrongArgument('continuation-token', token, 'one that a listing gave')
+  const asked = askedIn(call, 'max-keys', after)
+  const list = await listed(call, asked)
+  const Owner = query.get('fetch-owner') === 'true' ? owner : undefined
+  return xmlReply('ListBucketResult', {
+    ...pageOf(call, asked, list),
+    KeyCount: list.objects.length + list.prefixes.length,
+    ContinuationToken: token,
+    NextContinuationToken: tokenOf(list.next),
+    StartAfter: asked.show(startAfter),
+    Contents: list.objects.map((object) => ({ ...described(asked, object), Owner })),
+  })
+}
+
+/** Each object has the one version `null`. */
+export async function listObjectVersions(call: S3Call): Promise<S3Reply> {
+  const asked = askedIn(call, 'max-keys', call.query.get('key-marker'))
+  const list = await listed(call, asked)
+  return xmlReply('ListVersionsResult', {
+    ...pageOf(call, asked, list),
+    KeyMarker: asked.show(asked.after),
+    VersionIdMarker: call.query.get('version-id-marker') ?? '',
+    NextKeyMarker: asked.show(list.next),
+    NextVersionIdMarker: list.next === undefined ? undefined : 'null',
+    Version: list.objects.map((object) => ({
+      ...described(asked, object),
+      VersionId: 'null',
+      IsLatest: true,
+      Owner: owner,
+    })),
+  })
+}
+
+export async function listMultipartUploads(call: S3Call): Promise<S3Reply> {
+  const asked = askedIn(call, 'max-uploads', call.query.get('key-marker'))
+  const afterId = call.query.get('upload-id-marker') ?? ''
+  const first = await firstUploads(new Uploads(call.buckets).all(call.bucket), asked, afterId)
+  const page = first.slice(0, asked.limit)
+  const last = first.length > page.length ? page.at(-1) : undefined
+  return xmlReply('ListMultipartUploadsResult', {
+    Bucket: call.bucket,
+    ...asked.echo,
+    KeyMarker: asked.show(asked.after),
+    UploadIdMarker: afterId,
+    NextKeyMarker: asked.show(last?.name),
+    NextUploadIdMarker: last?.upload?.id,
+    MaxUploads: asked.limit,
+    IsTruncated: last !== undefined,
+    Upload: page.map(
+      ({ upload }) =>
+        upload && {
+          Key: asked.show(upload.key),
+          UploadId: upload.id,
+          Initiator: owner,
+          Owner: owner,
+          StorageClass: 'STANDARD',
+          Initiated: isoTime(upload.startedMs),
+        },
+    ),
+    CommonPrefixes: page.map(({ name, upload }) =>
+      upload === undefined ? { Prefix: asked.show(name) } : undefined,
+    ),
+  })
+}
+
+/** A larger number counts as the most that a page has. */
+export function limitIn({ query }: S3Call, field: string): number {
+  return Math.min(blobLimits.listedMax, wholeIn(field, query.get(field) ?? String(blobLimits.listedMax), 0))
+}
+
+function askedIn(call: S3Call, limitField: string, after = ''): Asked {
+  const [prefix = '', delimiter = '', encoding] = ['prefix', 'delimiter', 'encoding-type'].map((name) =>
+    call.query.get(name),
+  )
+  if (encoding !== undefined && encoding !== 'url') throw wrongArgument('encoding-type', encoding, 'url')
+  const show: Asked['show'] = (key) => (key === undefined || encoding === undefined ? key : encodedPath(key))
+  const echo = { Prefix: show(prefix), Delimiter: show(delimiter || undefined), EncodingType: encoding }
+  return { prefix, delimiter, after, limit: limitIn(call, limitField), show, echo }
+}
+
+async function listed({ buckets, bucket }: S3Call, asked: Asked): Promise<ObjectList> {
+  const list = await buckets.list(bucket, asked)
+  return asked.limit === 0 ? { objects: [], prefixes: [] } : list
+}
+
+function pageOf({ bucket }: S3Call, asked: Asked, { prefixes, next }: ObjectList): Xml {
+  const CommonPrefixes = prefixes.map((prefix) => ({ Prefix: asked.show(prefix) }))
+  return {
+    Name: bucket,
+    ...asked.echo,
+    MaxKeys: asked.limit,
+    IsTruncated: next !== undefined,
+    CommonPrefixes,
+  }
+}
+
+function described(asked: Asked, object: StoredObject): Xml {
+  const { key, size, modifiedMs } = object
+  return {
+    Key: asked.show(key),
+    LastModified: isoTime(modifiedMs),
+    ETag: quotedEtag(object),
+    Size: size,
+    StorageClass: 'STANDARD',
+  }
+}
+
+function tokenOf(after: string | undefined): string | undefined {
+  return after && Buffer.from(after).toString('base64url')
+}
+
+/** An upload, or a common prefix. */
+interface UploadItem {
+  readonly name: string
+  readonly upload: StoredUpload | undefined
+}
+
+/** By key, then by id; one more than the limit. They are stored by id, so it reads all and keeps the first. */
+async function firstUploads(
+  uploads: AsyncIterable<StoredUpload>,
+  asked: Asked,
+  afterId: string,
+): Promise<UploadItem[]> {
+  const placeOf = (name: string, id: string): string => `${byteStringFromText(name)}\u0000${id}`
+  const after = placeOf(asked.after, afterId || '\uffff')
+  let items = new Map<string, UploadItem>()
+  const cut = (): void => {
+    items = new Map([...items].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, asked.limit + 1))
+  }
+  for await (const upload of uploads) {
+    const common = commonPrefixOf(upload.key, asked)
+    const place = common === undefined ? placeOf(upload.key, upload.id) : placeOf(common, '')
+    if (!upload.key.startsWith(asked.prefix) || place <= after) continue
+    items.set(place, { name: common ?? upload.key, upload: common === undefined ? upload : undefined })
+    if (items.size > 2 * blobLimits.listedMax) cut()
+  }
+  cut()
+  return [...items.values()]
+}

@@ -1,0 +1,115 @@
+// An object's attributes are its headers, as they came, and its `etag`.
+import { createHash } from 'node:crypto'
+import { formatHttpDate, parseHttpDate } from '../../blocks/cache/http/http-date.ts'
+import { missing, type Precondition, type StoredObject } from '../../blocks/files/buckets/object-rules.ts'
+import type { Attributes } from '../../blocks/files/records.ts'
+import { checksumHeader, checksumNames } from './checksums.ts'
+import { notOffered, S3Error } from './s3-error.ts'
+import type { S3Request } from './s3-request.ts'
+import type { Xml } from './xml.ts'
+
+type Headers = S3Request['headers']
+
+export const contentHeaders = [
+  'cache-control',
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'content-type',
+  'expires',
+]
+const metadataPrefix = 'x-amz-meta-'
+const metadataBytesMax = 2_048
+const contentBytesMax = 2_048
+
+/** Those that describe an object, of a request's headers or of another object's attributes. */
+export function describing(headers: Iterable<readonly [string, string]>): Attributes {
+  const kept = new Map(
+    [...headers].filter(([name]) => contentHeaders.includes(name) || name.startsWith(metadataPrefix)),
+  )
+  const codings =
+    kept
+      .get('content-encoding')
+      ?.split(',')
+      .filter((each) => each.trim() !== 'aws-chunked')
+      .join(',')
+      .trim() ?? ''
+  if (codings === '') kept.delete('content-encoding')
+  else kept.set('content-encoding', codings)
+  let [metadataBytes, contentBytes] = [0, 0]
+  for (const [name, value] of kept) {
+    if (name.startsWith(metadataPrefix)) metadataBytes += name.length - metadataPrefix.length + value.length
+    else contentBytes += value.length
+  }
+  if (metadataBytes > metadataBytesMax || contentBytes > contentBytesMax)
+    throw new S3Error(
+      'MetadataTooLarge',
+      `an object has at most ${metadataBytesMax} bytes of metadata, and ${contentBytesMax} of other headers`,
+    )
+  return Object.fromEntries(kept)
+}
+
+/** Without quotes. A file that did not come through S3 has no MD5. It gets the form of an upload in parts, which clients do not take for one. */
+export function etagOf({ attributes, entry }: StoredObject): string {
+  const md5 = (text: string): string => createHash('md5').update(text).digest('hex')
+  return attributes['etag'] ?? (entry.kind === 'file' ? `${md5(entry.etag)}-1` : md5(''))
+}
+
+export function quotedEtag(object: StoredObject): string {
+  return `"${etagOf(object)}"`
+}
+
+export function unquoted(etag: string): string {
+  return etag.trim().replace(/^"(.*)"$/, '$1')
+}
+
+export function versionHeaders(object: StoredObject): Record<string, string> {
+  return { etag: quotedEtag(object), 'last-modified': formatHttpDate(object.modifiedMs) }
+}
+
+export function checksumHeaders({ attributes }: StoredObject): Record<string, string> {
+  const header = checksumNames.map(checksumHeader).find((each) => each in attributes)
+  if (header === undefined) return {}
+  const value = attributes[header] as string
+  return { [header]: value, 'x-amz-checksum-type': value.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT' }
+}
+
+export function checksumElements({ attributes }: StoredObject): Xml {
+  return Object.fromEntries(
+    checksumNames.map((name) => [`Checksum${name.toUpperCase()}`, attributes[checksumHeader(name)]]),
+  )
+}
+
+/** By the conditions of a read (RFC 9110, 13.2.2), whose headers begin with `prefix`. Throws `PreconditionFailed`. */
+export function isUnmodified(object: StoredObject, headers: Headers, prefix = ''): boolean {
+  const isModifiedSince = (name: string): boolean | undefined => {
+    const sinceMs = parseHttpDate(headers.get(prefix + name) ?? '')
+    return sinceMs === undefined ? undefined : object.modifiedMs >= sinceMs + 1_000
+  }
+  const [match, noneMatch] = [headers.get(`${prefix}if-match`), headers.get(`${prefix}if-none-match`)]
+  if (match === undefined ? isModifiedSince('if-unmodified-since') === true : !isAmong(object, match))
+    throw preconditionFailed()
+  return noneMatch === undefined
+    ? isModifiedSince('if-modified-since') === false
+    : isAmong(object, noneMatch.replaceAll('W/', ''))
+}
+
+/** The conditions of a change. */
+export function preconditionOf(key: string, headers: Headers): Precondition {
+  const [match, noneMatch] = [headers.get('if-match'), headers.get('if-none-match')]
+  if (headers.has('if-unmodified-since')) throw notOffered('If-Unmodified-Since for changes')
+  return (current) => {
+    if (current === undefined) {
+      if (match !== undefined) throw missing('key', key)
+    } else if (!isAmong(current, match ?? '*') || (noneMatch !== undefined && isAmong(current, noneMatch)))
+      throw preconditionFailed()
+  }
+}
+
+export function preconditionFailed(): S3Error {
+  return new S3Error('PreconditionFailed', 'a condition of the request does not hold')
+}
+
+function isAmong(object: StoredObject, etags: string): boolean {
+  return etags.split(',').some((each) => ['*', etagOf(object)].includes(unquoted(each)))
+}

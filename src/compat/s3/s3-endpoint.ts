@@ -1,0 +1,211 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { pipeline } from 'node:stream/promises'
+import { errorText } from '../../core/base/error-text.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { Timers } from '../../core/contracts/world.ts'
+import { Buckets } from '../../blocks/files/buckets/buckets.ts'
+import { FreshFiles } from '../../world/fresh-files.ts'
+import { type Althing, open, type OpenOptions } from '../../blocks/althing.ts'
+import { HttpListener, type HttpTls } from '../../server/http-listener.ts'
+import { type AccessKey, parseAccessKeys } from './access-keys.ts'
+import { abortOldUploads } from './old-uploads.ts'
+import { payloadOf } from './payload.ts'
+import { type S3Reply, xmlReply } from './s3-call.ts'
+import { asS3Error, S3Error } from './s3-error.ts'
+import { parseRequest, splitAt, withHoistedHeaders } from './s3-request.ts'
+import { answer } from './s3-routes.ts'
+import { authenticate } from './signature.ts'
+
+export interface S3EndpointOptions extends Pick<OpenOptions, 'blobs'> {
+  /** With `blobs`: how the store was opened. It is opened again for each token. */
+  readonly url: string
+  /** `host:port` */
+  readonly listen: string
+  /** It is read again when it changes. */
+  readonly keysFile: string
+  readonly tls?: HttpTls | undefined
+  /** Unfinished uploads are aborted so long after their start. Default: never, as on S3. */
+  readonly abortUploadsAfterMs?: number | undefined
+}
+
+const connectionsMax = 1_024
+/** A body may take any time, but a connection on which nothing moves is closed. */
+const idleMs = 300_000
+const server = { requestTimeout: 0, headersTimeout: 60_000, keepAliveTimeout: 75_000 }
+/** How long a client may go on sending a body that was refused. Cutting it off at once would lose the answer. */
+const lingerMs = 10_000
+/** An object is its writer's text: a browser must not run it with this host's cookies. */
+const guards = { 'x-content-type-options': 'nosniff', 'content-security-policy': 'sandbox' }
+
+/** Serves the files of a store by S3's protocol. It keeps no state, so any number may run. */
+export class S3Endpoint {
+  readonly #options: S3EndpointOptions
+  readonly #althing: Althing
+  readonly #keys: FreshFiles<ReadonlyMap<string, AccessKey>>
+  /** By token. The nodes check each one's rights. */
+  readonly #logins = new Map<string, Promise<Althing>>()
+  readonly #closing = new AbortController()
+  #listener: HttpListener | undefined
+  #sweeping: Promise<void> | undefined
+
+  /** The caller closes `althing` after the endpoint. */
+  static async start(althing: Althing, options: S3EndpointOptions): Promise<S3Endpoint> {
+    const endpoint = new S3Endpoint(options, althing)
+    if (options.blobs === undefined && althing.raw.openBlobs === undefined)
+      throw refusal('missing-guarantee', 'this store keeps no blobs: name a place for them with --blobs')
+    const settings = {
+      server,
+      connectionsMax,
+      tls: options.tls,
+      logger: althing.world.logger,
+      asksForBodies: true,
+    }
+    endpoint.#listener = await HttpListener.serve(
+      (asked, reply) => void endpoint.#exchange(asked, reply),
+      options.listen,
+      settings,
+    )
+    if (options.abortUploadsAfterMs !== undefined)
+      endpoint.#sweeping = abortOldUploads(althing, options.abortUploadsAfterMs, endpoint.#closing.signal)
+    return endpoint
+  }
+
+  private constructor(options: S3EndpointOptions, althing: Althing) {
+    const { url, keysFile } = options
+    this.#options = options
+    this.#althing = althing
+    const parse = ([text = '']: readonly string[]): ReadonlyMap<string, AccessKey> => {
+      const keys = parseAccessKeys(text, keysFile, url.startsWith('althing:'))
+      void this.#endLogins([...keys.values()])
+      return keys
+    }
+    this.#keys = new FreshFiles([keysFile], parse, althing.world.logger)
+    if (this.#keys.value.size === 0) throw refusal('invalid-argument', `${keysFile} has no line 'ID SECRET'`)
+  }
+
+  /** `host:port` as bound. */
+  get address(): string {
+    return this.#listener?.address ?? ''
+  }
+
+  /** Cuts requests that are under way; their clients try again. */
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#listener?.close()
+    await this.#sweeping
+    await this.#endLogins([])
+  }
+
+  /** Never rejects. */
+  async #exchange(asked: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { world } = this.#althing
+    const gone = new AbortController()
+    const id = Buffer.from(world.random.bytes(8)).toString('hex')
+    response.setTimeout(idleMs).once('close', () => gone.abort())
+    const headers = { ...guards, 'x-amz-request-id': id }
+    try {
+      await send(response, headers, await this.#answer(asked, response, gone.signal))
+    } catch (failure) {
+      const { code, message, status } = asS3Error(failure)
+      // The query is left out: a presigned one is a credential.
+      if (status === 500 && !gone.signal.aborted)
+        world.logger.log('warn', 'a request to the S3 endpoint failed', {
+          id,
+          method: asked.method,
+          path: splitAt(asked.url ?? '', '?')[0],
+          error: errorText(failure),
+        })
+      if (response.headersSent) response.destroy()
+      else
+        await send(response, headers, {
+          ...xmlReply('Error', { Code: code, Message: message, RequestId: id }),
+          status,
+        })
+    }
+    dropRest(asked, world.timers)
+  }
+
+  async #answer(asked: IncomingMessage, response: ServerResponse, signal: AbortSignal): Promise<S3Reply> {
+    const given = parseRequest(asked.method ?? '', asked.url ?? '', asked.rawHeaders)
+    const signed = authenticate(given, this.#keys.value, this.#althing.world.clock.wallMs())
+    const request = withHoistedHeaders(given)
+    const [bucket, key] = splitAt(request.path.slice(1), '/')
+    const { files } = await this.#loginOf(signed.key)
+    return await answer({
+      ...request,
+      bucket,
+      key,
+      buckets: new Buckets(files, signal),
+      payload: ({ wanted, headers = request.headers } = {}) =>
+        payloadOf(headers, signed, bodyOf(asked, response), wanted),
+    })
+  }
+
+  async #loginOf({ token }: AccessKey): Promise<Althing> {
+    if (token === undefined) return this.#althing
+    const { url, blobs } = this.#options
+    const login =
+      this.#logins.get(token) ??
+      open(url, { token, blobs }).catch((error: unknown) => {
+        this.#logins.delete(token)
+        throw error
+      })
+    this.#logins.set(token, login)
+    return await login
+  }
+
+  async #endLogins(kept: readonly AccessKey[]): Promise<void> {
+    const ended = [...this.#logins].filter(([token]) => !kept.some((key) => key.token === token))
+    for (const [token] of ended) this.#logins.delete(token)
+    await Promise.allSettled(ended.map(async ([, login]) => (await login).close()))
+  }
+}
+
+async function* bodyOf(asked: IncomingMessage, response: ServerResponse): AsyncGenerator<Uint8Array> {
+  if (asked.headers.expect !== undefined) response.writeContinue()
+  try {
+    yield* asked.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
+  } catch (cause) {
+    throw new S3Error('IncompleteBody', 'the connection ended before the body', cause)
+  }
+}
+
+function dropRest(asked: IncomingMessage, timers: Timers): void {
+  const { socket } = asked
+  asked.resume()
+  if (asked.complete || socket.destroyed) return
+  const linger = timers.after(lingerMs, () => socket.destroy())
+  const end = (): void => {
+    linger.cancel()
+    socket.off('close', end)
+  }
+  socket.once('close', end)
+  asked.once('end', end)
+}
+
+/** The first bytes are fetched before the head goes out, so that their loss is still told as an error. */
+async function send(
+  response: ServerResponse,
+  common: Readonly<Record<string, string>>,
+  reply: S3Reply,
+): Promise<void> {
+  const { status = 200, body } = reply
+  const { 'content-length': stated, ...others } = { ...common, ...reply.headers }
+  // The length goes last: Node.js spoils a Content-Disposition beyond ASCII that follows it.
+  const head = (length: string | number | undefined): ServerResponse =>
+    response.writeHead(status, length === undefined ? others : { ...others, 'content-length': length })
+  if (typeof body !== 'object') {
+    const bytes = Buffer.from(body ?? '')
+    head(status === 204 || status === 304 ? undefined : (stated ?? bytes.length)).end(bytes)
+    return
+  }
+  const chunks = body[Symbol.asyncIterator]()
+  try {
+    const first = await chunks.next()
+    head(stated)
+    if (first.done !== true) response.write(first.value)
+    await pipeline({ [Symbol.asyncIterator]: () => chunks }, response)
+  } finally {
+    await chunks.return?.()
+  }
+}

@@ -1,0 +1,91 @@
+import { byteStringFromText } from '../../core/base/bytes.ts'
+import { S3Error, wrongArgument } from './s3-error.ts'
+
+export interface S3Request {
+  readonly method: string
+  /** Decoded, and not normalized: `..` and `//` stay. */
+  readonly path: string
+  readonly query: ReadonlyMap<string, string>
+  /** By their names in lower case, with a character for each byte. Values of one name are joined by commas. */
+  readonly headers: ReadonlyMap<string, string>
+}
+
+/** `rawHeaders`: names and values in turn. */
+export function parseRequest(method: string, url: string, rawHeaders: readonly string[]): S3Request {
+  const [path, search] = splitAt(url, '?')
+  if (!path.startsWith('/')) throw new S3Error('InvalidURI', "the path must begin with '/'")
+  const query = new Map<string, string>()
+  for (const pair of search.split('&').filter((each) => each !== '')) {
+    const [name, value] = splitAt(pair.replaceAll('+', ' '), '=').map(decoded) as [string, string]
+    if (query.has(name)) throw wrongArgument('a parameter', name, 'given once')
+    query.set(name, value)
+  }
+  const headers = new Map<string, string>()
+  for (let i = 0; i + 1 < rawHeaders.length; i += 2) {
+    const [name, value] = [String(rawHeaders[i]).toLowerCase(), String(rawHeaders[i + 1])]
+    headers.set(name, headers.has(name) ? `${headers.get(name)},${value}` : value)
+  }
+  return { method, path: decoded(path), query, headers }
+}
+
+/** A presigned URL carries its `x-amz-` headers as parameters. This puts them back, and drops the signature. */
+export function withHoistedHeaders(request: S3Request): S3Request {
+  const [query, headers] = [new Map<string, string>(), new Map(request.headers)]
+  for (const [given, value] of request.query) {
+    const name = given.toLowerCase()
+    if (!name.startsWith('x-amz-')) query.set(given, value)
+    else if (!isOfSigning(name, value)) {
+      if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name))
+        throw wrongArgument('a parameter', given, 'the name of a header')
+      headers.set(name, headerValue(given, value))
+    }
+  }
+  return { ...request, query, headers }
+}
+
+/** A text of the URL, as a header carries it. */
+export function headerValue(field: string, text: string): string {
+  if (/\p{Cc}/u.test(text)) throw wrongArgument(field, text, 'a text without control characters')
+  return byteStringFromText(text)
+}
+
+export function wholeIn(field: string, text: string, min: number, max = Number.MAX_SAFE_INTEGER): number {
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
+  throw wrongArgument(field, text, `a whole number from ${min} to ${max}`)
+}
+
+/** The second is empty where there is no separator. */
+export function splitAt(text: string, separator: string): [string, string] {
+  const at = text.indexOf(separator)
+  return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + separator.length)]
+}
+
+export function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new S3Error('InvalidURI', 'the URL must be percent-encoded UTF-8')
+  }
+}
+
+/** As signatures have it: all but the unreserved characters of RFC 3986. */
+export function encoded(text: string): string {
+  return encodeURIComponent(text).replace(
+    /[!'()*]/g,
+    (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`,
+  )
+}
+
+export function encodedPath(path: string): string {
+  return encoded(path).replaceAll('%2F', '/')
+}
+
+/** The SDK for JavaScript presigns a put with the checksum of no bytes, whatever is sent later. */
+function isOfSigning(name: string, value: string): boolean {
+  return (
+    /^x-amz-(algorithm|credential|date|expires|signedheaders|signature|content-sha256|sdk-checksum-algorithm)$/.test(
+      name,
+    ) ||
+    (name === 'x-amz-checksum-crc32' && value === 'AAAAAA==')
+  )
+}

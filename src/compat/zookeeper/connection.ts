@@ -1,0 +1,153 @@
+import type { Socket } from 'node:net'
+import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { Caller, rightsOf } from './caller.ts'
+import { Conversation, type Line } from './conversation.ts'
+import type { DoorParts } from './door-parts.ts'
+import { Inbox } from './inbox.ts'
+import { JuteReader } from './jute.ts'
+import { Outbox } from './outbox.ts'
+import { connectReply, type ConnectRequest, connectRequest } from './records.ts'
+import type { Session } from './session.ts'
+import { passwordBytes } from './sessions.ts'
+
+const connectBytesMax = 1_024
+const handshakeMsMax = 10_000
+/** For the client to read our last bytes and close its side. */
+const farewellMsMax = 2_000
+
+/** One socket: a four-letter word, or a handshake and then a {@link Conversation}. */
+export class Connection implements Line {
+  readonly origin: CallerOrigin
+  readonly inbox: Inbox
+  readonly outbox: Outbox
+  readonly establishedWallMs: number
+  conversation: Conversation | undefined
+  readonly #parts: DoorParts
+  readonly #socket: Socket
+  #state: 'new' | 'greeting' | 'open' | 'over' = 'new'
+  /** Unless it is open. */
+  #deadlineMs: number
+
+  constructor(parts: DoorParts, socket: Socket, origin: CallerOrigin) {
+    const { world } = parts.doorway
+    this.#parts = parts
+    this.#socket = socket
+    this.origin = origin
+    this.inbox = new Inbox(socket)
+    this.outbox = new Outbox(socket, world)
+    this.establishedWallMs = world.clock.wallMs()
+    this.#deadlineMs = world.clock.monotonicMs() + handshakeMsMax
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
+    socket.on('close', () => this.#stop())
+  }
+
+  /** Called a few times a second. */
+  check(nowMs: number): void {
+    const session = this.#state === 'open' ? this.conversation?.session : undefined
+    if (session === undefined) {
+      if (nowMs > this.#deadlineMs) this.cut()
+    } else if (session.hasLapsed(nowMs) || session.isReadOnly !== this.#parts.isReadOnly) this.cut()
+  }
+
+  end(): void {
+    if (this.#state === 'over') return
+    this.#stop()
+    this.#deadlineMs = this.#parts.doorway.world.clock.monotonicMs() + farewellMsMax
+    this.outbox.end()
+    this.#socket.resume()
+  }
+
+  cut(): void {
+    this.#stop()
+    this.#socket.destroy()
+  }
+
+  fail(error: unknown): void {
+    const { code, message } = asAlthingError(error)
+    const fields = { remoteAddress: this.origin.remoteAddress, reason: message }
+    const level = code === 'internal' ? 'error' : 'debug'
+    this.#parts.doorway.world.logger.log(level, 'a ZooKeeper connection was dropped', fields)
+    // After a defect the last frame may be half written.
+    if (code === 'internal') this.cut()
+    else this.end()
+  }
+
+  #stop(): void {
+    if (this.#state === 'open') this.conversation?.close()
+    this.#state = 'over'
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#state === 'over') return
+    this.inbox.push(chunk)
+    if (this.#state === 'open') this.conversation?.proceed()
+    else if (this.#state === 'new') this.#greet().catch((error: unknown) => this.fail(error))
+  }
+
+  async #greet(): Promise<void> {
+    const { frames } = this.inbox
+    const first = frames.peek()
+    if (first === undefined) return
+    const isWord = first > connectBytesMax
+    const frame = isWord ? undefined : frames.next(connectBytesMax)
+    if (!isWord && frame === undefined) return
+    this.#state = 'greeting'
+    const { doorway } = this.#parts
+    const principal = await doorway.signIn({}, this.origin)
+    const rights = rightsOf(doorway, principal)
+    if (frame === undefined) {
+      const word = String.fromCharCode(...[24, 16, 8, 0].map((shift) => (first >> shift) & 0xff))
+      const answer = this.#parts.answerWord(word, rights?.has('admin') === true)
+      if (answer !== undefined && this.#socket.writable) this.#socket.write(answer)
+      this.end()
+      return
+    }
+    const request = connectRequest.read(new JuteReader(frame))
+    const session = await this.#sessionFor(request, rights === undefined)
+    this.#welcome(request, session)
+    if (session === undefined) this.end()
+    else if (this.#state !== 'greeting') this.#parts.sessions.release(session)
+    else {
+      this.#state = 'open'
+      const caller = new Caller(doorway, this.origin, principal, session)
+      this.conversation = new Conversation(this.#parts, this, session, caller)
+      this.conversation.proceed()
+    }
+  }
+
+  /** `undefined`: it has expired. */
+  async #sessionFor(request: ConnectRequest, isStranger: boolean): Promise<Session | undefined> {
+    const { sessions, strangers, isReadOnly, doorway } = this.#parts
+    if (isReadOnly) {
+      doorway.node.assertServing()
+      if (request.readOnly === true) return sessions.readOnly(request)
+      throw refusal('unavailable', 'this node has no quorum')
+    }
+    if (request.sessionId === 0n) {
+      if (isStranger && strangers.take(doorway.world.clock.monotonicMs()) > 0)
+        throw refusal('overloaded', 'too many sessions begin without a sign-in')
+      return await sessions.begin(request.timeoutMs)
+    }
+    try {
+      return await sessions.resume(request, () => this.#state === 'greeting')
+    } catch (error) {
+      if (isAlthingError(error, 'lease-not-found')) return undefined
+      throw error
+    }
+  }
+
+  /** A timeout of 0 says "expired". */
+  #welcome(request: ConnectRequest, session: Session | undefined): void {
+    this.outbox
+      .beginAnswer()
+      .put(connectReply, {
+        protocolVersion: 0,
+        timeoutMs: session?.timeoutMs ?? 0,
+        sessionId: session?.id ?? 0n,
+        password: session?.password ?? new Uint8Array(passwordBytes),
+        readOnly: request.readOnly === undefined ? undefined : session?.isReadOnly === true,
+      })
+      .endFrame()
+  }
+}

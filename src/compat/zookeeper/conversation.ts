@@ -1,0 +1,182 @@
+import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import type { Caller } from './caller.ts'
+import type { DoorParts } from './door-parts.ts'
+import type { Call, Inbox } from './inbox.ts'
+import type { Jute } from './jute.ts'
+import type { Outbox } from './outbox.ts'
+import {
+  connectedState,
+  errorNumbers,
+  operations,
+  replyHeader,
+  specialXids,
+  type Step,
+  type StepResult,
+  watcherEvent,
+} from './records.ts'
+import { type Answer, type Asker, runRequest } from './requests.ts'
+import type { Session } from './session.ts'
+import { Traffic } from './traffic.ts'
+import { takeRun } from './write-runs.ts'
+import type { ZnodeChange } from './znodes-types.ts'
+
+export interface Line {
+  readonly origin: CallerOrigin
+  readonly inbox: Inbox
+  readonly outbox: Outbox
+  /** After sending what is left. */
+  end(): void
+  /** Cuts the connection. */
+  fail(error: unknown): void
+}
+
+const callsPerTurn = 1_000
+const errorNames = new Map<number, string>(Object.entries(errorNumbers).map(([name, code]) => [code, name]))
+const eventHeader = { xid: specialXids.event, zxid: -1, error: errorNumbers.ok }
+
+/**
+ * The requests of a session on one connection: run one after the other, and answered in that order. Watch events join the same stream in the
+ * step in which a change is applied, so they precede every answer that shows the change.
+ */
+export class Conversation implements Asker {
+  readonly session: Session
+  readonly caller: Caller
+  readonly traffic = new Traffic()
+  /** Requests that wait for the cluster. */
+  outstanding = 0
+  isClosed = false
+  readonly #parts: DoorParts
+  readonly #line: Line
+  #isWaiting = false
+
+  constructor(parts: DoorParts, line: Line, session: Session, caller: Caller) {
+    this.#parts = parts
+    this.#line = line
+    this.session = session
+    this.caller = caller
+    line.outbox.mayAnswer = () => session.coversAnswer(this.#nowMs())
+    session.onChange = () => (session.state === 'ended' ? line.end() : line.outbox.flush())
+  }
+
+  /** Runs the requests that have come, until one has to wait. */
+  proceed(): void {
+    if (this.#isWaiting || this.isClosed) return
+    try {
+      const wait = this.#runReady()
+      this.#line.outbox.flush()
+      if (wait === undefined) return
+      this.#isWaiting = true
+      wait.then(this.#resume, this.#fail)
+    } catch (error) {
+      this.#line.fail(error)
+    }
+  }
+
+  mayWatch(path: string, acl?: ZnodeChange['acl']): boolean {
+    return this.#parts.znodes.mayWatch(this.caller, path, acl)
+  }
+
+  notify(type: number, path: string): void {
+    this.traffic.sent++
+    this.#parts.traffic.sent++
+    this.#line.outbox.event((writer) =>
+      writer.put(replyHeader, eventHeader).put(watcherEvent, { type, state: connectedState, path }),
+    )
+  }
+
+  breathe(): Promise<void> {
+    return this.#line.outbox.room()
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.#parts.watches.removeAll(this)
+    this.#parts.sessions.release(this.session)
+    if (!this.#isWaiting) this.caller.release()
+  }
+
+  readonly #resume = (): void => {
+    this.#isWaiting = false
+    this.outstanding = 0
+    if (this.isClosed) this.caller.release()
+    else this.proceed()
+  }
+
+  /** The outcome may be unknown. Like ZooKeeper, we say so by dropping the connection. */
+  readonly #fail = (error: unknown): void => {
+    this.#line.fail(error)
+    this.caller.release()
+  }
+
+  #runReady(): Promise<unknown> | undefined {
+    const { inbox, outbox } = this.#line
+    for (let count = 0; !this.isClosed; count++) {
+      if (count >= callsPerTurn || outbox.isFull) return outbox.room()
+      if (this.#parts.feed.isBehind) return this.#parts.feed.reached()
+      if (inbox.isEmpty) return undefined
+      const nowMs = this.#nowMs()
+      const call = inbox.take(nowMs)
+      if (call === undefined) return undefined
+      const run = takeRun(call, inbox, nowMs)
+      for (const each of run) this.#count(each)
+      const wait = run.length === 1 ? this.#run(call) : this.#runTogether(run)
+      if (wait === undefined) continue
+      this.outstanding = run.length
+      return wait
+    }
+    return undefined
+  }
+
+  /** Throws `overloaded`. */
+  #count({ request, bytes }: Call): void {
+    this.traffic.received++
+    this.#parts.traffic.received++
+    if (request?.op !== 'ping') this.#parts.doorway.count(this.caller.principal, this.#line.origin, bytes)
+  }
+
+  #run(call: Call): Promise<void> | undefined {
+    const answer = this.#answerTo(call)
+    if (answer instanceof Promise) return answer.then((late) => this.#reply(call, late))
+    this.#reply(call, answer)
+    return undefined
+  }
+
+  #answerTo({ request }: Pick<Call, 'request'>): Answer | Promise<Answer> {
+    if (this.session.state === 'moved') return { error: errorNumbers.sessionMoved }
+    if (request === undefined) return { error: errorNumbers.unimplemented }
+    return runRequest(this.#parts, this, request)
+  }
+
+  /** If one of them is refused, none has happened, and each runs alone. */
+  async #runTogether(run: readonly Call[]): Promise<void> {
+    const steps = run.map(({ request }) => request as Step)
+    const { body, zxid } = await this.#answerTo({ request: { op: 'multi', body: steps } })
+    const results = body as readonly StepResult[] | undefined
+    const isDone = results?.every(({ op }) => op !== 'error') === true
+    for (const [index, call] of run.entries()) {
+      if (isDone) this.#reply(call, { error: errorNumbers.ok, body: results[index]?.body, zxid })
+      else if (!this.isClosed) await this.#run(call)
+    }
+  }
+
+  #reply({ xid, request, startedMs }: Call, answer: Answer): void {
+    if (this.isClosed) return
+    const { feed, traffic, doorway } = this.#parts
+    const { error, body } = answer
+    // A client takes the zxid of an answer as the point up to which it has all events.
+    const zxid = Math.min(answer.zxid ?? feed.revision, feed.revision)
+    const writer = this.#line.outbox.beginAnswer().put(replyHeader, { xid, zxid, error })
+    if (request !== undefined && error === errorNumbers.ok)
+      writer.put(operations[request.op].reply as Jute<unknown>, body)
+    writer.endFrame()
+    const latencyMs = this.#nowMs() - startedMs
+    this.traffic.answered(latencyMs)
+    traffic.answered(latencyMs)
+    doorway.answered(request?.op ?? 'unknown', errorNames.get(error) ?? 'other', startedMs)
+    if (answer.isLast === true || error === errorNumbers.sessionMoved) this.#line.end()
+  }
+
+  #nowMs(): number {
+    return this.#parts.doorway.world.clock.monotonicMs()
+  }
+}

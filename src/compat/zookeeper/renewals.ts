@@ -1,0 +1,67 @@
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { type LeaseId, type Store, storeLimits } from '../../core/contracts/store.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+
+export interface Renewable {
+  readonly lease: LeaseId
+  /** The lease's time counts from `sentMs` or later. */
+  renewed(sentMs: number): void
+  end(): void
+}
+
+/** Short, so that a call to a leader that has died does not outlast the election. */
+const callTimeoutMs = 1_000
+const retryMs = 50
+
+/** Renews the leases of a node's sessions. One call is under way at a time, and the next takes all that came meanwhile. */
+export class Renewals {
+  readonly #world: World
+  readonly #store: Store
+  readonly #wanted = new Set<Renewable>()
+  #isBusy = false
+  #retry: Timer | undefined
+
+  constructor(world: World, store: Store) {
+    this.#world = world
+    this.#store = store
+  }
+
+  /** Tried until it succeeds, the lease is gone, or {@link forget} is called. */
+  want(session: Renewable): void {
+    this.#wanted.add(session)
+    if (!this.#isBusy) void this.#renew()
+  }
+
+  forget(session: Renewable): void {
+    this.#wanted.delete(session)
+  }
+
+  close(): void {
+    this.#wanted.clear()
+    this.#retry?.cancel()
+  }
+
+  async #renew(): Promise<void> {
+    this.#isBusy = this.#wanted.size > 0
+    if (!this.#isBusy) return
+    const batch = [...this.#wanted].slice(0, storeLimits.renewalsMax)
+    const sentMs = this.#world.clock.monotonicMs()
+    const leases = batch.map(({ lease }) => lease)
+    const results = await this.#store
+      .keepLeasesAlive?.(leases, { timeoutMs: callTimeoutMs })
+      .catch(() => undefined)
+    let hasFailed = false
+    for (const [index, session] of batch.entries()) {
+      if (!this.#wanted.delete(session)) continue
+      const result = results?.[index]
+      if (isAlthingError(result, 'lease-not-found')) session.end()
+      else if (result !== undefined && !isAlthingError(result)) session.renewed(sentMs)
+      else {
+        this.#wanted.add(session)
+        hasFailed = true
+      }
+    }
+    if (hasFailed) this.#retry = this.#world.timers.after(retryMs, () => void this.#renew())
+    else void this.#renew()
+  }
+}

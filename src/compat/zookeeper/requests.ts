@@ -1,0 +1,162 @@
+import { isPath } from '../../blocks/tree/tree-path.ts'
+import type { Caller } from './caller.ts'
+import type { DoorParts } from './door-parts.ts'
+import {
+  addWatchModes,
+  errorNumbers,
+  type Request,
+  type RequestOf,
+  type Step,
+  type StepResult,
+  watcherTypes,
+} from './records.ts'
+import { restoreWatches, type ReturningOwner } from './restore-watches.ts'
+import type { Session } from './session.ts'
+import { watchKinds } from './watch-table.ts'
+import type { ReadName, WriteRequest } from './znodes-types.ts'
+
+export interface Answer {
+  readonly error: number
+  readonly body?: unknown
+  /** Default: the revision of the node's copy. */
+  readonly zxid?: number
+  /** The connection ends after it. */
+  readonly isLast?: boolean
+}
+
+export interface Asker extends ReturningOwner {
+  readonly caller: Caller
+  readonly session: Session
+}
+
+const multiReadBytesMax = 16 * 1024 * 1024
+const done: Answer = { error: errorNumbers.ok, body: {} }
+const kindsByType: Readonly<Record<number, number>> = {
+  [watcherTypes.children]: watchKinds.child,
+  [watcherTypes.data]: watchKinds.data,
+  [watcherTypes.any]: ~0,
+  [watcherTypes.persistent]: watchKinds.persistent,
+  [watcherTypes.recursive]: watchKinds.recursive,
+}
+const kindsByMode: Readonly<Record<number, number>> = {
+  [addWatchModes.persistent]: watchKinds.persistent,
+  [addWatchModes.recursive]: watchKinds.recursive,
+}
+
+/**
+ * Runs one request. A read is answered at once, in the same step that sets its watch, so no change can come between the two. Fails when the
+ * cluster cannot decide.
+ */
+export function runRequest(parts: DoorParts, asker: Asker, request: Request): Answer | Promise<Answer> {
+  const { znodes } = parts
+  const { caller, session } = asker
+  switch (request.op) {
+    case 'ping':
+      return done
+    case 'exists':
+    case 'getData':
+    case 'getChildren':
+    case 'getChildren2':
+      return read(parts, asker, request.op, request.body)
+    case 'getACL':
+    case 'getAllChildrenNumber':
+      return znodes.read(caller, request.op, request.body.path)
+    case 'multiRead':
+      return multiRead(parts, caller, request.body)
+    case 'getEphemerals':
+      return { error: errorNumbers.ok, body: { paths: znodes.ephemerals(caller, request.body.prefix) } }
+    case 'addWatch':
+      return addWatch(parts, asker, request.body)
+    case 'checkWatches':
+    case 'removeWatches':
+      return findWatches(parts, asker, request)
+    case 'setWatches':
+    case 'setWatches2':
+      return setWatches(parts, asker, request.body)
+    case 'auth':
+      return caller
+        .addAuth(request.body)
+        .then((isAccepted) => (isAccepted ? done : { error: errorNumbers.authFailed, isLast: true }))
+    case 'whoAmI':
+      return whoAmI(caller)
+    case 'closeSession':
+      return parts.sessions.end(session).then(() => ({ ...done, isLast: true }))
+    case 'sasl':
+      return { error: errorNumbers.authFailed, isLast: true }
+    case 'reconfig':
+      // Not `reconfigDisabled`: kazoo 2.8 does not know that number, and its call would never return.
+      return { error: errorNumbers.unimplemented }
+    default:
+      return askCluster(parts, asker, request)
+  }
+}
+
+function askCluster(
+  { znodes }: DoorParts,
+  { caller, session }: Asker,
+  request: WriteRequest | Extract<Request, { op: 'sync' }>,
+): Answer | Promise<Answer> {
+  if (session.isReadOnly) return { error: errorNumbers.notReadOnly }
+  if (caller.rights === undefined) return { error: errorNumbers.noAuth }
+  if (request.op !== 'sync') return znodes.write(caller, request)
+  return znodes.sync().then(() => ({ error: errorNumbers.ok, body: request.body }))
+}
+
+function read(parts: DoorParts, asker: Asker, op: ReadName, { path, watch }: RequestOf<'getData'>): Answer {
+  const answer = parts.znodes.read(asker.caller, op, path)
+  if (!watch) return answer
+  const mayCome = op === 'exists' && answer.error === errorNumbers.noNode && isPath(path)
+  if (answer.error !== errorNumbers.ok && !mayCome) return answer
+  const kind = op === 'exists' || op === 'getData' ? watchKinds.data : watchKinds.child
+  return parts.watches.add(asker, path, kind) ? answer : { error: errorNumbers.quotaExceeded }
+}
+
+/** A small request can name a large node many times, so the answer has a bound. */
+function multiRead({ znodes }: DoorParts, caller: Caller, steps: readonly Step[]): Answer {
+  const results: StepResult[] = []
+  let bytes = 0
+  for (const step of steps) {
+    const { error, body: [result] = [] } = znodes.multiRead(caller, [step])
+    if (result === undefined) return { error }
+    if (result.op === 'getData') bytes += result.body.data?.length ?? 0
+    if (result.op === 'getChildren') for (const name of result.body.children) bytes += 4 + name.length
+    if (bytes > multiReadBytesMax) return { error: errorNumbers.badArguments }
+    results.push(result)
+  }
+  return { error: errorNumbers.ok, body: results }
+}
+
+function addWatch({ watches }: DoorParts, asker: Asker, { path, mode }: RequestOf<'addWatch'>): Answer {
+  const kind = kindsByMode[mode]
+  if (kind === undefined || !isPath(path)) return { error: errorNumbers.badArguments }
+  if (!asker.mayWatch(path)) return { error: errorNumbers.noAuth }
+  if (!watches.add(asker, path, kind)) return { error: errorNumbers.quotaExceeded }
+  return { error: errorNumbers.ok, body: { error: errorNumbers.ok } }
+}
+
+async function setWatches(parts: DoorParts, asker: Asker, watches: RequestOf<'setWatches'>): Promise<Answer> {
+  if (asker.caller.rights === undefined) return { error: errorNumbers.noAuth }
+  await restoreWatches(parts, asker, watches)
+  // A client with many watches sends several of these. Its zxid must not pass events that the later ones will replay.
+  return { ...done, zxid: watches.relativeZxid }
+}
+
+function findWatches(
+  { watches }: DoorParts,
+  asker: Asker,
+  { op, body }: Extract<Request, { op: 'checkWatches' | 'removeWatches' }>,
+): Answer {
+  const kinds = kindsByType[body.type]
+  if (kinds === undefined) return { error: errorNumbers.badArguments }
+  if (!(watches.kindsOf(asker, body.path) & kinds)) return { error: errorNumbers.noWatcher }
+  if (op === 'removeWatches') watches.remove(asker, body.path, kinds)
+  return done
+}
+
+function whoAmI(caller: Caller): Answer {
+  const identities = caller.identities.map(({ scheme, id }) => ({
+    scheme,
+    user: scheme === 'digest' ? id.slice(0, id.indexOf(':')) : id,
+  }))
+  return { error: errorNumbers.ok, body: { identities } }
+}

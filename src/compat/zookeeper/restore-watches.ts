@@ -1,0 +1,95 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import { isPath } from '../../blocks/tree/tree-path.ts'
+import type { DoorParts } from './door-parts.ts'
+import { errorNumbers, eventTypes, type RequestOf } from './records.ts'
+import { type WatchOwner, WatchTable, watchKinds } from './watch-table.ts'
+import { changesOf, znodeKeys } from './znodes.ts'
+import type { ZnodeCaller } from './znodes-types.ts'
+
+export interface ReturningOwner extends WatchOwner {
+  readonly caller: ZnodeCaller
+  readonly isClosed: boolean
+  /** Resolves in a later turn of the loop, once the socket has room. */
+  breathe(): Promise<void>
+}
+
+type Watches = RequestOf<'setWatches'> & Partial<RequestOf<'setWatches2'>>
+
+const revisionsPerTurn = 1_000
+
+/**
+ * Sets the watches of a client that has reconnected, and tells it what it missed after `relativeZxid`. The present state settles data and child
+ * watches, as in ZooKeeper. Only the history shows a node that came and went, and what persistent watches missed.
+ */
+export async function restoreWatches(
+  parts: DoorParts,
+  owner: ReturningOwner,
+  watches: Watches,
+): Promise<void> {
+  const { feed, doorway } = parts
+  const { model } = doorway.node.host
+  const { relativeZxid, persistent = [], recursive = [] } = watches
+  const returning = new WatchTable()
+  const add = (paths: readonly string[], kind: number): void => {
+    for (const path of paths) if (isPath(path)) returning.add(owner, path, kind)
+  }
+  add(watches.exist, watchKinds.data)
+  add(persistent, watchKinds.persistent)
+  add(recursive, watchKinds.recursive)
+  let told = Math.max(0, relativeZxid)
+  while (returning.size > 0 && told >= model.compactRevision && told < model.revision) {
+    const to = Math.min(model.revision, told + revisionsPerTurn)
+    for (const { events } of model.eventsBetween(znodeKeys, told + 1, to))
+      for (const change of changesOf(events)) returning.fire(change)
+    told = to
+    if (told < model.revision) await owner.breathe()
+    if (feed.isBehind) await feed.reached()
+    if (owner.isClosed) return
+  }
+  // From here on nothing waits, so no change falls between the replay and the feed.
+  const stillMissing = watches.exist.filter((path) => returning.kindsOf(owner, path) & watchKinds.data)
+  add(watches.data, watchKinds.data)
+  add(watches.child, watchKinds.child)
+  const state = new PresentState(parts, owner, returning)
+  for (const path of stillMissing) state.tellCreated(path)
+  for (const path of watches.data) state.tellChanged(path, watchKinds.data, relativeZxid)
+  for (const path of watches.child) state.tellChanged(path, watchKinds.child, relativeZxid)
+  for (const path of returning.pathsOf(owner))
+    if (!parts.watches.add(owner, path, returning.kindsOf(owner, path)))
+      throw refusal('overloaded', 'this node holds as many watches as it can')
+}
+
+/** Fires one-shot watches by what a node looks like now. */
+class PresentState {
+  readonly #parts: DoorParts
+  readonly #owner: ReturningOwner
+  readonly #table: WatchTable
+
+  constructor(parts: DoorParts, owner: ReturningOwner, table: WatchTable) {
+    this.#parts = parts
+    this.#owner = owner
+    this.#table = table
+  }
+
+  tellCreated(path: string): void {
+    const { error } = this.#parts.znodes.read(this.#owner.caller, 'exists', path)
+    if (error === errorNumbers.ok) this.#fire(eventTypes.created, path, watchKinds.data)
+  }
+
+  tellChanged(path: string, kind: number, seenZxid: number): void {
+    const { error, body } = this.#parts.znodes.read(this.#owner.caller, 'exists', path)
+    if (error === errorNumbers.noNode)
+      this.#fire(eventTypes.deleted, path, watchKinds.data | watchKinds.child)
+    else if (body === undefined) return
+    else if (kind === watchKinds.data && body.stat.mzxid > seenZxid)
+      this.#fire(eventTypes.dataChanged, path, kind)
+    else if (kind === watchKinds.child && body.stat.pzxid > seenZxid)
+      this.#fire(eventTypes.childrenChanged, path, kind)
+  }
+
+  #fire(type: number, path: string, kinds: number): void {
+    if (!(this.#table.kindsOf(this.#owner, path) & kinds) || !this.#owner.mayWatch(path)) return
+    this.#table.remove(this.#owner, path, kinds)
+    this.#owner.notify(type, path)
+  }
+}

@@ -1,0 +1,167 @@
+import { createHash } from 'node:crypto'
+import { equalSecrets } from '../../cluster/access/token.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { jsonBytes } from '../../core/base/json-bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { KeyValue, LeaseId, WatchEvent } from '../../core/contracts/store.ts'
+import { eventKey, eventRevision } from '../../core/model/key-space.ts'
+import type { Doorway } from '../endpoints/doorway.ts'
+import type { ChangeFeed } from './change-feed.ts'
+import type { ConnectRequest } from './records.ts'
+import { Renewals } from './renewals.ts'
+import {
+  marginMsOf,
+  negotiatedTimeoutMs,
+  Session,
+  type SessionClaim,
+  sessionKey,
+  sessionsPrefix,
+} from './session.ts'
+
+/** The value of a session's key, which hangs on its lease. */
+interface SessionRecord {
+  /** SHA-256 of the password, which is 16 random bytes. */
+  readonly passwordHash: string
+  readonly timeoutMs: number
+  /** Where the client connected last. */
+  readonly node: number
+}
+
+export const passwordBytes = 16
+/** Set in the ids of sessions that began without a quorum. No lease has it. */
+const readOnlyBit = 1n << 62n
+const ownPrefixes = [sessionsPrefix, '/althing/tree/']
+
+/** The sessions that are connected to this node. A session is a lease, and its id is the lease's. */
+export class Sessions {
+  readonly #doorway: Doorway
+  readonly #feed: ChangeFeed
+  readonly #renewals: Renewals
+  readonly #held = new Map<LeaseId, Session>()
+
+  constructor(doorway: Doorway, feed: ChangeFeed) {
+    this.#doorway = doorway
+    this.#feed = feed
+    this.#renewals = new Renewals(doorway.world, doorway.own)
+  }
+
+  /** When this resolves, the node's copy holds all that was committed before the call. */
+  async begin(askedTimeoutMs: number): Promise<Session> {
+    const { own, world, node } = this.#doorway
+    const timeoutMs = negotiatedTimeoutMs(askedTimeoutMs)
+    const password = world.random.bytes(passwordBytes)
+    const renewedMs = world.clock.monotonicMs()
+    const { lease } = await own.grantLease({ ttlMs: timeoutMs + marginMsOf(timeoutMs) })
+    const revision = await this.#claim(lease, 0, { passwordHash: hashOf(password), timeoutMs, node: node.id })
+    return this.#hold({ id: BigInt(lease), password, timeoutMs, renewedMs, revision })
+  }
+
+  /**
+   * Takes a session over, with the same promise as {@link begin}. `undefined`: it has expired, the password is wrong,
+   * or the client has seen a zxid that this cluster never had.
+   */
+  async resume(request: ConnectRequest, isWanted: () => boolean): Promise<Session | undefined> {
+    const { own, world, node } = this.#doorway
+    const lease = Number(request.sessionId)
+    const { kvs, revision: newest } = await own.range({ key: sessionKey(lease) })
+    const [kv] = kvs
+    const record = recordOf(kv, request)
+    if (kv === undefined || record === undefined || request.lastZxidSeen > newest) return undefined
+    if (!isWanted()) throw refusal('aborted', 'the client has gone')
+    const renewedMs = world.clock.monotonicMs()
+    await own.keepLeaseAlive(lease)
+    const revision = await this.#claim(lease, kv.modRevision, { ...record, node: node.id })
+    const password = Uint8Array.from(request.password ?? [])
+    return this.#hold({ id: request.sessionId, password, timeoutMs: record.timeoutMs, renewedMs, revision })
+  }
+
+  /** For a node without a quorum. Throws `unavailable` where its copy is too old for the client. */
+  readOnly(request: ConnectRequest): Session {
+    const { random, clock } = this.#doorway.world
+    const { sessionId, lastZxidSeen } = request
+    const isNew = sessionId === 0n
+    const isKnown = sessionId >= readOnlyBit || recordOf(this.#kvOf(Number(sessionId)), request) !== undefined
+    if (lastZxidSeen > this.#feed.revision || !(isNew || isKnown))
+      throw refusal('unavailable', 'the client has seen more than this node, which has no quorum')
+    const claim = {
+      id: isNew ? readOnlyBit | BigInt(random.integer(1, 2 ** 31 - 1)) : sessionId,
+      password: isNew ? random.bytes(passwordBytes) : Uint8Array.from(request.password ?? []),
+      timeoutMs: negotiatedTimeoutMs(request.timeoutMs),
+      renewedMs: clock.monotonicMs(),
+    }
+    return new Session(claim, this.#renewals)
+  }
+
+  /** Its connection has ended. The session lives on for its timeout. */
+  release(session: Session): void {
+    this.#renewals.forget(session)
+    if (this.#held.get(session.lease) === session) this.#held.delete(session.lease)
+  }
+
+  /** Ends the session with its ephemeral nodes, and resolves when this node's copy shows that. */
+  async end(session: Session): Promise<void> {
+    this.release(session)
+    if (session.isReadOnly) return
+    // The node's rights must not delete other keys that someone has hung on this lease: those wait for its end.
+    const keys = this.#doorway.node.host.model.lease(session.lease)?.keys ?? []
+    if (!keys.every((key) => ownPrefixes.some((prefix) => key.startsWith(prefix)))) return
+    const { revision } = await this.#doorway.own.revokeLease(session.lease)
+    await this.#feed.reached(revision)
+  }
+
+  /** A change of a key below {@link sessionsPrefix}. */
+  follow(event: WatchEvent): void {
+    const session = this.#held.get(Number(eventKey(event).slice(sessionsPrefix.length)))
+    if (session === undefined || eventRevision(event) <= session.revision) return
+    if (event.type === 'put') session.state = 'moved'
+    else session.end()
+  }
+
+  close(): void {
+    this.#renewals.close()
+  }
+
+  async #claim(lease: LeaseId, lastRevision: number, record: SessionRecord): Promise<number> {
+    const key = sessionKey(lease)
+    const { succeeded, revision } = await this.#doorway.own.txn({
+      compare: [{ target: 'modRevision', key, op: '=', value: lastRevision }],
+      then: [{ op: 'put', key, value: jsonBytes(record), lease }],
+    })
+    if (!succeeded) throw takenMeanwhile()
+    await this.#feed.reached(revision)
+    return revision
+  }
+
+  #hold(claim: SessionClaim): Session {
+    const session = new Session(claim, this.#renewals)
+    if (this.#kvOf(session.lease)?.modRevision !== session.revision) throw takenMeanwhile()
+    this.#held.get(session.lease)?.end()
+    this.#held.set(session.lease, session)
+    return session
+  }
+
+  #kvOf(lease: LeaseId): KeyValue | undefined {
+    return this.#doorway.node.host.model.range({ key: sessionKey(lease) }).kvs[0]
+  }
+}
+
+function takenMeanwhile(): Error {
+  return refusal('conflict', 'the session has ended, or another connection has just taken it')
+}
+
+function hashOf(password: Uint8Array): string {
+  return createHash('sha256').update(password).digest('base64url')
+}
+
+/** The record, if it is one and the request has its password. */
+function recordOf(kv: KeyValue | undefined, request: ConnectRequest): SessionRecord | undefined {
+  if (kv === undefined || BigInt(kv.lease) !== request.sessionId || request.password === null)
+    return undefined
+  try {
+    const record = JSON.parse(textFromBytes(kv.value)) as SessionRecord
+    const isValid = negotiatedTimeoutMs(record.timeoutMs) === record.timeoutMs
+    return isValid && equalSecrets(record.passwordHash, hashOf(request.password)) ? record : undefined
+  } catch {
+    return undefined
+  }
+}

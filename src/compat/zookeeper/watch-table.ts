@@ -1,0 +1,113 @@
+import { parentOf } from '../../blocks/tree/tree-path.ts'
+import { eventTypes } from './records.ts'
+import type { ZnodeChange } from './znodes-types.ts'
+
+/** Bits: a connection may have several kinds on one path. A watch on a missing node is a `data` watch. */
+export const watchKinds = { data: 1, child: 2, persistent: 4, recursive: 8 } as const
+const { data, child, persistent, recursive } = watchKinds
+
+export interface WatchOwner {
+  mayWatch(path: string, acl?: ZnodeChange['acl']): boolean
+  notify(type: number, path: string): void
+}
+
+/** Of one node. */
+export const watchesMax = 1_000_000
+
+/** Who watches which path. An owner gets one event for a change, however many of its watches match. */
+export class WatchTable {
+  readonly #byPath = new Map<string, Map<WatchOwner, number>>()
+  readonly #byOwner = new Map<WatchOwner, Set<string>>()
+  #size = 0
+  #recursiveCount = 0
+
+  /** Pairs of owner and path. */
+  get size(): number {
+    return this.#size
+  }
+
+  get paths(): number {
+    return this.#byPath.size
+  }
+
+  get owners(): number {
+    return this.#byOwner.size
+  }
+
+  kindsOf(owner: WatchOwner, path: string): number {
+    return this.#byPath.get(path)?.get(owner) ?? 0
+  }
+
+  pathsOf(owner: WatchOwner): Iterable<string> {
+    return this.#byOwner.get(owner) ?? []
+  }
+
+  /** False when the table is full. */
+  add(owner: WatchOwner, path: string, kinds: number): boolean {
+    const before = this.kindsOf(owner, path)
+    if (before === 0) {
+      if (this.#size >= watchesMax) return false
+      this.#size++
+      this.#byOwner.set(owner, (this.#byOwner.get(owner) ?? new Set<string>()).add(path))
+    }
+    if (kinds & ~before & recursive) this.#recursiveCount++
+    this.#byPath.set(
+      path,
+      (this.#byPath.get(path) ?? new Map<WatchOwner, number>()).set(owner, before | kinds),
+    )
+    return true
+  }
+
+  remove(owner: WatchOwner, path: string, kinds: number): void {
+    const owners = this.#byPath.get(path)
+    const before = owners?.get(owner)
+    if (owners === undefined || before === undefined) return
+    if (before & kinds & recursive) this.#recursiveCount--
+    if (before & ~kinds) {
+      owners.set(owner, before & ~kinds)
+      return
+    }
+    this.#size--
+    owners.delete(owner)
+    if (owners.size === 0) this.#byPath.delete(path)
+    const paths = this.#byOwner.get(owner)
+    paths?.delete(path)
+    if (paths?.size === 0) this.#byOwner.delete(owner)
+  }
+
+  removeAll(owner: WatchOwner): void {
+    for (const path of this.pathsOf(owner)) this.remove(owner, path, ~0)
+  }
+
+  fire({ type, path, acl }: ZnodeChange): void {
+    const isDeleted = type === 'deleted'
+    const told = this.#tell(
+      eventTypes[type],
+      path,
+      data | persistent | recursive | (isDeleted ? child : 0),
+      acl,
+    )
+    if (path === '/') return
+    const parent = parentOf(path)
+    for (let above = path; this.#recursiveCount > 0 && above !== '/'; ) {
+      above = parentOf(above)
+      for (const [owner, kinds] of this.#byPath.get(above) ?? []) {
+        if (!(kinds & recursive) || told.has(owner)) continue
+        told.add(owner)
+        if (owner.mayWatch(path, acl)) owner.notify(eventTypes[type], path)
+      }
+    }
+    if (type !== 'dataChanged') this.#tell(eventTypes.childrenChanged, parent, child | persistent)
+  }
+
+  #tell(type: number, path: string, wanted: number, acl?: ZnodeChange['acl']): Set<WatchOwner> {
+    const told = new Set<WatchOwner>()
+    for (const [owner, kinds] of this.#byPath.get(path) ?? []) {
+      if (!(kinds & wanted) || !owner.mayWatch(path, acl)) continue
+      this.remove(owner, path, wanted & (data | child))
+      told.add(owner)
+      owner.notify(type, path)
+    }
+    return told
+  }
+}

@@ -1,0 +1,153 @@
+import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
+import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
+import { nodeFrom, type PathRead, pathRead, type TreeNode } from '../../blocks/tree/tree-node.ts'
+import {
+  besideRange,
+  childrenRange,
+  nodeKey,
+  nodesPrefix,
+  noteOf,
+  parentOf,
+  pathOf,
+  treePrefix,
+} from '../../blocks/tree/tree-path.ts'
+import type { StoreHost } from '../../cluster/store/store-host.ts'
+import type { Watcher } from '../../cluster/store/watch-hub.ts'
+
+/** A copy that has not caught up by itself after so long asks the leader, which fails if there is none. */
+const catchUpMs = 200
+
+/** The tree in this node's own copy of the store, which may be behind. Nobody's rights are checked here. */
+export class TreeCopy {
+  /**
+   * By parent: the revision at which a child on a lease last went. The end of a lease writes nothing, so this is part of `pzxid` until the sweeper has
+   * stored it and takes it out.
+   */
+  readonly ended = new Map<string, number>()
+  readonly #world: World
+  readonly #host: StoreHost
+  readonly #watcher: Watcher
+  #waiting: { readonly revision: number; readonly resolve: (after?: Promise<void>) => void }[] = []
+  #timer: Timer | undefined
+  /** Creations come in bursts under one parent. */
+  #lastParent: { readonly path: string; readonly revision: number; readonly read: PathRead } | undefined
+
+  constructor(world: World, host: StoreHost) {
+    this.#world = world
+    this.#host = host
+    const request = {
+      ...prefixRange(treePrefix),
+      previous: true,
+      fromRevision: host.model.compactRevision + 1,
+    }
+    this.#watcher = host.watches.add(request, {
+      push: (batch) => {
+        if (batch.kind === 'events') this.#noteEnds(batch.events)
+        if (this.#waiting.length > 0) this.#wake()
+        return true
+      },
+    })
+  }
+
+  get revision(): number {
+    return this.#host.model.revision
+  }
+
+  /** Now, or at an earlier revision. */
+  read(path: string, revision?: number): PathRead {
+    const read = revision === undefined ? this.#readNow(path) : this.#readAt(path, revision)
+    if (read.counter === undefined) return read
+    const endedAt = this.ended.get(path) ?? 0
+    return endedAt === 0 || endedAt > (revision ?? endedAt) ? read : { ...read, endedAt }
+  }
+
+  node(path: string): TreeNode | undefined {
+    return nodeFrom(path, this.read(path))
+  }
+
+  count({ key, end }: KeySpan, revision?: number): number {
+    return this.#host.model.range({ key, end, revision, countOnly: true, limit: 1 }).count
+  }
+
+  /** However many they are. */
+  keysIn(range: KeySpan): readonly KeyValue[] {
+    return this.#host.model.keysIn(range)
+  }
+
+  /** Resolves when the copy holds every write that was acknowledged before the call. */
+  sync(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#host.group.readBarrier((error) => (error === undefined ? resolve() : reject(error)))
+    })
+  }
+
+  /** Resolves when the copy holds a committed change of the tree. It usually does, or will in a moment, without being asked. */
+  reach(revision: number): Promise<void> | undefined {
+    if (this.revision >= revision) return undefined
+    this.#timer ??= this.#world.timers.after(catchUpMs, () => this.#stopWaiting())
+    return new Promise((resolve) => this.#waiting.push({ revision, resolve }))
+  }
+
+  close(): void {
+    this.#watcher.close()
+    this.#timer?.cancel()
+    this.#stopWaiting()
+  }
+
+  #readNow(path: string): PathRead {
+    const { model } = this.#host
+    const last = this.#lastParent
+    if (last?.revision === model.revision && last.path === path) return last.read
+    const read = this.#counted(path, model.get(nodeKey(path)), model.keysIn(besideRange(path)))
+    if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }
+    return read
+  }
+
+  #readAt(path: string, revision: number): PathRead {
+    const { model } = this.#host
+    const [node] = model.range({ key: nodeKey(path), revision }).kvs
+    return this.#counted(path, node, model.range({ ...besideRange(path), revision }).kvs, revision)
+  }
+
+  /** Only a node that has had children has a counter. */
+  #counted(
+    path: string,
+    node: KeyValue | undefined,
+    beside: readonly KeyValue[],
+    revision?: number,
+  ): PathRead {
+    const hasCounter = beside[0] !== undefined && noteOf(beside[0].key) === 'counter'
+    return pathRead(node, beside, hasCounter ? this.count(childrenRange(path), revision) : 0)
+  }
+
+  #stopWaiting(): void {
+    this.#timer = undefined
+    for (const { resolve } of this.#waiting.splice(0)) resolve(this.sync())
+  }
+
+  #wake(): void {
+    const { revision } = this
+    for (const each of this.#waiting) if (each.revision <= revision) each.resolve()
+    this.#waiting = this.#waiting.filter((each) => each.revision > revision)
+  }
+
+  #noteEnds(events: readonly WatchEvent[]): void {
+    for (const event of events) {
+      if (event.type !== 'delete' || event.previous?.lease === 0 || !event.key.startsWith(nodesPrefix))
+        continue
+      const path = pathOfNode(event.key)
+      if (path !== undefined) this.ended.set(parentOf(path), event.modRevision)
+    }
+  }
+}
+
+/** Undefined for a key that somebody wrote by hand, and that is no node's. */
+export function pathOfNode(key: string): string | undefined {
+  try {
+    const path = pathOf(key, nodesPrefix)
+    return nodeKey(path) === key ? path : undefined
+  } catch {
+    return undefined
+  }
+}

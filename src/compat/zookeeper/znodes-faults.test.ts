@@ -1,0 +1,296 @@
+/** Three doors plan on their own copies, which faults keep behind, beside a program with `althing.tree`. */
+import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
+import { anonymous } from '../../cluster/access/principal.ts'
+import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store, WatchEvent } from '../../core/contracts/store.ts'
+import { retry } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { overriding, sleep } from '../../core/block/test-bed.test-support.ts'
+import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
+import { Tree } from '../../blocks/tree/tree.ts'
+import { type ClusterNode, openClusterNode } from '../../cluster/node/cluster-node.ts'
+import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import { Simulation } from '../../testing/world/simulation.ts'
+import { errorNumbers } from './records.ts'
+import { openAcl } from './znodes-acl.ts'
+import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
+import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+
+const members = [1, 2, 3].map((id) => ({ id, address: `n${id}:7400` }))
+const endpoints = members.map(({ address }) => address)
+const flags = { persistent: 0, ephemeral: 1, sequential: 2, ephemeralSequential: 3, container: 4 }
+
+interface Door {
+  readonly id: number
+  readonly world: World
+  readonly znodes: Znodes
+  readonly store: Store
+}
+
+/** What clients were told, on whichever node. */
+class Told {
+  readonly numbered: string[] = []
+  readonly locked: string[] = []
+  readonly wrong: string[] = []
+  counted = 0
+  isOver = false
+}
+
+class Cluster {
+  readonly simulation: Simulation
+  readonly nodes = new Map<number, ClusterNode>()
+  readonly doors = new Map<number, Door>()
+  spoiled = 0
+
+  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>) {
+    this.simulation = new Simulation({ seed })
+    for (const { id, address } of members)
+      this.simulation.process(`n${id}`, async (world) => {
+        const node = await openClusterNode({
+          world,
+          id,
+          members,
+          clusterId: 'test',
+          keepRevisions: 1_000_000,
+        })
+        const own = openClusterStore(world, { endpoints: [address, ...endpoints], timeoutMs: 2_000 })
+        const store = overriding(own, {
+          txn: async (request) => {
+            const reply = await own.txn(request)
+            if (!reply.succeeded) this.spoiled++
+            return reply
+          },
+        })
+        const door = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
+        this.nodes.set(id, node)
+        this.doors.set(id, door)
+        await Promise.all(Array.from({ length: clients }, () => client(door)))
+      })
+  }
+
+  history(): readonly (readonly WatchEvent[])[] {
+    const { model } = (this.nodes.get(1) as ClusterNode).host
+    return model.eventsBetween(znodeKeys, 1, model.revision).map(({ events }) => events)
+  }
+}
+
+function callerAt({ store }: Door, session = 0): ZnodeCaller {
+  return { principal: anonymous, store, identities: [], session }
+}
+
+function create(path: string, mode = flags.persistent, data = ''): Extract<WriteRequest, { op: 'create' }> {
+  return { op: 'create', body: { path, data: bytesFromText(data), acl: openAcl, flags: mode } }
+}
+
+function remove(path: string): Extract<WriteRequest, { op: 'delete' }> {
+  return { op: 'delete', body: { path, version: -1 } }
+}
+
+/** Every failure of the cluster is part of the game. */
+async function untilOver(world: World, told: Told, round: () => Promise<void>): Promise<void> {
+  while (!told.isOver) {
+    await round().catch((error: unknown) => {
+      if (!isAlthingError(error)) throw error
+    })
+    await sleep(world, world.random.integer(20, 200))
+  }
+}
+
+async function queue(door: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+  const write = (request: WriteRequest) => door.znodes.write(caller, request)
+  const mine = create('/queue/n-', flags.ephemeralSequential)
+  const plain = create(`/queue/plain-${door.world.random.integer(0, 1e9)}`, flags.ephemeral)
+  for (const { body } of await Promise.all([mine, plain, mine].map(write))) {
+    const { path } = (body ?? {}) as { path?: string }
+    if (path?.includes('/n-') === true) told.numbered.push(path)
+    if (path !== undefined && door.world.random.float() < 0.7) await write(remove(path))
+  }
+}
+
+async function count({ znodes }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+  const { body } = znodes.read(caller, 'getData', '/count')
+  if (body?.data === undefined || body.data === null) return
+  const data = bytesFromText(String(Number(textFromBytes(body.data)) + 1))
+  const { error } = await znodes.write(caller, {
+    op: 'setData',
+    body: { path: '/count', data, version: body.stat.version },
+  })
+  if (error === errorNumbers.ok) told.counted++
+}
+
+/** Parents come and go while children are created below them. */
+async function race({ znodes, world }: Door, caller: ZnodeCaller): Promise<void> {
+  const parent = `/race-${world.random.integer(0, 1)}`
+  const child = `${parent}/${world.random.integer(0, 1)}`
+  const requests: WriteRequest[] = [
+    create(parent, parent === '/race-0' ? flags.container : flags.persistent),
+    create(child),
+    remove(child),
+    remove(child),
+    remove(parent),
+    { op: 'multi', body: [remove(parent), create(parent)] },
+  ]
+  for (let step = 0; step < 4; step++)
+    await znodes.write(caller, requests[world.random.integer(0, requests.length - 1)] as WriteRequest)
+}
+
+/** A node that was locked on one door is locked on all: it is neither missing nor open. */
+async function lock({ znodes, world }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+  const known = told.locked.at(-1)
+  if (known !== undefined) {
+    const { error } = await znodes.write(caller, {
+      op: 'setData',
+      body: { path: known, data: null, version: -1 },
+    })
+    if (error !== errorNumbers.noAuth) told.wrong.push(`${known} is locked, but setData answered ${error}`)
+  }
+  const path = `/locked-${world.random.integer(0, 1e9)}`
+  await znodes.write(caller, create(path))
+  await sleep(world, 100)
+  const acl = [{ perms: 1, scheme: 'world', id: 'anyone' }]
+  const { error } = await znodes.write(caller, { op: 'setACL', body: { path, acl, version: 0 } })
+  if (error === errorNumbers.ok) told.locked.push(path)
+}
+
+function doorClient(door: Door, told: Told): Promise<void> {
+  const works = [queue, count, race, race, lock]
+  return untilOver(door.world, told, async () => {
+    const { lease } = await door.store.grantLease({ ttlMs: 1_500 })
+    const caller = callerAt(door, lease)
+    for (const request of [create('/queue'), create('/count', flags.persistent, '0')])
+      if (door.znodes.read(caller, 'exists', request.body.path).body === undefined)
+        await door.znodes.write(caller, request)
+    for (let step = 0; step < 5; step++) {
+      await works[door.world.random.integer(0, works.length - 1)]?.(door, caller, told)
+      await sleep(door.world, door.world.random.integer(0, 150))
+    }
+  })
+}
+
+async function strike(simulation: Simulation, untilMs: number): Promise<void> {
+  const random = simulation.random('faults')
+  for (let atMs = 2_000; atMs < untilMs; atMs += 1_000) {
+    await simulation.runUntil(atMs)
+    const process = simulation.processes[random.integer(0, 2)]
+    const others = members.map(({ id }) => `n${id}`).filter((name) => name !== process?.name)
+    const lengthMs = random.integer(100, 900)
+    const fault = random.integer(0, 4)
+    if (fault === 0) process?.restart('kill')
+    else if (fault === 1) process?.blockLoop(lengthMs)
+    else
+      simulation.after(lengthMs, simulation.network.partition([process?.name ?? ''], others.slice(fault % 2)))
+  }
+}
+
+/** Goes through every revision. Returns how many children of each node came and went, and when last. */
+function checkHistory(history: readonly (readonly WatchEvent[])[], wrong: string[]) {
+  const alive = new Set(['/'])
+  const queue = { cversion: 0, pzxid: 0, number: -1 }
+  for (const events of history) {
+    for (const { type, path } of changesOf(events)) {
+      if (type === 'created' && !alive.has(parentOf(path))) wrong.push(`${path} was created without a parent`)
+      if (type === 'deleted' && [...alive].some((each) => each.startsWith(`${path}/`)))
+        wrong.push(`${path} was deleted with children`)
+      if (type === 'created') alive.add(path)
+      if (type === 'deleted') alive.delete(path)
+      if (parentOf(path) !== '/queue') continue
+      queue.cversion++
+      queue.pzxid = events[0]?.type === 'put' ? events[0].kv.modRevision : (events[0]?.modRevision ?? 0)
+      if (type !== 'created' || !path.includes('/n-')) continue
+      if (Number(path.slice(-10)) <= queue.number) wrong.push(`${path} came after number ${queue.number}`)
+      queue.number = Number(path.slice(-10))
+    }
+    for (const event of events) {
+      if (event.type !== 'put' || event.kv.key !== nodeKey('/count')) continue
+      const value = Number(textFromBytes(event.kv.value.subarray(1)))
+      if (value !== event.kv.version - 1) wrong.push(`write ${event.kv.version - 1} of /count is ${value}`)
+    }
+  }
+  return queue
+}
+
+test.each(effort([1], [1, 2]))(
+  'no number twice, no orphan, no ephemeral node past its session, no lost update, no stale refusal (seed %i)',
+  async (seed) => {
+    const told = new Told()
+    const cluster = new Cluster(seed, 3, (door) => doorClient(door, told))
+    const { simulation } = cluster
+    simulation.process('program', async (world) => {
+      const tree = new Tree({ world, store: openClusterStore(world, { endpoints }) })
+      await untilOver(world, told, async () => {
+        const path = await tree.create('/queue/n-', undefined, { sequential: true })
+        told.numbered.push(path)
+        await tree.delete(path)
+      })
+    })
+    await strike(simulation, 12_000)
+    await simulation.runUntil(13_500)
+    told.isOver = true
+    await simulation.runUntil(22_000)
+
+    const { cversion, pzxid } = checkHistory(cluster.history(), told.wrong)
+    expect(told.wrong).toEqual([])
+    expect(new Set(told.numbered).size).toBe(told.numbered.length)
+    expect(Math.min(told.numbered.length, told.counted, told.locked.length, cluster.spoiled)).toBeGreaterThan(
+      10,
+    )
+    for (const door of cluster.doors.values()) {
+      const stat = (path: string) => door.znodes.read(callerAt(door), 'exists', path).body?.stat
+      const left = door.znodes.read(callerAt(door), 'getChildren', '/queue').body?.children
+      expect(stat('/queue')).toMatchObject({ cversion, pzxid })
+      expect(stat('/count')?.version).toBeGreaterThanOrEqual(told.counted)
+      expect(
+        left?.filter((name) => name.startsWith('plain') || stat(`/queue/${name}`)?.ephemeralOwner !== 0n),
+      ).toEqual([])
+    }
+  },
+)
+
+test('a door that is cut off gives no refusal from its old copy', async () => {
+  const answers: number[] = []
+  const cluster: Cluster = new Cluster(1, 1, async (door) => {
+    await sleep(door.world, 3_000)
+    const { isLeaderReady } = (cluster.nodes.get(door.id) as ClusterNode).host.group
+    if (isLeaderReady) {
+      const behind = `n${(door.id % 3) + 1}`
+      cluster.simulation.after(400, cluster.simulation.network.isolate(behind))
+      await door.znodes.write(callerAt(door), create('/new'))
+      return
+    }
+    await sleep(door.world, 200)
+    const request = { op: 'setData', body: { path: '/new', data: null, version: -1 } } as const
+    // It may say that it cannot decide, as often as it likes.
+    const patience = { timeoutMs: 30_000, backoff: { minMs: 50, maxMs: 500 }, mayRepeat: isAlthingError }
+    answers.push((await retry(door.world, () => door.znodes.write(callerAt(door), request), patience)).error)
+  })
+  await cluster.simulation.runUntil(() => answers.length === 2)
+  expect(answers).toEqual([errorNumbers.ok, errorNumbers.ok])
+})
+
+test.each([
+  ['with numbers', flags.sequential],
+  ['without', flags.persistent],
+])(
+  'three doors create below one parent %s: each gets its share, and few plans are spoiled',
+  async (_, mode) => {
+    const made = new Map(members.map(({ id }) => [id, 0]))
+    const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
+    const cluster = new Cluster(1, 10, async (door) => {
+      await sleep(door.world, 3_000)
+      await door.znodes.write(callerAt(door), create('/q'))
+      for (;;) {
+        const name = `/q/${door.world.random.integer(0, 1e9)}-`
+        const { error } = await door.znodes.write(callerAt(door), create(name, mode))
+        expect(error).toBe(errorNumbers.ok)
+        made.set(door.id, (made.get(door.id) ?? 0) + 1)
+      }
+    })
+    await cluster.simulation.runUntil(() => total() >= 300)
+    const { spoiled } = cluster
+    await cluster.simulation.runUntil(() => total() >= 900)
+    expect(Math.min(...made.values())).toBeGreaterThan(180)
+    expect(cluster.spoiled - spoiled).toBeLessThan(30)
+  },
+)

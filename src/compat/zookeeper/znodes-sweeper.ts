@@ -1,0 +1,114 @@
+import { prefixRange } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
+import { containerKey, containersPrefix, nodeKey, nodesPrefix, noteKey } from '../../blocks/tree/tree-path.ts'
+import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
+import type { TreeWriter } from './znodes-writer.ts'
+
+const noteEndsEveryMs = 1_000
+/** Paths that are looked at in one turn of the loop, and changed at once. */
+const pathsAtOnce = 100
+
+export interface SweeperOptions {
+  readonly world: World
+  readonly copy: TreeCopy
+  readonly writer: TreeWriter
+  /** With the rights of the node. */
+  readonly store: Store
+  readonly sweepMs: number
+}
+
+/** What the tree needs done when no client asks. Every door does it, each at its own moment; compares make sure that it happens once. */
+export class TreeSweeper {
+  readonly #options: SweeperOptions
+  readonly #closing = new AbortController()
+
+  constructor(options: SweeperOptions) {
+    this.#options = options
+    const { copy, sweepMs } = options
+    void this.#repeat(
+      noteEndsEveryMs,
+      () => [...copy.ended.keys()],
+      (path) => this.#noteEnd(path),
+    )
+    void this.#repeat(
+      sweepMs,
+      () => this.#marked(),
+      (path) => this.#sweep(path),
+    )
+  }
+
+  close(): void {
+    this.#closing.abort()
+  }
+
+  async #repeat(
+    everyMs: number,
+    list: () => readonly string[],
+    work: (path: string) => Promise<void>,
+  ): Promise<void> {
+    const { world } = this.#options
+    const { signal } = this.#closing
+    while (!signal.aborted) {
+      await pause(world, everyMs * (0.75 + world.random.float() / 4), signal)
+      const paths = signal.aborted ? [] : list()
+      for (let from = 0; from < paths.length && !signal.aborted; from += pathsAtOnce) {
+        const outcomes = await Promise.allSettled(paths.slice(from, from + pathsAtOnce).map(work))
+        const failed = outcomes.find((each) => each.status === 'rejected')
+        if (failed !== undefined)
+          world.logger.log('debug', 'the tree is left unswept for now', { error: String(failed.reason) })
+        await pause(world, 0, signal)
+      }
+    }
+  }
+
+  /** The deepest first: what is above may be empty after them. */
+  #marked(): readonly string[] {
+    const marks = this.#options.copy.keysIn(prefixRange(containersPrefix))
+    return marks
+      .flatMap(({ key }) => pathOfNode(nodesPrefix + key.slice(containersPrefix.length)) ?? [])
+      .reverse()
+  }
+
+  async #sweep(path: string): Promise<void> {
+    const { world, copy, writer, store } = this.#options
+    const read = copy.read(path)
+    const node = nodeFrom(path, read)
+    if (node === undefined || !isSwept(node)) {
+      // An earlier release has deleted a ttl node, and knew nothing of its mark.
+      await store.txn({
+        compare: [{ target: 'modRevision', key: nodeKey(path), op: '=', value: read.node?.modRevision ?? 0 }],
+        then: [{ op: 'delete', key: containerKey(path) }],
+      })
+    } else if (isSpent(node, world.clock.wallMs())) {
+      await writer
+        .commit({ store, build: (plan) => plan.apply({ op: 'expire', path }) })
+        .catch((error: unknown) => {
+          // Another door was faster, or the node is in use again.
+          if (!isAlthingError(error, 'not-found') && !isAlthingError(error, 'conflict')) throw error
+        })
+    }
+  }
+
+  /** Stores when a child ended with its lease, so that `pzxid` outlasts the history. It is forgotten here once the own copy shows it. */
+  async #noteEnd(path: string): Promise<void> {
+    const { copy, store } = this.#options
+    const { endedAt = 0, ...read } = copy.read(path)
+    const node = nodeFrom(path, read)
+    if (node === undefined || Math.max(node.pzxid, node.czxid) >= endedAt) {
+      copy.ended.delete(path)
+      return
+    }
+    const key = noteKey(path, 'left')
+    await store.txn({
+      compare: [
+        { target: 'createRevision', key: nodeKey(path), op: '=', value: read.node?.createRevision ?? 0 },
+        { target: 'modRevision', key, op: '=', value: read.left?.modRevision ?? 0 },
+      ],
+      then: [{ op: 'put', key, value: encodeLeft(endedAt) }],
+    })
+  }
+}

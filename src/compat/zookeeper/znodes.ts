@@ -1,0 +1,267 @@
+/** ZooKeeper's data on the tree: reads from the node's own copy, and writes through the planner that `althing.tree` uses too. */
+import { authorizeRead } from '../../cluster/access/requirements.ts'
+import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import type { TreeNode } from '../../blocks/tree/tree-node.ts'
+import { childrenRange, isPath, nameOf, nodeKey } from '../../blocks/tree/tree-path.ts'
+import { type StepResult as PlannedStep, TreePlan } from '../../blocks/tree/tree-plan.ts'
+import type { Doorway } from '../endpoints/doorway.ts'
+import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
+import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
+import { pathOfNode, TreeCopy } from './znodes-copy.ts'
+import {
+  builtIn,
+  builtInNode,
+  errorNumberOf,
+  numberingParent,
+  replyOf,
+  type SingleRequest,
+  stepOf,
+  wireStat,
+} from './znodes-steps.ts'
+import { TreeSweeper } from './znodes-sweeper.ts'
+import { Turns } from './znodes-turns.ts'
+import {
+  type ReadName,
+  type WriteRequest,
+  type ZnodeAnswer,
+  type ZnodeCaller,
+  type ZnodeChange,
+  ZnodeRefusal,
+  type ZnodeService,
+  type ZnodeWritten,
+} from './znodes-types.ts'
+import { type Committed, TreeWriter } from './znodes-writer.ts'
+
+export { changesOf, znodeKeys } from './znodes-changes.ts'
+
+export interface ZnodesOptions {
+  /** How often spent containers and TTL nodes are deleted. Default 60,000, as in ZooKeeper. */
+  readonly sweepMs?: number | undefined
+}
+
+type Place = Pick<Doorway, 'world' | 'node'> & { readonly own: Store }
+
+const { ok, noNode, noAuth, runtimeInconsistency } = errorNumbers
+
+export class Znodes implements ZnodeService {
+  readonly #node: Place['node']
+  readonly #copy: TreeCopy
+  readonly #turns: Turns
+  readonly #writer: TreeWriter
+  readonly #sweeper: TreeSweeper
+
+  constructor({ world, node, own }: Place, { sweepMs = 60_000 }: ZnodesOptions = {}) {
+    this.#node = node
+    this.#copy = new TreeCopy(world, node.host)
+    this.#turns = new Turns(world, node.host, own)
+    this.#writer = new TreeWriter(world, this.#copy, this.#turns)
+    this.#sweeper = new TreeSweeper({ world, copy: this.#copy, writer: this.#writer, store: own, sweepMs })
+  }
+
+  get zxid(): number {
+    return this.#copy.revision
+  }
+
+  read<Name extends ReadName>(caller: ZnodeCaller, name: Name, path: string): ZnodeAnswer<ReplyOf<Name>> {
+    const { failure } = this.#node.host.group
+    if (failure !== undefined) throw failure
+    try {
+      const node = this.#find(caller, path)
+      if (node === undefined) return { error: noNode }
+      const bits = permissionBits.read | (name === 'getACL' ? permissionBits.admin : 0)
+      if (name !== 'exists' && !admits(node.acl, bits, caller.identities)) return { error: noAuth }
+      return { error: ok, body: this.#answer(caller, name, path, node) as ReplyOf<Name> }
+    } catch (error) {
+      return { error: errorNumberOf(error) }
+    }
+  }
+
+  multiRead(caller: ZnodeCaller, steps: readonly Step[]): ZnodeAnswer<readonly StepResult[]> {
+    const results: StepResult[] = []
+    for (const { op, body: asked } of steps) {
+      if (op !== 'getData' && op !== 'getChildren') return { error: errorNumbers.badArguments }
+      const { error, body } = this.read(caller, op, asked.path)
+      results.push(body === undefined ? { op: 'error', body: { error } } : ({ op, body } as StepResult))
+    }
+    return { error: ok, body: results }
+  }
+
+  ephemerals({ session }: ZnodeCaller, prefix: string): readonly string[] {
+    const keys = this.#node.host.model.lease(session)?.keys ?? []
+    return keys.flatMap((key) => pathOfNode(key) ?? []).filter((path) => path.startsWith(prefix))
+  }
+
+  mayWatch(caller: ZnodeCaller, path: string, acl?: ZnodeChange['acl']): boolean {
+    try {
+      if (acl !== undefined) this.#authorize(caller, () => ({ key: nodeKey(path) }))
+      return admits(acl ?? this.#find(caller, path)?.acl, permissionBits.read, caller.identities)
+    } catch {
+      return false
+    }
+  }
+
+  async write(caller: ZnodeCaller, request: WriteRequest): Promise<ZnodeWritten> {
+    const requests: readonly SingleRequest[] = request.op === 'multi' ? request.body : [request]
+    let at = 0
+    try {
+      const leases = this.#ttlLeases(requests)
+      // A lease that has ended has taken its node along, and the plan will find that.
+      if (leases.length > 0)
+        await Promise.allSettled(leases.map((lease) => caller.store.keepLeaseAlive(lease)))
+      const committed = await this.#writer.commit({
+        store: caller.store,
+        fence: caller.fence,
+        numbersBelow: numberingParent(requests[0]),
+        // A refusal tells of a node, so it needs the right to read it. The store checks the other rights.
+        look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
+        permit: ({ acl }, permission) => {
+          if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
+        },
+        build: (plan) => {
+          this.#checkFence(caller)
+          const results = requests.map((each, index) => {
+            at = index
+            return plan.apply(stepOf(each, caller, plan))
+          })
+          // What the store refuses, it refuses as a whole.
+          at = 0
+          return results
+        },
+      })
+      const { revision: zxid } = committed
+      const results = this.#exactResults(caller, requests, committed)
+      const bodies = requests.map(({ op }, index) => replyOf(op, results[index] as PlannedStep, zxid))
+      if (request.op !== 'multi') return { zxid, error: ok, body: bodies[0] }
+      const steps = requests.map(({ op }, index) => ({ op: resultName(op), body: bodies[index] }))
+      return { zxid, error: ok, body: steps as StepResult[] }
+    } catch (cause) {
+      const error = errorNumberOf(cause)
+      const isOfSession = error === errorNumbers.sessionExpired || error === errorNumbers.sessionMoved
+      if (request.op !== 'multi' || isOfSession) return { zxid: this.zxid, error }
+      const errors = requests.map((_, index) =>
+        index < at ? ok : index === at ? error : runtimeInconsistency,
+      )
+      return {
+        zxid: this.zxid,
+        error: ok,
+        body: errors.map((each) => ({ op: 'error', body: { error: each } })),
+      }
+    }
+  }
+
+  sync(): Promise<void> {
+    return this.#copy.sync()
+  }
+
+  close(): void {
+    this.#sweeper.close()
+    this.#turns.close()
+    this.#copy.close()
+  }
+
+  #checkFence({ fence }: ZnodeCaller): void {
+    if (fence === undefined) return
+    const kv = this.#node.host.model.get(fence.key)
+    if (kv?.modRevision !== fence.value)
+      throw new ZnodeRefusal(kv === undefined ? 'sessionExpired' : 'sessionMoved')
+  }
+
+  #find(caller: ZnodeCaller, path: string): TreeNode | undefined {
+    if (builtIn.has(path)) return builtInNode
+    if (!isPath(path)) return undefined
+    this.#authorize(caller, () => ({ key: nodeKey(path) }))
+    return this.#copy.node(path)
+  }
+
+  /** A read of the own copy passes through no session of the store, so its rights are checked here. Throws `permission-denied`. */
+  #authorize({ principal }: ZnodeCaller, range: () => KeyRange): void {
+    const { access } = this.#node
+    if (access.isEnabled) authorizeRead(access.principal(principal).rightsIn(undefined), range())
+  }
+
+  #answer(caller: ZnodeCaller, name: ReadName, path: string, node: TreeNode): ReplyOf<ReadName> {
+    switch (name) {
+      case 'exists':
+        return { stat: wireStat(path, node) }
+      case 'getData':
+        return { data: node.data, stat: wireStat(path, node) }
+      case 'getACL':
+        return { acl: shownAcl(node.acl, caller.identities), stat: wireStat(path, node) }
+      case 'getChildren':
+      case 'getChildren2': {
+        const children = builtIn.get(path) ?? this.#children(caller, path)
+        return name === 'getChildren' ? { children } : { children, stat: wireStat(path, node) }
+      }
+      case 'getAllChildrenNumber':
+        return { count: builtIn.get(path)?.length ?? this.#descendants(caller, path) }
+    }
+  }
+
+  #children(caller: ZnodeCaller, path: string): readonly string[] {
+    const range = childrenRange(path)
+    this.#authorize(caller, () => range)
+    const names: string[] = []
+    for (const { key } of this.#copy.keysIn(range)) {
+      const name = key.slice(range.key.length)
+      const child = name.includes('%') ? pathOfNode(key) : name
+      if (child !== undefined) names.push(nameOf(child))
+    }
+    return path === '/' && !names.includes('zookeeper') ? [...names, 'zookeeper'] : names
+  }
+
+  #descendants(caller: ZnodeCaller, path: string): number {
+    let total = path === '/' ? builtIn.size : 0
+    for (let levels = 1; ; levels++) {
+      const range = childrenRange(path, levels)
+      this.#authorize(caller, () => range)
+      const count = this.#copy.count(range)
+      if (count === 0) return total
+      total += count
+    }
+  }
+
+  /** The `ttl` nodes of `althing.tree` hang on a lease, and new data starts its time again. */
+  #ttlLeases(requests: readonly SingleRequest[]): readonly number[] {
+    return requests.flatMap(({ op, body: { path } }) => {
+      if (op !== 'setData' || !isPath(path)) return []
+      const kv = this.#node.host.model.get(nodeKey(path))
+      return kv !== undefined && kv.lease !== 0 && this.#copy.node(path)?.kind === 'ttl' ? kv.lease : []
+    })
+  }
+
+  /**
+   * The stat of a changed node tells more than the plan compared, such as its version after a `setData` at any version. It is read from the own copy if
+   * the node is still as the change left it. Otherwise the steps are planned again on the state just before the change.
+   */
+  #exactResults(
+    caller: ZnodeCaller,
+    requests: readonly SingleRequest[],
+    { result, revision, nowMs }: Committed<readonly PlannedStep[]>,
+  ): readonly PlannedStep[] {
+    const isChange = ({ op }: SingleRequest): boolean => op === 'setData' || op === 'setACL'
+    const [first] = result
+    if (first === undefined || !requests.some(isChange)) return result
+    const node = requests.length === 1 ? this.#copy.node(first.path) : undefined
+    if (node?.mzxid === revision && node.pzxid < revision && node.aversion === first.node?.aversion)
+      return [{ path: first.path, node }]
+    const plan = new TreePlan({ read: (path) => this.#copy.read(path, revision - 1), nowMs })
+    try {
+      return requests.map((request, index) => {
+        const made = result[index] as PlannedStep
+        const step = stepOf(request, caller, plan)
+        const again = plan.apply(
+          step.op === 'create' ? { ...step, path: made.path, sequential: false } : step,
+        )
+        return isChange(request) ? again : made
+      })
+    } catch {
+      // That state has just been compacted away. The change itself is made, and must be answered.
+      return result
+    }
+  }
+}
+
+/** In a `multi`, every creation that answers with a stat has the same type. */
+function resultName(op: SingleRequest['op']): SingleRequest['op'] {
+  return op === 'createContainer' || op === 'createTTL' ? 'create2' : op
+}

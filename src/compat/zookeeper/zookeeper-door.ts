@@ -1,0 +1,118 @@
+import type { Socket } from 'node:net'
+import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { TokenBucket } from '../../core/base/token-bucket.ts'
+import type { WatchEvent } from '../../core/contracts/store.ts'
+import type { Timer } from '../../core/contracts/world.ts'
+import { eventKey } from '../../core/model/key-space.ts'
+import type { DoorListener } from '../endpoints/door-listener.ts'
+import type { Doorway, FrontDoor } from '../endpoints/doorway.ts'
+import { ChangeFeed, isIn } from './change-feed.ts'
+import { Connection } from './connection.ts'
+import type { DoorParts } from './door-parts.ts'
+import { answerWord } from './four-letter-words.ts'
+import { sessionsPrefix } from './session.ts'
+import { Sessions } from './sessions.ts'
+import { Traffic } from './traffic.ts'
+import { WatchTable } from './watch-table.ts'
+import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+
+const checkEveryMs = 200
+/** Clients stay connected through an election. Past this, they are better off at another node. */
+const leaderlessMsMax = 2_500
+
+/** Serves ZooKeeper's client protocol. Rejects with `unavailable` when the address is taken. */
+export async function startZooKeeperDoor(doorway: Doorway, listen: string): Promise<FrontDoor> {
+  const door = new ZooKeeperDoor(doorway)
+  try {
+    await door.listen(listen)
+    return door
+  } catch (error) {
+    await door.close()
+    throw error
+  }
+}
+
+class ZooKeeperDoor implements FrontDoor, DoorParts {
+  readonly doorway: Doorway
+  readonly znodes: Znodes
+  readonly feed: ChangeFeed
+  readonly sessions: Sessions
+  readonly watches = new WatchTable()
+  readonly traffic = new Traffic()
+  readonly strangers = new TokenBucket({ tokensMax: 10_000, tokensPerMs: 0.1 })
+  readonly connections = new Set<Connection>()
+  isReadOnly = false
+  readonly #stopReviews: () => void
+  #listener: DoorListener | undefined
+  #timer: Timer | undefined
+  #leaderSeenMs: number
+
+  constructor(doorway: Doorway) {
+    this.doorway = doorway
+    this.#leaderSeenMs = doorway.world.clock.monotonicMs()
+    this.znodes = new Znodes(doorway)
+    this.feed = new ChangeFeed(doorway.node.host, {
+      changed: (events) => this.#changed(events),
+      missed: (cause) => this.#missed(cause),
+    })
+    this.sessions = new Sessions(doorway, this.feed)
+    this.#stopReviews = doorway.node.access.onChange(() => {
+      for (const each of this.connections) if (each.conversation?.caller.isOutdated === true) each.end()
+    })
+  }
+
+  get address(): string {
+    return this.#listener?.address ?? ''
+  }
+
+  async listen(address: string): Promise<void> {
+    this.#listener = await this.doorway.listen(address, (socket, origin) => this.#accept(socket, origin))
+    this.#check()
+  }
+
+  answerWord(word: string, isAdmin: boolean): string | undefined {
+    return answerWord(this, word, isAdmin)
+  }
+
+  async close(): Promise<void> {
+    this.#timer?.cancel()
+    this.#stopReviews()
+    for (const connection of this.connections) connection.end()
+    this.sessions.close()
+    this.feed.close()
+    this.znodes.close()
+    await this.#listener?.close()
+  }
+
+  #accept(socket: Socket, origin: CallerOrigin): void {
+    const connection = new Connection(this, socket, origin)
+    this.connections.add(connection)
+    socket.on('close', () => this.connections.delete(connection))
+  }
+
+  #check(): void {
+    const { world, node } = this.doorway
+    const nowMs = world.clock.monotonicMs()
+    if (node.copies.size > 0 && node.host.group.leader !== 0) this.#leaderSeenMs = nowMs
+    this.isReadOnly = nowMs - this.#leaderSeenMs > leaderlessMsMax
+    for (const connection of this.connections) connection.check(nowMs)
+    this.#timer = world.timers.after(checkEveryMs, () => this.#check())
+  }
+
+  #changed(events: readonly WatchEvent[]): void {
+    // Sessions first: a client whose session has ended must not hear of its successor.
+    for (const event of events) if (eventKey(event).startsWith(sessionsPrefix)) this.sessions.follow(event)
+    if (this.watches.size === 0) return
+    for (const change of changesOf(events.filter((event) => isIn(znodeKeys, event))))
+      this.watches.fire(change)
+  }
+
+  /** Clients come back and set their watches again, which tells them what they missed. */
+  #missed(cause: unknown): void {
+    if (this.connections.size === 0) return
+    const fields = { reason: errorText(cause) }
+    this.doorway.world.logger.log('warn', 'ZooKeeper clients missed changes and must reconnect', fields)
+    for (const connection of this.connections) connection.cut()
+  }
+}

@@ -1,0 +1,24 @@
+import { durationArgument } from '../contracts/duration-argument.ts'
+import type { Duration } from '../base/duration.ts'
+import { refusal } from '../contracts/errors.ts'
+import { WaitLimit } from '../contracts/waiting.ts'
+import type { World } from '../contracts/world.ts'
+
+export interface WaitOptions {
+  /** Default 1 minute; then `timeout`. */
+  readonly waitTimeout?: Duration
+  readonly signal?: AbortSignal
+}
+
+const waitDefaults = { waitTimeout: '1m' } as const
+
+/** Ends a wait: by its time, its signal, or the closing of its service. */
+export function waitLimit(world: World, what: string, options: WaitOptions, closing: AbortSignal): WaitLimit {
+  const timeoutMs = durationArgument('waitTimeout', options.waitTimeout ?? waitDefaults.waitTimeout)
+  return new WaitLimit()
+    .endWith(options.signal)
+    .endWith(closing, (signal) => signal.reason)
+    .endAfter(world, timeoutMs, () =>
+      refusal('timeout', `${what} took longer than ${timeoutMs} ms`, { waitTimeoutMs: timeoutMs }),
+    )
+}

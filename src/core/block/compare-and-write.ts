@@ -1,0 +1,45 @@
+import { AlthingError } from '../contracts/errors.ts'
+import { writeTxn } from '../contracts/fenced-txn.ts'
+import type { Compare, Fence, KeyValue, Operation, Store, WriteOptions } from '../contracts/store.ts'
+
+export type { WriteOptions }
+
+/** `althing/coordination` exports this as `WriteOptions`: programs read its `fence` as a single one. */
+export interface SingleFenceOptions extends WriteOptions {
+  readonly fence?: Fence
+}
+
+/** What a change makes of what it finds: the value to write, or `undefined` to leave all as it is. */
+export type Change<T> = (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: T }
+
+/** So often may others be faster: then `conflict`. */
+const attemptsMax = 100
+
+/**
+ * Reads a key and writes it if nobody was faster; otherwise again, with what the refused transaction has read. `guess` saves the first read where it is
+ * right. Linearizable: the read is confirmed by the write, or, where nothing is written, made anew.
+ */
+export async function compareAndWrite<T>(
+  store: Store,
+  key: string,
+  change: Change<T>,
+  options: WriteOptions = {},
+  guess?: KeyValue,
+): Promise<{ readonly result: T; readonly revision: number; readonly attempts: number }> {
+  let found = guess ?? (await store.range({ key }, options)).kvs[0]
+  for (let attempts = 1; attempts <= attemptsMax; attempts++) {
+    const { write, result } = change(found)
+    const compare: Compare = { target: 'modRevision', key, op: '=', value: found?.modRevision ?? 0 }
+    const then = write === undefined ? [] : [write]
+    const otherwise = [{ op: 'range' as const, key }]
+    const reply = await writeTxn(store, { compare: [compare], then, else: otherwise }, options)
+    if (reply.succeeded) return { result, revision: reply.revision, attempts }
+    const [read] = reply.replies
+    found = read?.op === 'range' ? read.kvs[0] : undefined
+  }
+  throw new AlthingError('conflict', `${key} was changed by others each of ${attemptsMax} times`, {
+    outcome: 'none',
+    retryable: true,
+    details: { key },
+  })
+}

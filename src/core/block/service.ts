@@ -1,0 +1,157 @@
+import { eachWithAnySignal, withAnySignal } from '../base/any-signal.ts'
+import { sharedAbortController } from '../base/shared-abort.ts'
+import { refusal } from '../contracts/errors.ts'
+import { traceMethods } from '../contracts/tracing.ts'
+import type { KeyValue, Store } from '../contracts/store.ts'
+import { abortedError, closedOr, keepingAlive } from '../contracts/waiting.ts'
+import type { World } from '../contracts/world.ts'
+import { Conflated } from './conflated.ts'
+import { assertGuarantees, type Guarantee, type Requirements } from './guarantees.ts'
+import { LeaseKeeper } from '../leases/lease-keeper.ts'
+import { followRange } from './range-follower.ts'
+
+export interface ServiceOptions {
+  readonly store: Store
+  readonly world: World
+  /** Default: one of its own, closed with the service. Share one among the services of a process. */
+  readonly keeper?: LeaseKeeper
+  /** Missing guarantees of the store that the caller can live without. */
+  readonly accept?: readonly Guarantee[]
+}
+
+/**
+ * What all blocks on a store have in common. A new one says its name, what it needs of the store, and how each thing that it hands out is given up:
+ *
+ *     export class Parkings extends Service {
+ *       constructor(options: ServiceOptions) {
+ *         super('parkings', parkingRequirements, options)
+ *       }
+ *
+ *       async park(name: string): Promise<Car> {
+ *         const car = ...
+ *         this.held.set(car, () => car.leave())
+ *         return car
+ *       }
+ *     }
+ *
+ * Its public methods are published as operations (`althing.parkings.park`): see `core/contracts/tracing.ts`.
+ */
+export abstract class Service {
+  protected readonly store: Store
+  protected readonly world: World
+  /** What ends with the service, and how. Who gives a thing up before takes it out. */
+  protected readonly held = new Map<object, () => unknown>()
+  readonly #recipe: string
+  readonly #closing = sharedAbortController()
+  readonly #keeper: LeaseKeeper | undefined
+  #ownKeeper: LeaseKeeper | undefined
+  #closed: Promise<void> | undefined
+
+  /** `handles`: classes of what is handed out, whose methods are operations too. Throws `missing-guarantee`. */
+  constructor(
+    block: string,
+    requirements: Requirements,
+    options: ServiceOptions,
+    handles: readonly { readonly prototype: object }[] = [],
+  ) {
+    assertGuarantees(options.store, requirements, options)
+    this.store = options.store
+    this.world = options.world
+    this.#recipe = requirements.recipe
+    this.#keeper = options.keeper
+    for (const type of [new.target, ...handles]) traceMethods(block, type)
+  }
+
+  /** Drains all that `service` has at work, and rejects with the first failure once all have ended. */
+  static async drain(service: Service): Promise<void> {
+    const ends = await Promise.allSettled(
+      [...service.atWork].map(async (each: { drain?(): unknown }) =>
+        each instanceof Service ? await Service.drain(each) : await each.drain?.(),
+      ),
+    )
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+  }
+
+  /** Ends waits (`closed`) and gives up all that is held. Idempotent. */
+  close(): Promise<void> {
+    this.#closed ??= keepingAlive(this.world, this.#close())
+    return this.#closed
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  protected get keeper(): LeaseKeeper {
+    if (this.#keeper !== undefined) return this.#keeper
+    this.#ownKeeper ??= new LeaseKeeper(this.store, this.world)
+    return this.#ownKeeper
+  }
+
+  /** Those of these that have `drain()` get to finish their work in `althing.drain()`. */
+  protected get atWork(): Iterable<object> {
+    return this.held.keys()
+  }
+
+  /** Fires with `closed`. */
+  protected get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  protected assertOpen(): void {
+    if (this.closing.aborted) throw this.closing.reason
+  }
+
+  /** Work that ends with the service (`closed`) or with `signal` (`aborted`). It keeps the process alive. */
+  protected async whileOpen<T>(
+    signal: AbortSignal | undefined,
+    work: (either: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    this.assertOpen()
+    if (signal?.aborted === true) throw abortedError(signal)
+    const release = this.world.timers.hold?.()
+    try {
+      return await (signal === undefined ? work(this.closing) : withAnySignal([signal, this.closing], work))
+    } catch (error) {
+      throw closedOr(error, this.closing, signal)
+    } finally {
+      release?.()
+    }
+  }
+
+  /** The key now and after each change, as `read` makes of it; a slow reader skips to the newest. Ends with the signal and with the service. */
+  protected follow<T>(
+    key: string,
+    read: (kv: KeyValue | undefined, revision: number) => T,
+    signal: AbortSignal | undefined,
+    isSame: (before: T, now: T) => boolean = () => false,
+  ): AsyncIterable<T> {
+    const { store, world } = this
+    return eachWithAnySignal([signal, this.closing], (ended) => {
+      const states = new Conflated<T>()
+      let modRevision: number | undefined
+      const following = followRange({
+        store,
+        world,
+        range: { key, end: `${key}\u0000` },
+        signal: ended,
+        onState: ({ revision, kvs }) => {
+          const kv = kvs.get(key)
+          if (modRevision === (kv?.modRevision ?? 0)) return
+          modRevision = kv?.modRevision ?? 0
+          const before = states.latest
+          const now = read(kv, revision)
+          if (before === undefined || !isSame(before, now)) states.set(now)
+        },
+      })
+      states.endWith(following)
+      return states
+    })
+  }
+
+  async #close(): Promise<void> {
+    this.#closing.abort(refusal('closed', `the ${this.#recipe} service was closed`))
+    await Promise.allSettled([...this.held.values()].map(async (giveUp) => await giveUp()))
+    await this.#ownKeeper?.close()
+  }
+}

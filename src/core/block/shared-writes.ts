@@ -1,0 +1,111 @@
+import { detached } from '../base/async-context.ts'
+import { flattened } from '../base/flattened.ts'
+import { createDeferred, type Deferred } from '../base/deferred.ts'
+import { isAlthingError } from '../contracts/errors.ts'
+import { addsWork } from '../contracts/store-reserve.ts'
+import type { Compare, Operation, Store } from '../contracts/store.ts'
+import { limitsOf } from '../contracts/store.ts'
+
+export interface QueueWrite {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+  /** By which the jobs of one transaction are in order: given where it adds one. */
+  readonly id?: string
+  /** It has conditions about other things than the queue: it is not mixed with others. */
+  readonly isAlone?: boolean
+}
+
+interface DueWrite extends QueueWrite {
+  readonly isWritten: Deferred<number | undefined>
+}
+
+/** More would wait for the disk, and not share a transaction. */
+const inFlightMax = 3
+const bytesMax = 256 * 1024
+
+/**
+ * What one process writes to its queues. What is due at the same moment, or while others are on their way, goes to the store as one transaction: the end of one job and
+ * the beginning of the next need one write to the disk. Where a comparison does not hold, each is written by itself.
+ */
+export class SharedWrites {
+  readonly #store: Store
+  readonly #operationsMax: number
+  #due: DueWrite[] = []
+  #inFlight = 0
+  #isFlushing = false
+
+  constructor(store: Store) {
+    this.#store = store
+    this.#operationsMax = limitsOf(store.capabilities).txnOperationsMax
+  }
+
+  /** The revision; `undefined` when a comparison did not hold. */
+  async write(write: QueueWrite): Promise<number | undefined> {
+    const isWritten = createDeferred<number | undefined>()
+    this.#due.push({ ...write, isWritten })
+    if (!this.#isFlushing) {
+      this.#isFlushing = true
+      detached(() => queueMicrotask(() => this.#flush()))
+    }
+    return await isWritten.promise
+  }
+
+  #flush(): void {
+    this.#isFlushing = false
+    while (this.#due.length > 0 && this.#inFlight < inFlightMax) void this.#send(this.#takeGroup())
+  }
+
+  #takeGroup(): readonly DueWrite[] {
+    const keys = new Set<string>()
+    let [compares, operations, bytes, lastId] = [0, 0, 0, '']
+    const fits = ({ compare, then, id, isAlone }: DueWrite): boolean => {
+      if (isAlone === true) return false
+      compares += compare.length
+      operations += then.length
+      if (id !== undefined && id <= lastId) return false
+      lastId = id ?? lastId
+      for (const operation of then) {
+        // A handler may have added anything. What is malformed goes alone, and the store refuses it.
+        if (operation?.op !== 'put' && operation?.op !== 'delete') return false
+        if (operation.op === 'put' && !(operation.value instanceof Uint8Array)) return false
+        if (operation.op === 'delete' && operation.end !== undefined) return false
+        if (operation.op === 'put') bytes += operation.value.length
+        keys.add(operation.key)
+      }
+      return (
+        keys.size === operations && Math.max(compares, operations) <= this.#operationsMax && bytes <= bytesMax
+      )
+    }
+    let count = 0
+    while (count < this.#due.length && fits(this.#due[count] as DueWrite)) count += 1
+    const group = this.#due.slice(0, Math.max(1, count))
+    this.#due = this.#due.slice(group.length)
+    return group
+  }
+
+  async #send(group: readonly DueWrite[]): Promise<void> {
+    this.#inFlight += 1
+    try {
+      const { succeeded, revision } = await this.#store.txn({
+        compare: flattened(group, ({ compare }) => compare),
+        then: flattened(newWorkFirst(group), ({ then }) => then),
+      })
+      const writtenAt = succeeded ? revision : undefined
+      if (succeeded || group.length === 1) for (const { isWritten } of group) isWritten.resolve(writtenAt)
+      else for (const write of group) void this.#send([write])
+    } catch (error) {
+      // One of them may be refused for what a program has added to it.
+      const isRefused = isAlthingError(error) && error.outcome === 'none' && !error.retryable
+      if (isRefused && group.length > 1) for (const write of group) void this.#send([write])
+      else for (const { isWritten } of group) isWritten.reject(error)
+    }
+    this.#inFlight -= 1
+    this.#flush()
+  }
+}
+
+/** Otherwise a new job would enter the reserve of a full store together with the end of another. */
+function newWorkFirst(group: readonly DueWrite[]): readonly DueWrite[] {
+  const at = group.findIndex(({ then }) => addsWork(then))
+  return at <= 0 ? group : [...group.slice(at), ...group.slice(0, at)]
+}

@@ -1,0 +1,15 @@
+import { type ByteString, prefixRange } from '../base/bytes.ts'
+import type { CallOptions, Store } from '../contracts/store.ts'
+import { nameOfSegment } from '../block/names.ts'
+
+/** The names in keys of the form `PREFIX/NAME/...`. Each costs one read, however many keys it has. */
+export async function storedNames(store: Store, prefix: ByteString, call: CallOptions): Promise<string[]> {
+  const names: string[] = []
+  for (let { key, end } = prefixRange(prefix); ; ) {
+    const { kvs } = await store.range({ key, end, limit: 1, keysOnly: true }, call)
+    const segment = kvs[0]?.key.slice(prefix.length).split('/')[0]
+    if (segment === undefined) return names
+    names.push(nameOfSegment(segment))
+    key = prefixRange(`${prefix}${segment}/`).end
+  }
+}

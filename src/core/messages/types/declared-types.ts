@@ -1,0 +1,108 @@
+import { prefixRange } from '../../base/bytes.ts'
+import { jsonBytes, objectFromBytes } from '../../base/json-bytes.ts'
+import { AlthingError, isAlthingError, refusal } from '../../contracts/errors.ts'
+import type { CallOptions, KeyValue, Store } from '../../contracts/store.ts'
+import type { JsonSchema } from '../../schemas/json-schema.ts'
+import { keySegment, nameOfSegment } from '../../block/names.ts'
+import { compareAndWrite } from '../../block/compare-and-write.ts'
+import { readWholeRange } from '../../block/range-pages.ts'
+import { commonForm, formOf } from './message-form.ts'
+import type { MessageType } from './message-type.ts'
+
+/** `/althing/message-types/NAME`: the forms of a type by their versions, as its programs have declared them. */
+export const messageTypesPrefix = '/althing/message-types/'
+
+interface TypeRecord {
+  /** `null`: its schema does not tell its form. */
+  readonly forms: Readonly<Record<string, JsonSchema | null>>
+}
+
+/** Makes the type known to all programs. Throws `conflict`, which names the field, where running programs could not read its messages, or it theirs. */
+export async function declareType(store: Store, type: MessageType, call: CallOptions = {}): Promise<void> {
+  const form = type.schema === undefined ? undefined : formOf(type.schema)
+  const key = keyOf(type.name)
+  await compareAndWrite(
+    store,
+    key,
+    (found) => {
+      const before = formsIn(found)
+      const forms = { ...before, [type.version]: nextForm(type, before, form) }
+      const value = jsonBytes({ forms } satisfies TypeRecord)
+      const isKnown = found !== undefined && Buffer.compare(value, found.value) === 0
+      return { result: undefined, ...(isKnown ? {} : { write: { op: 'put', key, value } }) }
+    },
+    call,
+  )
+}
+
+export interface DeclaredType {
+  readonly name: string
+  readonly versions: readonly DeclaredVersion[]
+}
+
+export interface DeclaredVersion {
+  readonly version: number
+  /** Absent: its schema does not tell its form. */
+  readonly form?: JsonSchema
+}
+
+/** All types that programs have declared, by name. */
+export async function declaredTypes(store: Store, call?: CallOptions): Promise<readonly DeclaredType[]> {
+  const { kvs } = await readWholeRange(store, prefixRange(messageTypesPrefix), call)
+  return kvs.map((kv) => ({
+    name: nameOfSegment(kv.key.slice(messageTypesPrefix.length)),
+    versions: Object.entries(formsIn(kv)).map(([version, form]) => ({
+      version: Number(version),
+      ...(form === null ? {} : { form }),
+    })),
+  }))
+}
+
+/** The next program that uses the type declares it anew. False: there was none of this name. */
+export async function forgetType(store: Store, name: string, call?: CallOptions): Promise<boolean> {
+  const { replies } = await store.txn({ then: [{ op: 'delete', key: keyOf(name) }] }, call)
+  const [reply] = replies
+  return reply?.op === 'delete' && reply.deleted > 0
+}
+
+function keyOf(name: string): string {
+  return `${messageTypesPrefix}${keySegment('type', name)}`
+}
+
+function nextForm(
+  { name, version, oldest }: MessageType,
+  before: TypeRecord['forms'],
+  form: JsonSchema | undefined,
+): JsonSchema | null {
+  const known = Object.hasOwn(before, version) ? before[version] : undefined
+  if (known !== undefined)
+    return known === null || form === undefined ? (form ?? known) : common(name, version, known, form)
+  const latest = Math.max(0, ...Object.keys(before).map(Number))
+  if (latest > 0 && latest < oldest)
+    throw refusal(
+      'conflict',
+      `${name} has messages of version ${latest}, and version ${version} does not read them: add from[${latest}]`,
+      { field: `from.${latest}`, type: name, version },
+    )
+  return form ?? null
+}
+
+function common(type: string, version: number, known: JsonSchema, form: JsonSchema): JsonSchema {
+  try {
+    return commonForm(known, form)
+  } catch (error) {
+    if (!isAlthingError(error, 'conflict')) throw error
+    throw refusal(
+      'conflict',
+      `${type} has another form of version ${version} already. ${error.message}. Declare it as version ${version + 1}, with from[${version}]`,
+      { ...error.details, type, version },
+    )
+  }
+}
+
+function formsIn(found: KeyValue | undefined): TypeRecord['forms'] {
+  if (found === undefined) return {}
+  const { forms } = objectFromBytes<TypeRecord>(found.value) ?? {}
+  if (typeof forms === 'object') return forms
+  throw new AlthingError('corrupt', `${found.key} does not hold a message type`, { outcome: 'none' })
+}

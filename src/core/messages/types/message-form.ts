@@ -1,0 +1,137 @@
+import type { JsonValue } from '../../base/json-value.ts'
+import { type AlthingError, refusal } from '../../contracts/errors.ts'
+import type { JsonSchema } from '../../schemas/json-schema.ts'
+import { equalJson } from '../../schemas/json-value.ts'
+import type { StandardSchema } from '../../schemas/standard-schema.ts'
+
+type Part = JsonValue | undefined
+
+/** Keywords that do not decide which data fit. */
+const notes = new Set([
+  '$schema',
+  '$id',
+  '$comment',
+  'id',
+  'title',
+  'description',
+  'default',
+  'examples',
+  'deprecated',
+  'readOnly',
+  'writeOnly',
+])
+/** Keywords that hold a schema, or a list of schemas. */
+const holders = new Set(['items', 'additionalProperties', 'prefixItems', 'anyOf', 'oneOf', 'allOf'])
+
+/** The JSON Schema of the data that a schema takes; `undefined` where its library cannot tell. */
+export function formOf(schema: StandardSchema): JsonSchema | undefined {
+  try {
+    const form = schema['~standard'].jsonSchema?.input({
+      target: 'draft-2020-12',
+      // For zod: a date is then anything, and the other fields are still compared.
+      libraryOptions: { unrepresentable: 'any' },
+    })
+    return form === undefined ? undefined : (JSON.parse(JSON.stringify(form)) as JsonSchema)
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * The form with the fields of both, if programs with either form can read each other's messages: only optional fields may be in one of them alone. Otherwise throws `conflict`, which names the
+ * field.
+ */
+export function commonForm(known: JsonSchema, declared: JsonSchema, field = ''): JsonSchema {
+  const common: Record<string, JsonValue> = {}
+  for (const keyword of new Set([...Object.keys(known), ...Object.keys(declared)])) {
+    const part = commonKeyword(known, declared, field, keyword)
+    if (part !== undefined) common[keyword] = part
+  }
+  return common
+}
+
+function commonKeyword(known: JsonSchema, declared: JsonSchema, field: string, keyword: string): Part {
+  const [before, now] = [own(known, keyword), own(declared, keyword)]
+  // Which fields are required is compared with the fields.
+  if (notes.has(keyword) || keyword === 'required') return now ?? before
+  if (keyword === 'properties') return commonFields(known, declared, field)
+  if (keyword === '$defs') return commonDefinitions(before, now, field)
+  if (holders.has(keyword)) return commonPart(before, now, field, keyword)
+  return samePart(before, now, field, keyword)
+}
+
+function commonFields(known: JsonSchema, declared: JsonSchema, field: string): JsonSchema {
+  const before = objectOf(known['properties'])
+  const now = objectOf(declared['properties'])
+  const names = new Set([...Object.keys(before), ...Object.keys(now)])
+  return Object.fromEntries(
+    [...names].map((name) => {
+      const place = field === '' ? name : `${field}.${name}`
+      const [old, given] = [own(before, name), own(now, name)]
+      const [wasRequired, isRequired] = [requires(known, name), requires(declared, name)]
+      if (old !== undefined && given !== undefined) {
+        if (wasRequired !== isRequired)
+          throw broken(place, wasRequired ? 'it was required' : 'it was optional')
+        return [name, commonPart(old, given, place, 'form') as JsonValue]
+      }
+      const change = given === undefined ? 'it is gone' : 'it is new'
+      if (wasRequired || isRequired) throw broken(place, `${change}, and required`)
+      const other = given === undefined ? declared : known
+      if (other['additionalProperties'] === false)
+        throw broken(place, `${change}, and the other form allows no further fields`)
+      return [name, (given ?? old) as JsonValue]
+    }),
+  )
+}
+
+function commonDefinitions(before: Part, now: Part, field: string): JsonSchema {
+  const [known, declared] = [objectOf(before), objectOf(now)]
+  const shared = Object.keys(known).filter((name) => Object.hasOwn(declared, name))
+  const common = shared.map((name) => [name, commonPart(known[name], declared[name], field, name)])
+  return { ...known, ...declared, ...(Object.fromEntries(common) as JsonSchema) }
+}
+
+function commonPart(before: Part, now: Part, field: string, keyword: string): Part {
+  if (isObject(before) && isObject(now)) return commonForm(before, now, field)
+  if (Array.isArray(before) && Array.isArray(now) && before.length === now.length)
+    return before.map((each: JsonValue, i) => commonPart(each, now[i] as Part, field, keyword) as JsonValue)
+  return samePart(before, now, field, keyword)
+}
+
+function samePart(before: Part, now: Part, field: string, keyword: string): Part {
+  const isSame = (a: JsonValue, b: JsonValue): boolean =>
+    keyword === 'const' ? equalJson(a, b) : equalJson(inOrder(a), inOrder(b))
+  if (before !== undefined && now !== undefined && isSame(before, now)) return now
+  throw broken(field, `its ${keyword} was ${shown(before)}, and is now ${shown(now)}`)
+}
+
+/** The order of `enum` and `type` means nothing. */
+function inOrder(value: JsonValue): JsonValue {
+  return Array.isArray(value) ? value.map((each) => JSON.stringify(each)).toSorted() : value
+}
+
+function broken(field: string, reason: string): AlthingError {
+  return refusal('conflict', `${field === '' ? 'data' : field}: ${reason}`, { field: field || 'data' })
+}
+
+function shown(part: Part): string {
+  const text = part === undefined ? 'not given' : JSON.stringify(part)
+  return text.length > 80 ? `${text.slice(0, 77)}...` : text
+}
+
+function requires(form: JsonSchema, name: string): boolean {
+  const names = form['required']
+  return Array.isArray(names) && names.includes(name)
+}
+
+function own(object: JsonSchema, name: string): Part {
+  return Object.hasOwn(object, name) ? object[name] : undefined
+}
+
+function objectOf(part: Part): JsonSchema {
+  return isObject(part) ? part : {}
+}
+
+function isObject(part: Part): part is JsonSchema {
+  return typeof part === 'object' && part !== null && !Array.isArray(part)
+}

@@ -1,0 +1,253 @@
+import { BinaryReader, BinaryWriter, type ValuesAre } from '../contracts/binary.ts'
+import type { Compare, CompareOp, KeyRange, LeaseId, Operation, RangeRequest } from '../contracts/store.ts'
+import {
+  commandForms,
+  type FormedType,
+  mutationForms,
+  readFields,
+  typesByCode,
+  writeFields,
+} from './command-forms.ts'
+import type { SessionStamp, StoreCommand, StoreMutation } from './types.ts'
+import { validateCount } from './validate.ts'
+
+/**
+ * The form of a command in the replicated log:
+ *
+ *     format (1 byte) | type (1 byte) | session, sequence, acknowledged (of a mutation) | fields
+ *
+ * A log is read by later versions of the program: a change of the form takes a new format byte, and the old one stays readable. Format 2 is format 1
+ * with more types; a command is written in the oldest format that has its type, so that what members of the previous version can read is written so that they can.
+ */
+const formats = [1, 2]
+
+const txnCode = 2
+const formedTypes = typesByCode(0)
+const compareTargets = ['value', 'version', 'createRevision', 'modRevision', 'lease'] as const
+const compareOps: readonly CompareOp[] = ['=', '!=', '<', '>']
+const operationTypes = ['range', 'put', 'delete'] as const
+
+/** The least bytes that an element of a list takes: what a hostile count is measured by. */
+const compareBytesMin = 4
+const operationBytesMin = 3
+
+const rangeFlags = { descending: 1, keysOnly: 2, countOnly: 4, limit: 8, revision: 16 } as const
+const putFlags = { previous: 1, keepLease: 2 } as const
+
+/** The command must be well formed ({@link validateMutation}). */
+export function encodeCommand(command: StoreCommand): Uint8Array {
+  if ('session' in command) return encodeMutation(command, command)
+  const writer = beginCommand(command)
+  writeFields(writer, commandForms[command.type].fields, command)
+  return writer.finish()
+}
+
+/** The bytes of the command that `mutation` is with this stamp, without making it. */
+export function encodeMutation(mutation: StoreMutation, stamp: SessionStamp): Uint8Array {
+  const writer = beginCommand(mutation)
+  writer.uint(stamp.session)
+  writer.uint(stamp.sequence)
+  writer.uint(stamp.acknowledged)
+  if (mutation.type === 'txn') writeTxn(writer, mutation)
+  else writeFields(writer, commandForms[mutation.type].fields, mutation)
+  return writer.finish()
+}
+
+function beginCommand(command: StoreCommand | StoreMutation): BinaryWriter {
+  const writer = new BinaryWriter(bytesExpected(command))
+  const { type } = command
+  writer.byte(formatOf(type))
+  writer.byte(type === 'txn' ? txnCode : commandForms[type].codes[0])
+  return writer
+}
+
+/** Throws `corrupt` when `bytes` are not the exact form of a command. */
+export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
+  const reader = new BinaryReader(bytes, 'a store command', values)
+  const format = reader.byte()
+  if (!formats.includes(format))
+    throw reader.corrupt(`has format ${format}, but this program reads ${formats.join(' and ')}`)
+  const code = reader.byte()
+  const type = code === txnCode ? 'txn' : formedTypes[code]
+  if (type === undefined) throw reader.corrupt(`has an unknown type ${code}`)
+  if (formatOf(type) !== format) throw reader.corrupt(`has format ${format}, which has no ${type}`)
+  const command = type === 'txn' ? readTxn(reader) : readFormed(reader, type)
+  reader.end()
+  return command
+}
+
+function formatOf(type: StoreCommand['type']): number {
+  return type === 'txn' ? 1 : (commandForms[type].format ?? 1)
+}
+
+function bytesExpected(command: StoreCommand | StoreMutation): number {
+  if (command.type !== 'txn') return 64
+  let bytes = 32
+  for (const compare of command.compare) bytes += 16 + compare.key.length
+  for (const operation of command.then) {
+    bytes += 24 + operation.key.length + (operation.op === 'put' ? operation.value.byteLength : 0)
+  }
+  return bytes
+}
+
+function writeTxn(writer: BinaryWriter, txn: Extract<StoreMutation, { type: 'txn' }>): void {
+  writeList(writer, txn.compare, (compare) => writeCompare(writer, compare))
+  writeList(writer, txn.then, (operation) => writeOperation(writer, operation))
+  writeList(writer, txn.else, (operation) => writeOperation(writer, operation))
+}
+
+/** Without a copy of the stamp: nearly every command is one of these. */
+function readTxn(reader: BinaryReader): StoreCommand {
+  const session = reader.uint()
+  const sequence = reader.uint()
+  const acknowledged = reader.uint()
+  const compare = readEntries(reader, 'compare', compareBytesMin, readCompare)
+  const then = readEntries(reader, 'then', operationBytesMin, readOperation)
+  const otherwise = readEntries(reader, 'else', operationBytesMin, readOperation)
+  return { session, sequence, acknowledged, type: 'txn', compare, then, else: otherwise }
+}
+
+const stampFields = { session: 'uint', sequence: 'uint', acknowledged: 'uint' } as const
+
+function readFormed(reader: BinaryReader, type: FormedType): StoreCommand {
+  const stamp = Object.hasOwn(mutationForms, type) ? readFields(reader, stampFields) : {}
+  return { ...stamp, type, ...readFields(reader, commandForms[type].fields) } as StoreCommand
+}
+
+function writeCompare(writer: BinaryWriter, compare: Compare): void {
+  writer.byte(compareTargets.indexOf(compare.target))
+  writer.byte(compareOps.indexOf(compare.op))
+  writer.byteString(compare.key)
+  if (compare.target === 'value') writer.bytes(compare.value)
+  else writer.uint(compare.value)
+}
+
+function readCompare(reader: BinaryReader): Compare {
+  const target = member(reader, compareTargets, 'comparison target')
+  const op = member(reader, compareOps, 'comparison')
+  const key = reader.byteString()
+  return target === 'value'
+    ? { target, key, op, value: reader.value() }
+    : { target, key, op, value: reader.uint() }
+}
+
+function writeOperation(writer: BinaryWriter, operation: Operation): void {
+  writer.byte(operationTypes.indexOf(operation.op))
+  switch (operation.op) {
+    case 'range':
+      return writeRange(writer, operation)
+    case 'put':
+      writer.byteString(operation.key)
+      writer.bytes(operation.value)
+      writer.byte(
+        (operation.previous === true ? putFlags.previous : 0) |
+          (operation.lease === 'keep' ? putFlags.keepLease : 0),
+      )
+      return operation.lease === 'keep' ? undefined : writer.uint(operation.lease ?? 0)
+    case 'delete':
+      writeKeyRange(writer, operation)
+      return writer.byte(operation.previous === true ? 1 : 0)
+  }
+}
+
+function readOperation(reader: BinaryReader): Operation {
+  const op = member(reader, operationTypes, 'operation')
+  if (op === 'range') {
+    const range = readRange(reader)
+    // Most read one key. An object made by a spread is several times slower to make and to read.
+    return isOneKey(range) ? { op, key: range.key } : { op, ...range }
+  }
+  if (op === 'put') return readPut(reader)
+  const range = readKeyRange(reader)
+  return flags(reader, 1) === 1 ? { op, ...range, previous: true } : { op, ...range }
+}
+
+function isOneKey(range: RangeRequest): boolean {
+  for (const field in range) if (field !== 'key') return false
+  return true
+}
+
+function readPut(reader: BinaryReader): Operation {
+  const key = reader.byteString()
+  const value = reader.value()
+  const set = flags(reader, putFlags.previous | putFlags.keepLease)
+  const lease: LeaseId | 'keep' = (set & putFlags.keepLease) !== 0 ? 'keep' : reader.uint()
+  const isPlain = lease === 0 && (set & putFlags.previous) === 0
+  if (isPlain) return { op: 'put', key, value }
+  const put = { op: 'put', key, value, ...(lease === 0 ? {} : { lease }) } as const
+  return (set & putFlags.previous) !== 0 ? { ...put, previous: true } : put
+}
+
+function writeRange(writer: BinaryWriter, request: RangeRequest): void {
+  writeKeyRange(writer, request)
+  writer.byte(
+    (request.order === 'descending' ? rangeFlags.descending : 0) |
+      (request.keysOnly === true ? rangeFlags.keysOnly : 0) |
+      (request.countOnly === true ? rangeFlags.countOnly : 0) |
+      (request.limit === undefined ? 0 : rangeFlags.limit) |
+      (request.revision === undefined ? 0 : rangeFlags.revision),
+  )
+  if (request.limit !== undefined) writer.uint(request.limit)
+  if (request.revision !== undefined) writer.uint(request.revision)
+}
+
+function readRange(reader: BinaryReader): RangeRequest {
+  const range = readKeyRange(reader)
+  const set = flags(reader, 31)
+  if (set === 0) return range
+  return {
+    ...range,
+    ...((set & rangeFlags.descending) !== 0 ? { order: 'descending' as const } : {}),
+    ...((set & rangeFlags.keysOnly) !== 0 ? { keysOnly: true } : {}),
+    ...((set & rangeFlags.countOnly) !== 0 ? { countOnly: true } : {}),
+    ...((set & rangeFlags.limit) !== 0 ? { limit: reader.uint() } : {}),
+    ...((set & rangeFlags.revision) !== 0 ? { revision: reader.uint() } : {}),
+  }
+}
+
+/** 0: one key. 1: to the end of the key space. 2: to the key that follows. */
+function writeKeyRange(writer: BinaryWriter, range: KeyRange): void {
+  writer.byteString(range.key)
+  writer.byte(range.end === undefined ? 0 : range.end === null ? 1 : 2)
+  if (typeof range.end === 'string') writer.byteString(range.end)
+}
+
+function readKeyRange(reader: BinaryReader): KeyRange {
+  const key = reader.byteString()
+  const kind = reader.byte()
+  if (kind > 2) throw reader.corrupt(`has an unknown kind of range ${kind}`)
+  if (kind === 0) return { key }
+  return { key, end: kind === 1 ? null : reader.byteString() }
+}
+
+function writeList<T>(writer: BinaryWriter, list: readonly T[], write: (item: T) => void): void {
+  writer.uint(list.length)
+  for (const item of list) write(item)
+}
+
+/** A list of a transaction. Throws `too-large` before it is read, as {@link validateMutation} would after it. */
+function readEntries<T>(
+  reader: BinaryReader,
+  field: string,
+  bytesEach: number,
+  read: (reader: BinaryReader) => T,
+): T[] {
+  const count = reader.count(bytesEach)
+  validateCount(field, count)
+  const list: T[] = []
+  for (let i = 0; i < count; i++) list.push(read(reader))
+  return list
+}
+
+function member<T>(reader: BinaryReader, members: readonly T[], what: string): T {
+  const index = reader.byte()
+  const found = members[index]
+  if (found === undefined) throw reader.corrupt(`has an unknown ${what} ${index}`)
+  return found
+}
+
+function flags(reader: BinaryReader, allowed: number): number {
+  const set = reader.byte()
+  if ((set & ~allowed) !== 0) throw reader.corrupt(`has unknown flags ${set}`)
+  return set
+}

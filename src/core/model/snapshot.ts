@@ -1,0 +1,176 @@
+import { createHash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
+import { BinaryWriter } from '../contracts/binary.ts'
+import type { WatchEvent } from '../contracts/store.ts'
+import { eventKey, type FrozenKeySpace, type RevisionRecord } from './key-space.ts'
+import type { FrozenLeases } from './leases.ts'
+import { writeKeyValue, writeReply } from './reply-codec.ts'
+import type { FrozenSessions, Session } from './sessions.ts'
+
+/**
+ * The form of a snapshot: a stream of records, cut into chunks without regard to their borders.
+ *
+ *     record   length of what follows (4 bytes, little endian) | kind (1 byte) | fields
+ *     stream   header | lease ... | key ... | event ... | session, reply ... | end
+ *
+ * The `key` records are the live keys that have not changed since the compaction; the `event` records hold what changed after it, from which the rest
+ * follows. A version is written once: the first event of a key carries the version before it, which nothing else holds. `end` has the CRC-32 of all
+ * before it. Equal states give equal bytes.
+ */
+export interface StoreState {
+  readonly keys: FrozenKeySpace
+  readonly leases: FrozenLeases
+  readonly sessions: FrozenSessions
+  /** 0: not set. */
+  readonly quotaBytes: number
+}
+
+export const snapshotMagic = 'althing store'
+/** Format 2 has a quota in its header. Without one the older is written, which members of the previous version can read. */
+export const snapshotFormats = { withoutQuota: 1, withQuota: 2 } as const
+export const recordKinds = { header: 1, lease: 2, key: 3, event: 4, session: 5, reply: 6, end: 7 } as const
+
+const chunkBytesMax = 256 * 1024
+
+export function* writeSnapshot(state: StoreState): Generator<Uint8Array, void, undefined> {
+  const stream = new RecordStream()
+  writeHeader(stream.next(recordKinds.header), state)
+  for (const [lease, ttlMs] of state.leases.ttls.entries()) {
+    const writer = stream.next(recordKinds.lease)
+    writer.uint(lease)
+    writer.uint(ttlMs)
+    if (stream.isFull) yield* stream.takeWhole()
+  }
+  yield* keyChunks(stream, state.keys)
+  for (const session of state.sessions.sessions.values()) yield* sessionChunks(stream, session)
+  const checksum = stream.checksum()
+  stream.next(recordKinds.end).uint(checksum)
+  yield* stream.takeWhole()
+  if (stream.written().byteLength > 0) yield stream.written()
+}
+
+/** SHA-256 of the chunks, in hexadecimal. */
+export function hashChunks(chunks: Iterable<Uint8Array>): string {
+  const hash = createHash('sha256')
+  for (const chunk of chunks) hash.update(chunk)
+  return hash.digest('hex')
+}
+
+/** The revision that the `key` records show; the `event` records begin with the one after it. Revision 1 has no events. */
+export function baseRevision(compactRevision: number): number {
+  return Math.max(1, compactRevision)
+}
+
+/** Records are written straight into their chunk. A store has millions, so nothing is allocated or summed for each. */
+class RecordStream {
+  #writer = newChunkWriter()
+  /** The place of the length of the record that is being written. */
+  #open: number | undefined
+  /** Of the chunks that were taken. */
+  #checksum = 0
+
+  get isFull(): boolean {
+    return this.#writer.length >= chunkBytesMax
+  }
+
+  /** Begins a record, whose fields go to the writer that is returned. */
+  next(kind: number): BinaryWriter {
+    this.#endRecord()
+    this.#open = this.#writer.beginFrame()
+    this.#writer.byte(kind)
+    return this.#writer
+  }
+
+  /** Of all records so far. */
+  checksum(): number {
+    return crc32(this.written(), this.#checksum)
+  }
+
+  /** What has not been taken yet. */
+  written(): Uint8Array {
+    this.#endRecord()
+    return this.#writer.finish()
+  }
+
+  *takeWhole(): Generator<Uint8Array, void, undefined> {
+    if (!this.isFull) return
+    let rest = this.written()
+    for (; rest.byteLength >= chunkBytesMax; rest = rest.subarray(chunkBytesMax)) {
+      const chunk = rest.subarray(0, chunkBytesMax)
+      this.#checksum = crc32(chunk, this.#checksum)
+      yield chunk
+    }
+    this.#writer = newChunkWriter()
+    this.#writer.raw(rest)
+  }
+
+  #endRecord(): void {
+    if (this.#open !== undefined) this.#writer.endFrame(this.#open)
+    this.#open = undefined
+  }
+}
+
+/** With room for most records that reach beyond the chunk's end. */
+function newChunkWriter(): BinaryWriter {
+  return new BinaryWriter(chunkBytesMax + 16 * 1024)
+}
+
+function writeHeader(writer: BinaryWriter, { keys, leases, sessions, quotaBytes }: StoreState): void {
+  writer.text(snapshotMagic)
+  writer.uint(quotaBytes === 0 ? snapshotFormats.withoutQuota : snapshotFormats.withQuota)
+  writer.uint(keys.revision)
+  writer.uint(keys.compactRevision)
+  writer.uint(leases.nextLease)
+  writer.uint(sessions.nextSession)
+  writer.uint(sessions.uses)
+  if (quotaBytes > 0) writer.uint(quotaBytes)
+}
+
+function* keyChunks(stream: RecordStream, keys: FrozenKeySpace): Generator<Uint8Array, void, undefined> {
+  const base = baseRevision(keys.compactRevision)
+  for (const kv of keys.current.values()) {
+    if (kv.modRevision > base) continue
+    writeKeyValue(stream.next(recordKinds.key), kv)
+    if (stream.isFull) yield* stream.takeWhole()
+  }
+  for (let i = 0; i < keys.recordCount; i++) {
+    const { revision, events } = keys.records[i] as RevisionRecord
+    for (const event of events) {
+      writeEvent(stream.next(recordKinds.event), revision, event, base)
+      if (stream.isFull) yield* stream.takeWhole()
+    }
+  }
+}
+
+export const eventFlags = { put: 1, previousInBase: 2 } as const
+
+function writeEvent(writer: BinaryWriter, revision: number, event: WatchEvent, base: number): void {
+  const previous =
+    event.previous !== undefined && event.previous.modRevision <= base ? event.previous : undefined
+  writer.uint(revision)
+  writer.byte(
+    (event.type === 'put' ? eventFlags.put : 0) | (previous === undefined ? 0 : eventFlags.previousInBase),
+  )
+  writer.byteString(eventKey(event))
+  if (event.type === 'put') {
+    writer.bytes(event.kv.value)
+    writer.uint(event.kv.lease)
+  }
+  if (previous !== undefined) writeKeyValue(writer, previous)
+}
+
+function* sessionChunks(stream: RecordStream, session: Session): Generator<Uint8Array, void, undefined> {
+  const head = stream.next(recordKinds.session)
+  head.uint(session.id)
+  head.text(session.ownerKey)
+  head.uint(session.lastUse)
+  head.uint(session.acknowledged)
+  yield* stream.takeWhole()
+  // The order of arrival is no part of the state, so it must not show in the bytes.
+  for (const [sequence, reply] of [...session.replies].sort(([a], [b]) => a - b)) {
+    const writer = stream.next(recordKinds.reply)
+    writer.uint(sequence)
+    writeReply(writer, reply)
+    yield* stream.takeWhole()
+  }
+}

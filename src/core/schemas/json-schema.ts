@@ -1,0 +1,200 @@
+import { createRequire } from 'node:module'
+import type { OutputUnit, Schema, Validator } from '@cfworker/json-schema'
+import { errorText } from '../base/error-text.ts'
+import { invalidArgument, isAlthingError } from '../contracts/errors.ts'
+import type { JsonValue } from '../base/json-value.ts'
+import { jsonValue } from './json-value.ts'
+import { isRiskyPattern } from './pattern-risk.ts'
+import { isStandardSchema, type SchemaIssue, type StandardSchema } from './standard-schema.ts'
+
+/** JSON Schema, draft 2020-12, of an object: references lead into the schema itself. */
+export type JsonSchema = Readonly<Record<string, JsonValue>>
+
+const require = createRequire(import.meta.url)
+
+const schemaCharsMax = 65_536
+/** Past this product of the lengths of values and schema only the first mistake is told: each may quote a part of the schema. */
+const tellingMax = 16_000_000
+const messageCharsMax = 300
+const typeNames = ['null', 'boolean', 'object', 'array', 'number', 'integer', 'string']
+
+/** Only say that something below did not fit; what it was is said there. */
+const wrappers = new Set([
+  'properties',
+  'patternProperties',
+  'items',
+  'prefixItems',
+  'additionalItems',
+  'additionalProperties',
+  'unevaluatedProperties',
+  '$ref',
+  'allOf',
+])
+
+/** Checks values against a stored schema. */
+export class JsonSchemaCheck {
+  /** Stops at the first mistake. */
+  readonly #validator: Validator
+  readonly #schema: JsonSchema
+  readonly #writeOnly: ReadonlySet<string>
+
+  constructor(schema: JsonSchema) {
+    this.#schema = schema
+    this.#validator = validatorOf(schema, true)
+    const properties = (schema['properties'] ?? {}) as Readonly<Record<string, JsonValue>>
+    const names = Object.keys(properties).filter((name) => {
+      const property = properties[name]
+      return (
+        typeof property === 'object' &&
+        property !== null &&
+        'writeOnly' in property &&
+        property['writeOnly'] === true
+      )
+    })
+    this.#writeOnly = new Set(names)
+  }
+
+  /** `writeOnly`, in JSON Schema's own words: not to be shown to readers. Such values are kept as secrets. */
+  isSecret(key: string): boolean {
+    return this.#writeOnly.has(key)
+  }
+
+  issues(values: Readonly<Record<string, JsonValue>>): readonly SchemaIssue[] {
+    const quick = this.#validator.validate(values)
+    if (quick.valid) return []
+    const isShort = JSON.stringify(values).length * JSON.stringify(this.#schema).length <= tellingMax
+    const { errors } = isShort ? validatorOf(this.#schema, false).validate(values) : quick
+    const leaves = errors.filter(({ keyword }) => !wrappers.has(keyword))
+    return (leaves.length > 0 ? leaves : errors).map(issueOf)
+  }
+}
+
+function validatorOf(schema: JsonSchema, isQuick: boolean): Validator {
+  // Loaded with the first schema: most programs have none.
+  const library = require('@cfworker/json-schema') as { readonly Validator: typeof Validator }
+  // It writes marks of its own into the schema.
+  return new library.Validator(structuredClone(schema) as Schema, '2020-12', isQuick)
+}
+
+function issueOf({ instanceLocation, keyword, error }: OutputUnit): SchemaIssue {
+  const path = instanceLocation
+    .split('/')
+    .slice(1)
+    .map((part) => decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~'))
+  if (keyword === 'required') {
+    const missing = /required property "(.*)"/.exec(error)?.[1]
+    if (missing !== undefined) return { path: [...path, missing], message: 'it is required' }
+  }
+  if (keyword === 'false') return { path, message: 'the schema has no such key' }
+  return { path, message: error.length > messageCharsMax ? `${error.slice(0, messageCharsMax)}...` : error }
+}
+
+/**
+ * The JSON Schema to store: as given, or as a Standard Schema tells it of itself. Throws `invalid-argument` for one that this package could not check with: of unknown types, with references
+ * out of itself, with patterns that can take for ever, or too large.
+ */
+export function jsonSchemaFrom(schema: JsonSchema | StandardSchema): JsonSchema {
+  const given = isStandardSchema(schema) ? derived(schema) : schema
+  const copy = jsonValue('schema', given)
+  if (typeof copy !== 'object' || copy === null || Array.isArray(copy))
+    throw invalidArgument('schema', given, 'a JSON Schema of an object')
+  const root = copy as JsonSchema
+  if (root['type'] !== undefined && root['type'] !== 'object')
+    throw invalidArgument(
+      'schema.type',
+      root['type'],
+      "'object': a configuration is a set of keys with values",
+    )
+  const { length } = JSON.stringify(root)
+  if (length > schemaCharsMax)
+    throw invalidArgument('schema', `${length} characters`, `at most ${schemaCharsMax}`)
+  try {
+    checkParts('schema', root, root)
+    new JsonSchemaCheck(root).issues({})
+  } catch (cause) {
+    if (isAlthingError(cause)) throw cause
+    const problem = errorText(cause)
+    throw invalidArgument('schema', problem, 'a JSON Schema that can be used')
+  }
+  return root
+}
+
+function derived(schema: StandardSchema): unknown {
+  const { jsonSchema, vendor } = schema['~standard']
+  if (jsonSchema === undefined)
+    throw invalidArgument('schema', vendor, 'a schema that can tell its JSON Schema, or a JSON Schema itself')
+  try {
+    return jsonSchema.input({ target: 'draft-2020-12' })
+  } catch (cause) {
+    const problem = errorText(cause)
+    throw invalidArgument('schema', problem, 'a schema that JSON Schema can say')
+  }
+}
+
+/** Keywords whose value holds names of the user's, or plain values: what is below is no keyword. */
+const nameMaps = new Set(['properties', 'patternProperties', '$defs', 'definitions', 'dependentSchemas'])
+const plainValues = new Set(['const', 'enum', 'default', 'examples', 'required', 'dependentRequired'])
+
+function checkParts(field: string, part: JsonValue, root: JsonSchema): void {
+  if (Array.isArray(part)) {
+    part.forEach((each: JsonValue, i) => checkParts(`${field}.${i}`, each, root))
+    return
+  }
+  if (typeof part !== 'object' || part === null) return
+  for (const [keyword, value] of Object.entries(part as JsonSchema)) {
+    const place = `${field}.${keyword}`
+    if (plainValues.has(keyword)) continue
+    if (keyword === 'patternProperties')
+      for (const name of Object.keys(value as JsonSchema)) checkPattern(place, name)
+    if (nameMaps.has(keyword)) {
+      for (const [name, each] of Object.entries(value as JsonSchema))
+        checkParts(`${place}.${name}`, each, root)
+      continue
+    }
+    checkKeyword(place, keyword, value)
+    if (keyword === '$ref') checkReference(place, value, root)
+    checkParts(place, value, root)
+  }
+}
+
+function checkKeyword(field: string, keyword: string, value: JsonValue): void {
+  if (keyword === 'type') {
+    const names: readonly unknown[] = Array.isArray(value) ? value : [value]
+    if (!names.every((name) => typeof name === 'string' && typeNames.includes(name)))
+      throw invalidArgument(field, value, `of ${typeNames.join(', ')}`)
+  }
+  if (keyword === 'pattern') checkPattern(field, value)
+}
+
+/** A JSON pointer (RFC 6901) to a part of the schema itself. */
+function checkReference(field: string, value: JsonValue, root: JsonSchema): void {
+  const allowed = 'a reference into the schema itself, to a part that is there (#/...)'
+  if (typeof value !== 'string' || !/^#(?:\/|$)/.test(value)) throw invalidArgument(field, value, allowed)
+  let part: JsonValue | undefined = root
+  for (const name of value.split('/').slice(1)) {
+    const key = decodeURIComponent(name).replaceAll('~1', '/').replaceAll('~0', '~')
+    const holder: JsonValue = part
+    if (typeof holder !== 'object' || holder === null || !Object.hasOwn(holder, key))
+      throw invalidArgument(field, value, allowed)
+    part = (holder as JsonSchema)[key] as JsonValue
+  }
+}
+
+function checkPattern(field: string, pattern: JsonValue): void {
+  if (typeof pattern !== 'string') throw invalidArgument(field, pattern, 'a regular expression')
+  try {
+    RegExp(pattern, 'u')
+  } catch (cause) {
+    throw invalidArgument(
+      field,
+      pattern,
+      `a regular expression (${cause instanceof Error ? cause.message : 'invalid'})`,
+    )
+  }
+  if (isRiskyPattern(pattern))
+    throw invalidArgument(
+      field,
+      pattern,
+      'without repeated groups that repeat or branch themselves: matching could take for ever',
+    )
+}

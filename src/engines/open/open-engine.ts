@@ -1,0 +1,233 @@
+import { isAbsolute, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { Duration } from '../../core/base/duration.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { lateModule } from '../../core/base/late-module.ts'
+import { withoutCredentials } from '../../core/base/url-text.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { type AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { LocalStoreOptions } from '../local/local-store.ts'
+import { expandHome } from '../../world/home-folder.ts'
+import { NodeLogger } from '../../world/logger.ts'
+import { createNodeWorld, type NodeWorldOptions } from '../../world/node-world.ts'
+import { type SimulatedPlace, simulatedPlace } from '../../world/simulated-place.ts'
+import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
+import { endpointsIn, parseClusterUrl } from './cluster-url.ts'
+import { etcdSecurityOf } from './etcd-security.ts'
+import { natsSecurityOf } from './nats-security.ts'
+
+export interface EngineOptions extends ClientSecurity {
+  /** Where it runs. Default: this machine. It also says how connections are secured: `secret` and `tls` are for the default world. */
+  readonly world?: World
+  /** `althing://` only: the cluster's id, to be sure not to talk to another. */
+  readonly clusterId?: string
+  /** `althing://` only: the region that this program runs in, as the nodes name it. Leaders of shards can then follow the writers. */
+  readonly region?: string
+  /** `althing://` only. False: it opens though no node answers yet; calls then fail or wait as while a cluster is away. Default true. */
+  readonly awaitStore?: boolean
+  /** `?shards=` only. True: a sharded store that does not exist is not created, and `open` fails with `not-found`. Default false. */
+  readonly mustExist?: boolean
+  /** How long a call on a cluster waits when it does not say itself (default '5s'). */
+  readonly timeout?: Duration
+}
+
+interface Engine {
+  readonly store: Store
+  readonly world: World
+}
+
+interface EngineKind {
+  /** The first is its name in OpenTelemetry's conventions. */
+  readonly schemes: readonly [string, ...string[]]
+  open(url: string, options: EngineOptions): Promise<Engine>
+}
+
+/** An engine's module is loaded when it is first opened: a program uses one of them. */
+const kinds: readonly EngineKind[] = [
+  { schemes: ['memory'], open: openLocal },
+  { schemes: ['file'], open: openLocal },
+  { schemes: ['althing'], open: openCluster },
+  outside(['etcd'], async (world, { url, timeoutMs }, options) => {
+    const endpoints = endpointsIn(/^etcd:\/\/([^/?#]+)\/?$/.exec(url)?.[1])
+    if (endpoints === undefined)
+      throw invalidArgument('url', withoutCredentials(url), "'etcd://HOST:PORT,HOST:PORT'")
+    const { openEtcdStore } = await import('../etcd/etcd-store.ts')
+    return await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs })
+  }),
+  outside(['postgresql', 'postgres'], async (world, server, options) => {
+    warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
+    return await (await import('../postgres/open-postgres-store.ts')).openPostgresStore(world, server)
+  }),
+  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options) => {
+    warnOfUnusedLogin(world, options, 'rediss://USER:PASSWORD@HOST:PORT')
+    return await (await import('../redis/open-redis-store.ts')).openRedisStore(world, server)
+  }),
+  outside(['nats'], async (world, server, options) => {
+    const { openNatsStore } = await import('../nats/open-nats-store.ts')
+    return await openNatsStore(world, { ...server, connect: natsSecurityOf(server.url, options) })
+  }),
+]
+
+/** Throws `invalid-argument` unless the URL names an engine. */
+export function engineKindOf(url: string): EngineKind {
+  const kind = kinds.find(
+    ({ schemes }) => typeof url === 'string' && schemes.some((scheme) => url.startsWith(`${scheme}:`)),
+  )
+  if (kind !== undefined) return { ...kind, open: (url, options) => openKind(kind, url, options) }
+  if (typeof url === 'string' && isZooKeeperUrl(url))
+    throw invalidArgument(
+      'url',
+      withoutCredentials(url),
+      'that of a store: ZooKeeper is no engine. Copy its tree with `althing migrate zookeeper://HOST:PORT althing://HOST:PORT`, then open the new store and use `althing.tree`',
+    )
+  if (typeof url !== 'string' || !isKafkaUrl(url)) throw invalidUrl(url)
+  throw invalidArgument(
+    'url',
+    withoutCredentials(url),
+    "that of a store: Kafka keeps only topics. Pair it with one, as in open('file:./data', { log: 'kafka://HOST:PORT' })",
+  )
+}
+
+/** The simulated process that calls, unless the caller names a world. */
+export function simulatedPlaceOf({ world }: EngineOptions): SimulatedPlace | undefined {
+  return world === undefined ? simulatedPlace() : undefined
+}
+
+async function openKind(kind: EngineKind, url: string, options: EngineOptions): Promise<Engine> {
+  const place = simulatedPlaceOf(options)
+  if (place === undefined) return await kind.open(url, options)
+  const { world } = place
+  if (kind.schemes[0] === 'althing') parseClusterUrl(url)
+  // Simulated servers ask for no login.
+  const { secret: _secret, tls: _tls, token: _token, user: _user, password: _password, ...rest } = options
+  const openOwn = async (own: string): Promise<Store> => (await kind.open(own, { ...rest, world })).store
+  const settings = { clusterId: options.clusterId, timeoutMs: timeoutMsOf(options) }
+  return { world, store: await place.openStore(url, settings, openOwn) }
+}
+
+export function isZooKeeperUrl(url: string): boolean {
+  return url.startsWith('zookeeper:')
+}
+
+export function isKafkaUrl(url: string): boolean {
+  return /^kafkas?:/.test(url)
+}
+
+function outside(
+  schemes: EngineKind['schemes'],
+  openStore: (
+    world: World,
+    server: { url: string; timeoutMs?: number },
+    options: EngineOptions,
+  ) => Promise<Store>,
+): EngineKind {
+  return {
+    schemes,
+    async open(url, options) {
+      const world = options.world ?? quietWorld('.')
+      return { world, store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options) }
+    },
+  }
+}
+
+/** A caller who gives `tls` believes that the connection is encrypted. */
+function warnOfUnusedLogin({ logger }: World, options: ClientSecurity, form: string): void {
+  const unused = (['tls', 'user', 'password'] as const).filter((name) => options[name] !== undefined)
+  if (unused.length > 0)
+    logger.log('warn', `this engine takes TLS and the login only in its URL: ${form}`, {
+      unused: unused.join(', '),
+    })
+}
+
+/** Where `memory:` or `file:` keeps its data. */
+export function localPlaceOf(
+  url: string,
+  { world = simulatedPlace()?.world }: EngineOptions,
+): Pick<LocalStoreOptions, 'world' | 'directory'> {
+  // Nothing is lost with the process: it need not live for a lease or a watch.
+  if (url === 'memory:') return { world: world ?? quietWorld('.', { keepAlive: false }) }
+  if (!url.startsWith('file:')) throw invalidUrl(url)
+  const folder = folderOf(url)
+  if (world === undefined) return { world: quietWorld(folder), directory: 'store' }
+  // A simulated disk has no place outside its data folder.
+  const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)
+  return { world, directory: join(isOutside ? `_${encodeURIComponent(folder)}` : folder, 'store') }
+}
+
+async function openLocal(url: string, options: EngineOptions): Promise<Engine> {
+  const place = localPlaceOf(url, options)
+  const { openLocalStore } = await lateModule(() => import('../local/local-store.ts'))
+  return { store: await openLocalStore(place), world: place.world }
+}
+
+async function openCluster(url: string, options: EngineOptions): Promise<Engine> {
+  const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
+  const world = worldOf(options)
+  const credentials = credentialsOf(options)
+  const cluster = {
+    endpoints,
+    clusterId: options.clusterId,
+    region,
+    timeoutMs: timeoutMsOf(options),
+    credentials,
+  }
+  if (shards !== undefined) {
+    if (options.awaitStore === false) throw invalidArgument('awaitStore', false, 'true for a sharded store')
+    const { openShardedStore } = await lateModule(
+      () => import('../../blocks/shards/adapters/open-sharded-store.ts'),
+    )
+    return {
+      store: await openShardedStore(world, { ...cluster, shards, mustExist: options.mustExist }),
+      world,
+    }
+  }
+  const { openClusterStore } = await lateModule(() => import('../cluster/cluster-store.ts'))
+  const store = openClusterStore(world, { ...cluster, group })
+  try {
+    if (options.awaitStore !== false) await store.connect()
+  } catch (error) {
+    await store.close()
+    throw error
+  }
+  return { store, world }
+}
+
+function invalidUrl(url: unknown): AlthingError {
+  const engines =
+    "'memory:', 'file:FOLDER', 'althing://HOST:PORT,HOST:PORT', 'etcd://HOST:PORT,HOST:PORT', 'postgres://USER@HOST:PORT/DATABASE', 'redis://HOST:PORT' or 'nats://HOST:PORT,HOST:PORT'"
+  return invalidArgument('url', typeof url === 'string' ? withoutCredentials(url) : url, engines)
+}
+
+function worldOf(options: EngineOptions): World {
+  const { world, secret, tls } = options
+  if (world === undefined) return quietWorld('.', { tls: tlsOf(options) })
+  if (secret === undefined && tls === undefined) return world
+  throw invalidArgument('world', 'given', 'absent where `secret` or `tls` is given: the world has its own')
+}
+
+/** An application's own world: only what is wrong is worth a line in its log. */
+export function quietWorld(
+  dataFolder: string,
+  options: Pick<NodeWorldOptions, 'keepAlive' | 'tls'> = {},
+): World {
+  return createNodeWorld({ ...options, dataFolder, logger: new NodeLogger('warn') })
+}
+
+export function folderOf(url: string): string {
+  if (url.startsWith('file://')) {
+    try {
+      return fileURLToPath(url)
+    } catch (cause) {
+      throw invalidArgument('url', url, `'file:./FOLDER' or 'file:///FOLDER' (${errorText(cause)})`)
+    }
+  }
+  const path = expandHome(url.slice('file:'.length))
+  if (path === '') throw invalidArgument('url', url, "'file:' and a folder, such as 'file:./data'")
+  return isAbsolute(path) ? path : `./${path}`
+}
+
+export function timeoutMsOf({ timeout }: EngineOptions): number | undefined {
+  return timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
+}

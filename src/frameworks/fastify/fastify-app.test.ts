@@ -1,0 +1,41 @@
+import { fastify } from 'fastify'
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from 'althing'
+import { createHttpCache, createPlugin } from 'althing/fastify'
+import { createDeferred } from '../../core/base/deferred.ts'
+
+test('app.close() lets jobs finish before the onClose hooks', async () => {
+  await using althing = await open('memory:', { accept: ['durable'] })
+  const app = fastify()
+  await app.register(createPlugin({ althing }))
+  const order: string[] = []
+  const began = createDeferred<void>()
+  app.addHook('onClose', async () => void order.push('database'))
+  const queue = app.althing.queues.open('a')
+  queue.process(async () => {
+    began.resolve()
+    await expect.poll(() => althing.isLeaving).toBe(true)
+    order.push('job')
+  })
+  await queue.add(1)
+  await began.promise
+  await app.close()
+  expect(order).toEqual(['job', 'database'])
+})
+
+test('the HTTP cache keeps the page, but not the fields that earlier hooks set for one client', async () => {
+  await using althing = await open('memory:')
+  const app = fastify({ forceCloseConnections: true })
+  onTestFinished(() => app.close())
+  let made = 0
+  app.addHook('onRequest', async ({ headers }, reply) => {
+    if (headers['x-user'] !== undefined) reply.header('x-for', headers['x-user'])
+  })
+  app.addHook('onRequest', createHttpCache({ world: althing.world }).hook)
+  app.get('/', (_, reply) => reply.header('cache-control', 'max-age=600').send({ made: ++made }))
+  const url = await app.listen({ host: '127.0.0.1', port: 0 })
+  for (const user of ['ada', 'bob', null]) {
+    const answer = await fetch(url, { headers: user === null ? {} : { 'x-user': user } })
+    expect([answer.headers.get('x-for'), await answer.json()]).toEqual([user, { made: 1 }])
+  }
+})

@@ -1,0 +1,32 @@
+import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance } from 'fastify'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { createFastifyMiddleware, type FastifyMiddleware } from './fastify-plugin.ts'
+import { drainMs, type MiddlewareOptions } from '../request-guard.ts'
+
+declare module 'fastify' {
+  interface FastifyInstance {
+    /** Set by the plugin of `createPlugin`. */
+    althing: Althing
+  }
+}
+
+/** The middleware, and more: it sets `app.althing`, and `app.close()` lets the workers finish. Register it once. Throws `invalid-argument`. */
+export function createFastifyPlugin<Native = { readonly raw: IncomingMessage }>(
+  options: MiddlewareOptions<Native> & { readonly althing: Althing },
+): FastifyMiddleware {
+  const middleware = createFastifyMiddleware(options)
+  const { althing } = options
+  const plugin = (instance: unknown, given: unknown, done: (error?: Error) => void): void => {
+    const app = instance as FastifyInstance
+    app.decorate('althing', althing)
+    // Before the `onClose` hooks, which close the databases that jobs need.
+    app.addHook('preClose', async () => {
+      // `shutdown` has given the jobs their time already.
+      if (!althing.isLeaving) await settledWithin(althing.world, althing.drain(), drainMs)
+    })
+    middleware(instance, given, done)
+  }
+  return Object.assign(plugin, middleware)
+}

@@ -1,0 +1,23 @@
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { createHttpCache, type HttpCache, type HttpCacheOptions } from '../../blocks/cache/http/http-cache.ts'
+
+export interface FastifyHttpCache extends HttpCache {
+  /** `app.addHook('onRequest', cache.hook)`, or the `onRequest` of a route. Later hooks do not run for answers from the cache. */
+  readonly hook: (
+    request: { readonly raw: IncomingMessage },
+    reply: { readonly raw: ServerResponse; getHeaders(): OutgoingHttpHeaders | object },
+    done: () => void,
+  ) => void
+}
+
+/** Throws `invalid-argument` where an option is not of its form. */
+export function createFastifyHttpCache(options: HttpCacheOptions): FastifyHttpCache {
+  const cache = createHttpCache(options)
+  const hook: FastifyHttpCache['hook'] = (request, reply, done) => {
+    // Fastify holds back the fields of earlier hooks, as for CORS. The cache must see them: they are for this client alone.
+    for (const [name, value] of Object.entries(reply.getHeaders()))
+      if (value !== undefined) reply.raw.setHeader(name, value)
+    cache.middleware(request.raw, reply.raw, done)
+  }
+  return Object.assign(cache, { hook })
+}

@@ -1,0 +1,78 @@
+import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { replyEarly } from '../early-reply.ts'
+import { endWith, webRequestOf } from '../node-middleware.ts'
+import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
+import { bodyFields, Visit, type WebReply } from '../visit.ts'
+
+/** A plugin for Fastify. */
+export type FastifyMiddleware = Drainable &
+  ((instance: unknown, options: unknown, done: (error?: Error) => void) => void)
+
+/** For the routes of the instance that registers it, and those below. Throws `invalid-argument`. */
+export function createFastifyMiddleware<Native = { readonly raw: IncomingMessage }>(
+  options: MiddlewareOptions<Native>,
+): FastifyMiddleware {
+  return fastifyMiddlewareOf(new RequestGuard(options), (request) => request as Native)
+}
+
+/** `nativeOf`: what the user's functions get of a request. */
+export function fastifyMiddlewareOf<Native>(
+  guard: RequestGuard<Native>,
+  nativeOf: (request: { readonly raw: IncomingMessage }) => Native,
+): FastifyMiddleware {
+  const visits = new WeakMap<FastifyRequest, Visit<Native>>()
+
+  async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
+    const send = (instead: WebReply): void => sendReply(reply, instead)
+    const admission = await guard.enter(webRequestOf(request.raw), nativeOf(request))
+    if (!(admission instanceof Visit)) {
+      send(admission)
+      return
+    }
+    for (const [name, value] of Object.entries(admission.headers)) {
+      const before = reply.getHeader(name)
+      reply.header(name, before === undefined ? value : `${String(before)}, ${value}`)
+    }
+    visits.set(request, admission)
+    endWith(reply.raw, admission, () => request.routeOptions.url)
+    admission.run(next, (late) => {
+      if (!reply.sent && !reply.raw.headersSent && !replyEarly(reply.raw, late)) send(late)
+    })
+  }
+
+  const plugin: FastifyMiddleware = Object.assign(
+    (instance: unknown, _: unknown, registered: () => void): void => {
+      const app = instance as FastifyInstance
+      app.addHook('onRequest', (request, reply, done) => {
+        handle(request, reply, () => done()).catch(done)
+      })
+      // The body is read in between, and its events do not know of the scope.
+      app.addHook('preValidation', (request, _reply, done) => {
+        const visit = visits.get(request)
+        if (visit === undefined) done()
+        else visit.within(done)
+      })
+      registered()
+    },
+    guard.drainable,
+  )
+  // Fastify would otherwise apply the hooks to the routes inside the plugin, of which there are none.
+  const marks = { [Symbol.for('skip-override')]: true, [Symbol.for('fastify.display-name')]: 'althing' }
+  return Object.assign(plugin, marks)
+}
+
+/** Of Fastify's reply. */
+export interface FastifyAnswer {
+  readonly sent: boolean
+  readonly raw: { readonly headersSent: boolean }
+  removeHeader(name: string): unknown
+  code(status: number): { headers(values: WebReply['headers']): { send(body: Uint8Array): unknown } }
+}
+
+/** Unless an answer has begun. */
+export function sendReply(reply: FastifyAnswer, { status, headers, body }: WebReply): void {
+  if (reply.sent || reply.raw.headersSent) return
+  for (const name of bodyFields) reply.removeHeader(name)
+  reply.code(status).headers(headers).send(body)
+}

@@ -1,0 +1,99 @@
+import type { IncomingMessage } from 'node:http'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { Althing } from '../../blocks/althing.ts'
+import { currentScope } from '../../core/block/call-scope.ts'
+import { replyEarly } from '../early-reply.ts'
+import { splitContext } from './hono-split.ts'
+import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
+import { bodyFields, Visit, type WebReply, type WebRequest } from '../visit.ts'
+
+/** Of Hono's context, what the middleware needs. */
+export interface HonoContext {
+  readonly req: {
+    readonly raw: Request
+    header(name: string): string | undefined
+    readonly routePath?: string
+  }
+  readonly res?: { readonly status: number; readonly headers: Headers }
+  readonly env: unknown
+  header(name: string, value?: string, options?: { append?: boolean }): void
+}
+
+/** `new Hono<AlthingEnv>()` gives `context.var.althing` its type. */
+export interface AlthingEnv {
+  Variables: { althing: Althing }
+}
+
+interface HonoVariables {
+  get?(name: string): unknown
+  set?(name: string, value: unknown): void
+}
+
+export type HonoMiddleware = Drainable &
+  ((context: HonoContext, next: () => Promise<void>) => Promise<Response | undefined>)
+
+/** Also sets `context.var.althing`. Throws `invalid-argument`. */
+export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
+  options: MiddlewareOptions<Native>,
+): HonoMiddleware {
+  const guard = new RequestGuard(options)
+
+  const middleware = async (
+    context: HonoContext,
+    next: () => Promise<void>,
+  ): Promise<Response | undefined> => {
+    const variables = context as HonoVariables
+    if (variables.get?.('althing') === undefined) variables.set?.('althing', options.althing)
+    const admission = await guard.enter(webRequestOf(context), context as Native)
+    if (!(admission instanceof Visit)) return responseOf(context, admission)
+    const { signal } = context.req.raw
+    const leave = (): void => admission.end(true)
+    if (signal.aborted) leave()
+    else signal.addEventListener('abort', leave, { once: true })
+    const late = createDeferred<WebReply>()
+    const isWithin = (): boolean => {
+      const scope = currentScope()
+      return scope instanceof Visit && scope.native === context && scope.deadlineMs <= admission.deadlineMs
+    }
+    // Of two middlewares with one deadline, the outer one answers.
+    const handled = admission.run(() => next().then(() => undefined), isWithin() ? () => {} : late.resolve)
+    // Once it is too late, nobody else looks at its errors.
+    handled.catch(() => {})
+    try {
+      const reply = await Promise.race([handled, late.promise])
+      if (reply !== undefined) {
+        if (replyEarly(context, reply)) splitContext(context, isWithin, handled)
+        return responseOf(context, reply)
+      }
+    } finally {
+      signal.removeEventListener('abort', leave)
+      // The route that answered, once it has.
+      admission.end(false, { status: context.res?.status, route: context.req.routePath })
+    }
+    for (const [name, value] of Object.entries(admission.headers))
+      context.header(name, value, { append: true })
+    return undefined
+  }
+  return Object.assign(middleware, guard.drainable)
+}
+
+export function webRequestOf({ req, env }: HonoContext): WebRequest {
+  const { method, url, headers } = req.raw
+  const { pathname, search } = new URL(url)
+  // As @hono/node-server gives it.
+  const { incoming } = (env ?? {}) as { readonly incoming?: IncomingMessage }
+  return {
+    method,
+    target: pathname + search,
+    headers: Object.fromEntries(headers),
+    remoteAddress: incoming?.socket?.remoteAddress ?? '',
+  }
+}
+
+/** With the fields that earlier middleware has set, as for CORS. */
+export function responseOf(context: HonoContext, { status, headers, body }: WebReply): Response {
+  // Hono lets the fields of the context win over those of the response.
+  for (const name of [...bodyFields, ...Object.keys(headers)]) context.header(name, undefined)
+  const earlier = Object.fromEntries(context.res?.headers ?? [])
+  return new Response(new Uint8Array(body), { status, headers: { ...earlier, ...headers } })
+}

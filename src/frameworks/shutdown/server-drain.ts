@@ -1,0 +1,119 @@
+import type { EventEmitter } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { Server, Socket } from 'node:net'
+import { pollUntil } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+/** A server of `node:http`, `node:https` or `node:http2`. */
+export type HttpServer = Server & { closeIdleConnections?(): void; closeAllConnections?(): void }
+
+interface Http2Session extends Pick<EventEmitter, 'once'> {
+  close(): void
+}
+
+/** A client may be sending on an idle connection just now. Closing it at once would fail that request. */
+const idleMs = 1_000
+const lookMs = 10
+const acceptTurnsMax = 512
+
+/**
+ * Ends the connections of one server without failing a request. `server.close()` cannot: it resets idle connections that a request is on its way to, goes on serving the busy
+ * ones, and waits for ever for streams and WebSockets.
+ */
+export class ServerDrain {
+  readonly #server: HttpServer
+  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #sockets = new Set<Socket>()
+  /** The latest response of each connection. With TLS, these are other objects than in `#sockets`. */
+  readonly #responses = new Map<Socket, ServerResponse>()
+  readonly #sessions = new Set<Http2Session>()
+  #accepted = 0
+  #isEnding = false
+
+  constructor(server: HttpServer, world: Pick<World, 'clock' | 'timers'>) {
+    this.#server = server
+    this.#world = world
+    server.on('connection', (socket) => {
+      this.#accepted++
+      this.#sockets.add(socket)
+      socket.once('close', () => this.#sockets.delete(socket))
+    })
+    server.on('session', (session: Http2Session) => {
+      this.#sessions.add(session)
+      session.once('close', () => this.#sessions.delete(session))
+      if (!server.listening) session.close()
+    })
+    // A first listener would change how a server of HTTP/2 treats its streams.
+    if (server.closeAllConnections !== undefined || server.listenerCount('request') > 0)
+      server.prependListener('request', (request: IncomingMessage, response: ServerResponse) =>
+        this.#follow(request, response),
+      )
+  }
+
+  /** Requests under way, without streams of events. A session of HTTP/2 counts as one. */
+  get requests(): number {
+    const open = [...this.#responses.values()].filter(
+      (each) => !each.writableFinished && !isEventStream(each),
+    )
+    return open.length + this.#sessions.size
+  }
+
+  /** From now on each answer tells its client not to use the connection again. */
+  endKeepAlive(): void {
+    this.#isEnding = true
+    for (const response of this.#responses.values()) makeLast(response)
+  }
+
+  /** Accepts no more connections, and resolves when the requests have their answers. The signal ends the wait. */
+  async finish(signal: AbortSignal): Promise<void> {
+    await this.#stopListening()
+    for (const session of this.#sessions) session.close()
+    const isEmpty = (): Promise<boolean> =>
+      new Promise((resolve) => this.#server.getConnections((_, count) => resolve(count === 0)))
+    await pollUntil(this.#world, isEmpty, { everyMs: lookMs, timeoutMs: idleMs, signal })
+    const isAnswered = (): boolean => {
+      // Node.js calls a connection idle once its answer has ended, even if most of that is still to be sent.
+      if (this.requests > 0) return false
+      this.#server.closeIdleConnections?.()
+      return true
+    }
+    await pollUntil(this.#world, isAnswered, { everyMs: lookMs, timeoutMs: Infinity, signal })
+    // Not `response.end()`: the handler's next write would then be an uncaught error.
+    for (const [socket, response] of this.#responses) if (isEventStream(response)) socket.destroySoon()
+  }
+
+  /** Closes all connections that are left, WebSockets too. */
+  cut(): void {
+    if (this.#server.listening) this.#server.close()
+    this.#server.closeAllConnections?.()
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  /** Closing the listener resets the connections that wait in the kernel, and Node.js accepts one in each turn of its loop. */
+  async #stopListening(): Promise<void> {
+    for (let turn = 0, quiet = 0; quiet < 2 && turn < acceptTurnsMax; turn++) {
+      const before = this.#accepted
+      await new Promise<void>((resolve) => this.#world.timers.immediate(resolve))
+      quiet = before === this.#accepted ? quiet + 1 : 0
+    }
+    if (this.#server.listening) Server.prototype.close.call(this.#server)
+  }
+
+  #follow({ socket, httpVersionMajor }: IncomingMessage, response: ServerResponse): void {
+    // The HTTP cache renews pages by requests that have no connection.
+    if (httpVersionMajor !== 1 || !(socket instanceof Socket)) return
+    if (!this.#responses.has(socket)) socket.once('close', () => this.#responses.delete(socket))
+    this.#responses.set(socket, response)
+    if (this.#isEnding) makeLast(response)
+  }
+}
+
+/** Not by a header, which caches and idempotency keys would keep with the answer. */
+function makeLast(response: ServerResponse): void {
+  if (!response.headersSent) response.shouldKeepAlive = false
+}
+
+/** `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all. */
+function isEventStream(response: ServerResponse): boolean {
+  return /\r\ncontent-type: *text\/event-stream/i.test(String(Reflect.get(response, '_header')))
+}

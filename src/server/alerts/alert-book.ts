@@ -1,0 +1,163 @@
+import { createHash } from 'node:crypto'
+import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
+import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { CallOptions, Compare, Operation, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { randomId } from '../../core/block/names.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
+import { type Alert, alertKey } from './alert-judge.ts'
+import { groupOf, type Labels } from './alert-readings.ts'
+import type { KnownHours } from './usual-hours.ts'
+
+const prefix = '/althing/alerts/'
+const statePrefix = `${prefix}state/`
+const hoursPrefix = `${prefix}hours/`
+const silencePrefix = `${prefix}silences/`
+const silencesMax = 1_000
+/** With its comparison each change is two operations. */
+const changesMax = 50
+
+/** Alerts of which nobody is told for a while. */
+export interface Silence {
+  readonly id: string
+  /** Of the rule; `*`: every one. */
+  readonly rule: string
+  /** Only alerts with these labels. */
+  readonly labels: Labels
+  readonly untilMs: number
+  readonly reason: string
+  readonly by: string
+}
+
+export interface StoredAlerts {
+  readonly alerts: ReadonlyMap<string, Alert>
+  readonly revisions: ReadonlyMap<string, number>
+}
+
+/** What fires and what is silenced, as it stands in the store. */
+export class AlertBook {
+  readonly #store: Store
+  readonly #world: World
+
+  constructor(store: Store, world: World) {
+    this.#store = store
+    this.#world = world
+  }
+
+  async alerts(options?: CallOptions): Promise<StoredAlerts> {
+    const { kvs } = await readWholeRange(this.#store, prefixRange(statePrefix), options)
+    const alerts = new Map<string, Alert>()
+    const revisions = new Map<string, number>()
+    for (const { value, modRevision } of kvs) {
+      const alert = objectFromBytes<Alert>(value)
+      if (alert?.rule === undefined || alert.labels === undefined) continue
+      const key = alertKey(alert.rule, groupOf(alert.labels, Object.keys(alert.labels)))
+      alerts.set(key, alert as Alert)
+      revisions.set(key, modRevision)
+    }
+    return { alerts, revisions }
+  }
+
+  /** False, with some of it perhaps not written, when somebody else has changed the same alerts. */
+  async write(
+    changes: ReadonlyMap<string, Alert | undefined>,
+    { revisions }: Pick<StoredAlerts, 'revisions'>,
+    options?: CallOptions,
+  ): Promise<boolean> {
+    const all = [...changes]
+    for (let i = 0; i < all.length; i += changesMax) {
+      const part = all.slice(i, i + changesMax)
+      const compare = part.map(
+        ([key]): Compare => ({
+          target: 'modRevision',
+          key: storeKey(statePrefix, key),
+          op: '=',
+          value: revisions.get(key) ?? 0,
+        }),
+      )
+      const then = part.map(([key, alert]): Operation => {
+        const target = storeKey(statePrefix, key)
+        return alert === undefined
+          ? { op: 'delete', key: target }
+          : { op: 'put', key: target, value: jsonBytes(alert) }
+      })
+      const { succeeded } = await this.#store.txn({ compare, then }, options)
+      if (!succeeded) return false
+    }
+    return true
+  }
+
+  async hours(options?: CallOptions): Promise<ReadonlyMap<string, KnownHours>> {
+    const { kvs } = await readWholeRange(this.#store, prefixRange(hoursPrefix), options)
+    return new Map(
+      kvs.flatMap(({ value }) => {
+        const { series, hours } = objectFromBytes<{ series: string; hours: KnownHours }>(value) ?? {}
+        return series === undefined || hours === undefined ? [] : [[series, hours] as const]
+      }),
+    )
+  }
+
+  async writeHours(changes: ReadonlyMap<string, KnownHours>, options?: CallOptions): Promise<void> {
+    for (const [series, hours] of changes) {
+      const put = {
+        op: 'put',
+        key: storeKey(hoursPrefix, series),
+        value: jsonBytes({ series, hours }),
+      } as const
+      await this.#store.txn({ then: [put] }, options)
+    }
+  }
+
+  /** Those that hold now, the first to end first. */
+  async silences(options?: CallOptions): Promise<readonly Silence[]> {
+    const { kvs } = await readWholeRange(this.#store, prefixRange(silencePrefix), options)
+    const nowMs = this.#world.clock.wallMs()
+    return kvs
+      .flatMap(({ value }) => (objectFromBytes<Silence>(value) as Silence | undefined) ?? [])
+      .filter(({ untilMs }) => untilMs > nowMs)
+      .toSorted((a, b) => a.untilMs - b.untilMs)
+  }
+
+  async silence(silence: Omit<Silence, 'id'>, options?: CallOptions): Promise<Silence> {
+    await this.#forgetEnded(options)
+    const whole = { id: randomId(this.#world), ...silence }
+    await this.#store.txn(
+      { then: [{ op: 'put', key: silencePrefix + whole.id, value: jsonBytes(whole) }] },
+      options,
+    )
+    return whole
+  }
+
+  /** Rejects with `not-found`. */
+  async unsilence(id: string, options?: CallOptions): Promise<void> {
+    const key = silencePrefix + encodeURIComponent(id)
+    const compare = [{ target: 'version', key, op: '>', value: 0 }] as const
+    const { succeeded } = await this.#store.txn({ compare, then: [{ op: 'delete', key }] }, options)
+    if (!succeeded) throw refusal('not-found', `there is no silence ${id}`)
+  }
+
+  /** Keeps room for new ones. Rejects with `overloaded`. */
+  async #forgetEnded(options?: CallOptions): Promise<void> {
+    const { kvs } = await readWholeRange(this.#store, prefixRange(silencePrefix), options)
+    const nowMs = this.#world.clock.wallMs()
+    const ended = kvs.filter(({ value }) => (objectFromBytes<Silence>(value)?.untilMs ?? 0) <= nowMs)
+    if (kvs.length - ended.length >= silencesMax)
+      throw refusal('overloaded', `there are ${silencesMax} silences: end some that are not needed`)
+    const gone = ended.slice(0, changesMax).map(({ key }): Operation => ({ op: 'delete', key }))
+    if (gone.length > 0) await this.#store.txn({ then: gone }, options)
+  }
+}
+
+export function isSilenced({ rule, labels }: Alert, silences: readonly Silence[]): boolean {
+  return silences.some(
+    (silence) =>
+      (silence.rule === '*' || silence.rule === rule) &&
+      Object.entries(silence.labels).every(([name, value]) => labels[name] === value),
+  )
+}
+
+/** Labels may be longer than a key. */
+function storeKey(place: string, name: string): ByteString {
+  return place + createHash('sha256').update(name).digest('hex').slice(0, 32)
+}

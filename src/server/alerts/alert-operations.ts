@@ -1,0 +1,186 @@
+import { z } from 'zod'
+import { formatDurationMs } from '../../core/base/duration.ts'
+import { formatTable } from '../../core/base/format-table.ts'
+import { textLines } from '../../core/base/text-lines.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { ConfigService } from '../../blocks/config/config.ts'
+import { type Describes, type Desk, operationsOn, type Sent } from '../../core/block/operation.ts'
+import { text } from '../../core/block/operation-fields.ts'
+import type { Alert } from './alert-judge.ts'
+import type { Labels } from './alert-readings.ts'
+import { alertRuleForm } from './alert-rule.ts'
+import { AlertBook, isSilenced, type Silence } from './alert-book.ts'
+import { type AlertSettings, readAlertSettings } from './alert-settings.ts'
+
+export const about = 'show what is wrong, and silence what is known'
+
+const silenceMsMax = 30 * 86_400_000
+
+const alert = z
+  .object({
+    rule: z.string(),
+    labels: z.record(z.string(), z.string()).describe('what it is about: a node, a queue'),
+    severity: z.enum(['page', 'ticket']),
+    summary: z.string(),
+    advice: z.string().optional(),
+    state: z.enum(['pending', 'firing', 'ended']).describe('pending: not for long enough yet'),
+    value: z.number().optional(),
+    sinceMs: z.number(),
+    endedMs: z.number().optional(),
+    told: z.enum(['firing', 'ended']).optional().describe('the last that the webhook was told'),
+    isSilenced: z.boolean(),
+  })
+  .meta({ id: 'Alert' }) satisfies Describes<Omit<Alert, 'replaced'> & { isSilenced: boolean }>
+
+const silence = z
+  .object({
+    id: z.string(),
+    rule: z.string().describe('*: every rule'),
+    labels: z.record(z.string(), z.string()),
+    untilMs: z.number(),
+    reason: z.string(),
+    by: z.string(),
+  })
+  .meta({ id: 'AlertSilence' }) satisfies Describes<Silence>
+
+const overview = z.object({
+  alerts: z.array(alert).describe('firing first, then pending, then those that ended in the last week'),
+  silences: z.array(silence),
+  problems: z.array(z.string()).describe('parts of the configuration that are not used'),
+})
+
+type Overview = Sent<z.output<typeof overview>>
+
+class AlertDesk {
+  readonly book: AlertBook
+  readonly #desk: Desk
+
+  constructor(desk: Desk) {
+    this.#desk = desk
+    this.book = new AlertBook(desk.store, desk.world)
+  }
+
+  async list(call: CallOptions): Promise<Overview> {
+    const [{ alerts }, silences, { problems }] = await Promise.all([
+      this.book.alerts(call),
+      this.book.silences(call),
+      this.settings(call),
+    ])
+    const shown = [...alerts.values()]
+      .map((each) => ({ ...each, replaced: undefined, isSilenced: isSilenced(each, silences) }))
+      .toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || b.sinceMs - a.sinceMs)
+    return { alerts: shown, silences, problems }
+  }
+
+  async settings(call: CallOptions): Promise<AlertSettings> {
+    const { store, world } = this.#desk
+    const config = new ConfigService({ store, world })
+    try {
+      return await readAlertSettings(config, call)
+    } finally {
+      await config.close()
+    }
+  }
+
+  async silence(
+    given: Omit<Silence, 'id' | 'untilMs'> & { forMs: number },
+    call: CallOptions,
+  ): Promise<Silence> {
+    const { forMs, by, rule, labels, reason } = given
+    if (rule !== '*') {
+      const names = (await this.settings(call)).plans.map((plan) => plan.rule.name)
+      if (!names.includes(rule)) throw invalidArgument('name', rule, "a rule of 'althing alerts rules', or *")
+    }
+    const untilMs = this.#desk.world.clock.wallMs() + forMs
+    return await this.book.silence({ rule, labels, reason, untilMs, by: this.#desk.signer(by) ?? by }, call)
+  }
+}
+
+const order: readonly Alert['state'][] = ['firing', 'pending', 'ended']
+
+const { read, change } = operationsOn((desk) => new AlertDesk(desk))
+
+export const operations = {
+  list: read({
+    summary: 'show what fires, what has ended, and what is silenced',
+    answer: overview,
+    run: (desk, _, call) => desk.list(call),
+    show: (answer, _, nowMs) => formatOverview(answer, nowMs),
+  }),
+  rules: read({
+    summary: 'show the rules that are judged by: ready-made ones and your own',
+    answer: z.array(alertRuleForm.meta({ id: 'AlertRule' })),
+    run: async (desk, _, call) => (await desk.settings(call)).plans.map(({ rule }) => rule),
+    show: (rules) =>
+      formatTable([
+        ['rule', 'severity', 'summary'],
+        ...rules.map(({ name, severity = 'ticket', summary }) => [name, severity, summary]),
+      ]),
+  }),
+  silence: change({
+    summary: 'tell nobody of the alerts of a rule for a while',
+    input: {
+      name: text(64).describe('of the rule; *: every one'),
+      reason: text(512).describe('shown to others'),
+      for: text(32).default('1h').describe('how long, at most 30 days'),
+      labels: text(1_024).optional().describe('only alerts with these labels: queue=mails,node=2'),
+      by: text(128).describe('your name, shown to others'),
+    },
+    commandDefaults: { by: 'althing alerts' },
+    answer: silence,
+    run: (desk, { name, labels, for: duration, reason, by }, call) => {
+      const forMs = durationArgument('for', duration, 1)
+      if (forMs > silenceMsMax) throw invalidArgument('for', duration, 'at most 30 days')
+      return desk.silence({ rule: name, labels: labelsFrom(labels), reason, by, forMs }, call)
+    },
+    show: ({ id, rule, untilMs }, _, nowMs) =>
+      textLines([`${rule} is silenced for ${formatDurationMs(untilMs - nowMs)} (silence ${id})`]),
+  }),
+  unsilence: change({
+    http: 'DELETE /alerts/silences/{id}',
+    summary: 'end a silence before its time',
+    input: { id: text(64).describe('of the silence') },
+    answer: z.object({ id: z.string() }),
+    run: async (desk, { id }, call) => {
+      await desk.book.unsilence(id, call)
+      return { id }
+    },
+    show: ({ id }) => textLines([`silence ${id} has ended`]),
+  }),
+}
+
+function labelsFrom(given: string | undefined): Labels {
+  if (given === undefined) return {}
+  const pairs = given.split(',').map((pair) => /^(\w+)=(.+)$/.exec(pair))
+  if (pairs.includes(null)) throw invalidArgument('labels', given, "of the form 'queue=mails,node=2'")
+  return Object.fromEntries(pairs.map((pair) => [pair?.[1] ?? '', pair?.[2] ?? '']))
+}
+
+function formatOverview({ alerts, silences, problems }: Overview, nowMs: number): string {
+  const ago = (atMs: number): string => formatDurationMs(Math.max(0, nowMs - atMs))
+  const isQuiet = !alerts.some(({ state }) => state === 'firing')
+  return [
+    isQuiet ? 'no alert fires\n' : '',
+    alerts.length === 0
+      ? ''
+      : formatTable([
+          ['state', 'severity', 'rule', 'since', 'summary'],
+          ...alerts.map((each) => [
+            each.isSilenced && each.state === 'firing' ? 'silenced' : each.state,
+            each.severity,
+            each.rule,
+            ago(each.sinceMs),
+            each.summary,
+          ]),
+        ]),
+    textLines(
+      silences.map(
+        ({ id, rule, untilMs, by, reason }) =>
+          `silence ${id}: ${rule} for ${formatDurationMs(untilMs - nowMs)}, by ${by}: ${reason}`,
+      ),
+    ),
+    textLines(problems),
+  ].join('')
+}

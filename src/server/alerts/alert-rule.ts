@@ -1,0 +1,80 @@
+import { z } from 'zod'
+import type { Duration } from '../../core/base/duration.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+
+const duration = z.union([z.number(), z.string().max(64)])
+const label = z.string().regex(/^[A-Za-z_]\w{0,63}$/, 'a name of letters, digits and _')
+const severities = ['page', 'ticket'] as const
+
+/** The form of a rule; {@link planRule} checks the rest. */
+export const alertRuleForm = z.strictObject({
+  name: z.string().regex(/^[A-Za-z][\w-]{0,63}$/, '1 to 64 letters, digits, _ and -, a letter first'),
+  severity: z.enum(severities).optional().describe("'page' is worth a person's night. Default 'ticket'"),
+  summary: z.string().min(1).max(512).describe('{LABEL} and {value} are filled in'),
+  advice: z.string().max(1_024).optional(),
+  metric: z.string().regex(/^[A-Za-z_:][\w:]{0,127}$/, 'the name of a metric'),
+  where: z.record(label, z.string().max(256)).optional().describe('only series with these labels'),
+  by: z.array(label).max(8).optional().describe('an alert for each value of these labels'),
+  measure: z.enum(['value', 'age', 'increase', 'perSecond']).optional(),
+  over: duration.optional().describe('the time in which a counter grows. Default 5m'),
+  combine: z.enum(['max', 'min', 'sum']).optional(),
+  above: z.number().optional(),
+  below: z.number().optional(),
+  absent: z.literal(true).optional(),
+  unusual: z.enum(['high', 'low', 'either']).optional().describe('for the hour of the day'),
+  recovers: z.number().optional().describe('the alert ends only when the value is back to this'),
+  for: duration.optional().describe('how long it must be so. Default 0'),
+  quiet: duration.optional().describe('how long it must be over. Default 1m'),
+})
+
+/** When to raise an alert. One of `above`, `below`, `absent` and `unusual` says what is wrong. */
+export type AlertRule = z.output<typeof alertRuleForm>
+
+export type AlertSeverity = (typeof severities)[number]
+
+/** A rule that was checked, with its defaults, and times in milliseconds. */
+export interface RulePlan {
+  readonly rule: AlertRule
+  readonly severity: AlertSeverity
+  readonly by: readonly string[]
+  readonly measure: NonNullable<AlertRule['measure']>
+  readonly combine: NonNullable<AlertRule['combine']>
+  readonly overMs: number
+  readonly forMs: number
+  readonly quietMs: number
+}
+
+const dayMs = 86_400_000
+const conditions = ['above', 'below', 'absent', 'unusual'] as const
+
+/** Throws `invalid-argument`. */
+export function planRule(rule: AlertRule): RulePlan {
+  const { name, measure = 'value', by = [], above, below, recovers, severity = 'ticket' } = rule
+  const given = conditions.filter((each) => rule[each] !== undefined)
+  if (given.length !== 1)
+    throw invalidArgument(name, given.join(' and ') || 'no condition', `one of ${conditions.join(', ')}`)
+  if (rule.absent === true && by.length > 0)
+    throw invalidArgument(`${name}.by`, by, 'nothing, since what is absent has no labels')
+  const isBackwards =
+    recovers !== undefined &&
+    (above !== undefined ? recovers > above : below !== undefined ? recovers < below : true)
+  if (isBackwards) throw invalidArgument(`${name}.recovers`, recovers, 'at most `above`, or at least `below`')
+  const isCounted = measure === 'increase' || measure === 'perSecond'
+  const time = (field: 'over' | 'for' | 'quiet', fallback: Duration, msMin = 0): number => {
+    const ms = durationArgument(`${name}.${field}`, rule[field] ?? fallback, msMin)
+    if (ms > dayMs) throw invalidArgument(`${name}.${field}`, rule[field], 'at most a day')
+    return ms
+  }
+  return {
+    rule,
+    severity,
+    by,
+    measure,
+    combine:
+      rule.combine ?? (isCounted || rule.unusual !== undefined ? 'sum' : below === undefined ? 'max' : 'min'),
+    overMs: time('over', '5m', 1_000),
+    forMs: time('for', 0),
+    quietMs: time('quiet', '1m'),
+  }
+}

@@ -1,0 +1,85 @@
+import { z } from 'zod'
+import { errorText } from '../../core/base/error-text.ts'
+import { httpUrlArgument } from '../../core/contracts/address.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import type { ConfigState } from '../../blocks/config/config-types.ts'
+import type { ConfigService } from '../../blocks/config/config.ts'
+import { type AlertRule, alertRuleForm, planRule, type RulePlan } from './alert-rule.ts'
+import { readyRules } from './ready-rules.ts'
+
+/** The configuration in which operators set alerts up. */
+export const alertsConfig = 'alerts'
+
+const rulesMax = 200
+
+const form = z
+  .object({
+    rules: z.array(alertRuleForm).max(rulesMax).describe('a rule replaces the ready-made one of its name'),
+    off: z.array(z.string().max(64)).max(rulesMax).describe('names of rules that are switched off'),
+    webhook: z.string().max(1_024).describe('URL that is told of alerts'),
+    secret: z.string().min(16).max(256).describe('signs what the webhook is told'),
+  })
+  .partial()
+
+/** Checks what JSON Schema cannot say too. */
+export const alertSettings = form
+  .superRefine(({ rules = [], webhook }, context) => {
+    try {
+      for (const rule of rules) planRule(rule)
+      if (webhook !== undefined) httpUrlArgument('webhook', webhook)
+    } catch (error) {
+      context.addIssue({ code: 'custom', message: errorText(error) })
+    }
+  })
+  .meta({ title: 'Alerts of Althing' })
+
+export interface AlertSettings {
+  readonly plans: readonly RulePlan[]
+  readonly webhook: string | undefined
+  /** `undefined`: none is set, or this node has no key for it. */
+  readonly secret: string | undefined
+  /** Why something of it is not used. */
+  readonly problems: readonly string[]
+  /** Somebody has written a configuration. */
+  readonly isSet: boolean
+}
+
+/** As an operator sees them: without the secret. */
+export async function readAlertSettings(config: ConfigService, options: CallOptions): Promise<AlertSettings> {
+  const { values, version } = await config.effective(alertsConfig, options)
+  const plain = Object.entries(values).flatMap(([key, shown]) => (shown.isSecret ? [] : [[key, shown.value]]))
+  return alertSettingsFrom({ values: Object.fromEntries(plain), version, sealed: [] })
+}
+
+/** Never throws: what is wrong is left out, and told in `problems`. */
+export function alertSettingsFrom({
+  values,
+  version,
+  sealed,
+}: Pick<ConfigState, 'values' | 'version' | 'sealed'>): AlertSettings {
+  const problems = sealed.map(
+    (key) => `this node has no key for ${key}: what the webhook is told is not signed`,
+  )
+  const {
+    rules = [],
+    off = [],
+    webhook,
+    secret,
+  } = form
+    .catch((context) => {
+      problems.push(`the configuration ${alertsConfig} is not used: ${errorText(context.error)}`)
+      return {}
+    })
+    .parse(values)
+  const named = new Map<string, AlertRule>([...readyRules, ...rules].map((rule) => [rule.name, rule]))
+  for (const name of off) named.delete(name)
+  const plans = [...named.values()].flatMap((rule): RulePlan[] => {
+    try {
+      return [planRule(rule)]
+    } catch (error) {
+      problems.push(errorText(error))
+      return []
+    }
+  })
+  return { plans, webhook, secret, problems, isSet: version > 0 }
+}

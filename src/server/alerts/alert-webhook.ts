@@ -1,0 +1,61 @@
+import { createHash, createHmac } from 'node:crypto'
+import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Alert } from './alert-judge.ts'
+
+const timeoutMs = 5_000
+
+export interface Webhook {
+  readonly url: string
+  readonly secret?: string | undefined
+}
+
+/**
+ * Sends one request for all these alerts, with the headers of Standard Webhooks. The id is the same when the same is sent again. Rejects with `unavailable` unless the answer is
+ * 2xx.
+ */
+export async function tellWebhook(
+  world: World,
+  { url, secret }: Webhook,
+  cluster: string,
+  alerts: readonly Alert[],
+  signal?: AbortSignal,
+): Promise<void> {
+  const body = JSON.stringify({
+    // Chat programs show this.
+    text: alerts.map(lineOf).join('\n'),
+    cluster,
+    alerts: alerts.map((alert) => ({ ...alert, told: undefined })),
+  })
+  const id = `msg_${createHash('sha256').update(body).digest('hex').slice(0, 32)}`
+  const timestamp = String(Math.floor(world.clock.wallMs() / 1_000))
+  const headers: Record<string, string> = {
+    'content-type': 'application/json',
+    'content-length': String(Buffer.byteLength(body)),
+    'webhook-id': id,
+    'webhook-timestamp': timestamp,
+  }
+  if (secret !== undefined) headers['webhook-signature'] = signatureOf(secret, `${id}.${timestamp}.${body}`)
+  const { status } = await world.probes
+    .http({ url, method: 'POST', headers, body }, { timeoutMs, signal })
+    .catch((error: unknown) => {
+      // The failure is logged, and the URL of a chat's webhook is its password.
+      const { code, message } = asAlthingError(error)
+      throw new AlthingError(
+        code,
+        message.replaceAll(url, URL.canParse(url) ? new URL(url).origin : 'the webhook'),
+      )
+    })
+  if (status < 200 || status > 299)
+    throw new AlthingError('unavailable', `the webhook answered with status ${status}`)
+}
+
+function signatureOf(secret: string, text: string): string {
+  // Secrets made for Standard Webhooks are base64 behind this mark.
+  const key = secret.startsWith('whsec_') ? Buffer.from(secret.slice(6), 'base64') : secret
+  return `v1,${createHmac('sha256', key).update(text).digest('base64')}`
+}
+
+function lineOf({ state, severity, rule, summary }: Alert): string {
+  return state === 'ended' ? `ENDED ${rule}: ${summary}` : `${severity.toUpperCase()} ${rule}: ${summary}`
+}

@@ -1,0 +1,43 @@
+import { z } from 'zod'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { checkedDocument } from '../../core/block/checked-document.ts'
+import type { OperatorCall, Plain } from '../../cluster/operating/operator-calls.ts'
+import type { Sample } from './alert-readings.ts'
+import type { MemberClients } from '../http/cluster/member-clients.ts'
+
+type ReadSamples = (names: readonly string[]) => Promise<readonly Sample[]>
+
+const call = 'metrics.samples'
+const namesForm = z.array(z.string().max(256)).max(2_000)
+
+/** Lets the other nodes ask for the metrics of this one. */
+export function sampleCalls(here: ReadSamples): Readonly<Record<string, OperatorCall>> {
+  return {
+    [call]: async (argument) =>
+      (await here(checkedDocument('names', namesForm, argument))) as unknown as Plain,
+  }
+}
+
+/** The metrics of all nodes, and `up` as Prometheus has it: 0 for a node that does not answer. */
+export async function samplesOfAll(
+  {
+    ownId,
+    members,
+    here,
+  }: { readonly ownId: number; readonly members: MemberClients; readonly here: ReadSamples },
+  names: readonly string[],
+): Promise<readonly Sample[]> {
+  const all = members.members.map(async (member) => {
+    const labels = { job: 'althing', instance: member.address, node: String(member.id) }
+    const up = (value: number): Sample => ({ name: 'up', labels, value })
+    if (member.id === ownId) return [up(1), ...(await here(names))]
+    try {
+      const answer = await members.call(member, (client) => client.operate(call, names))
+      return [up(1), ...(answer as unknown as readonly Sample[])]
+    } catch (error) {
+      // An older version answers, but knows no such call.
+      return [up(isAlthingError(error, 'incompatible-peer') ? 1 : 0)]
+    }
+  })
+  return (await Promise.all(all)).flat()
+}

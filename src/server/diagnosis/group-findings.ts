@@ -1,0 +1,92 @@
+import { grouped } from '../../core/base/grouped.ts'
+import type { TroubledGroup } from '../../cluster/operating/troubled-groups.ts'
+import { storeOfGroup } from '../../blocks/shards/server/shard-calls.ts'
+import { topicOfGroup } from '../../blocks/topics/server/topic-calls.ts'
+import { type Finding, problem, warning } from './finding.ts'
+import { leaderAmong, type MemberAnswer } from './member-answer.ts'
+
+const command = 'althing group list'
+
+/** Groups that cannot decide, or have fewer copies than they should. */
+export function groupFindings(members: readonly MemberAnswer[]): Finding[] {
+  const troubled = leaderAmong(members)?.operations?.troubled ?? []
+  const stopped = new Set(troubled.filter(({ trouble }) => trouble === 'no-majority').map(({ name }) => name))
+  return [...troubledFindings(troubled), ...leaderlessFindings(members, stopped)]
+}
+
+/** One lost node troubles many partitions and shards alike, so the first of a topic or store speaks for the others. */
+function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
+  const alike = grouped(troubled, ({ name, trouble }) => `${trouble} ${familyOf(name) ?? `:${name}`}`)
+  return [...alike.values()].map(([first, ...others]) => {
+    const finding = troubledFinding(first as TroubledGroup)
+    if (others.length === 0) return finding
+    const more = `more ${familyOf(first?.name ?? '')} with this trouble: ${others.length}`
+    return { ...finding, message: `${finding.message}; ${more}` }
+  })
+}
+
+function familyOf(group: string): string | undefined {
+  const [topic, store] = [topicOfGroup(group), storeOfGroup(group)]
+  if (topic !== undefined) return `partitions of topic ${topic}`
+  return store === undefined ? undefined : `shards of store ${store}`
+}
+
+function troubledFinding(group: TroubledGroup): Finding {
+  if (group.trouble === 'no-majority') return noMajority(group)
+  return group.trouble === 'few-copies' ? fewCopies(group) : moving(group)
+}
+
+function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Finding {
+  const silentVoters = (inSync ?? voters).filter((id) => silent.includes(id))
+  const answering = voters.length - silentVoters.length
+  const missing = Math.floor(voters.length / 2) + 1 - answering
+  const message =
+    inSync === undefined
+      ? `group ${name} has no majority: ${answering} of its ${voters.length} voters answer`
+      : `group ${name} has too few copies in sync that answer`
+  const some = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
+  const store = storeOfGroup(name)
+  const advice =
+    `start ${some}${nodes(silentVoters)}, with the data it had. ` +
+    (store === undefined ? '' : `\`althing shards show ${store}\` says what the other copies still serve. `) +
+    'If they are lost for good, save what is left and restore it as a new cluster (docs/blocks/operations.md)'
+  const about = { subject: name, forMs, command: 'althing backup FILE --all --serializable' }
+  return problem('groups', message, advice, about)
+}
+
+function fewCopies({ name, forMs, members, silent, wanted }: TroubledGroup): Finding {
+  const message = `group ${name} has ${members.length} of ${wanted} copies, on ${nodes(members)}`
+  const advice =
+    silent.length === 0
+      ? 'wait: a member without a copy gets one as soon as it can. If there is none, add a member'
+      : `start ${nodes(silent)}, or replace it. Until then the group survives fewer failures`
+  return warning('groups', message, advice, { subject: name, forMs, command })
+}
+
+function moving({ name, forMs, members, voters, silent }: TroubledGroup): Finding {
+  const message = `the copies of group ${name} are still moving: they are on ${nodes(voters)}, and belong on ${nodes(members)}`
+  const advice =
+    silent.length === 0
+      ? 'wait: a large copy takes time. If it takes too long, check the network between these nodes and their logs'
+      : `start ${nodes(silent)}: the move waits for it. If it is lost, replace it`
+  return warning('groups', message, advice, { subject: name, forMs, command })
+}
+
+/** Groups of which nobody who has a copy knows a leader. */
+function leaderlessFindings(members: readonly MemberAnswer[], except: ReadonlySet<string>): Finding[] {
+  const answering = members.flatMap(({ status }) => (status?.operations === undefined ? [] : [status]))
+  const names = new Set(answering.flatMap(({ operations }) => operations?.leaderless ?? []))
+  return [...names]
+    .filter((name) => !except.has(name))
+    .map((name) => {
+      const those = answering.filter(({ operations }) => operations?.leaderless.includes(name) === true)
+      const message = `group ${name} has no leader, as node ${those.map(({ id }) => id).join(', ')} says`
+      const advice =
+        'wait a second or two for an election. Most of its copies must answer, so start their nodes'
+      return problem('groups', message, advice, { subject: name, command })
+    })
+}
+
+function nodes(ids: readonly number[]): string {
+  return `node${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`
+}

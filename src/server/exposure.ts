@@ -1,0 +1,73 @@
+import { isLoopback, parseAddress } from '../core/contracts/address.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
+
+export interface Exposure {
+  /** `host:port` of the cluster's protocol. */
+  readonly listen: string | undefined
+  /** `host:port` of the HTTP face. */
+  readonly http: string | undefined
+  /** Connections between nodes and of clients are secured. */
+  readonly isSecured: boolean
+  /** The HTTP face has a certificate. */
+  readonly hasHttpTls: boolean
+  readonly isHttpInsecure: boolean
+  /** `host:port` of the answers over DNS. */
+  readonly dns?: string | undefined
+  readonly isDnsInsecure?: boolean
+}
+
+/**
+ * Refuses to be reached from other machines without protection (`invalid-argument`): nodes and clients have to prove what they are there, and passwords and tokens must not go over
+ * a network in the clear.
+ */
+export function assertMayListen(exposure: Exposure): void {
+  const { listen, http, isSecured, hasHttpTls, isHttpInsecure, dns, isDnsInsecure = false } = exposure
+  for (const [field, address] of Object.entries({ listen, http, dns }))
+    if (address !== undefined) parseAddress(address, field)
+  if (listen !== undefined && !isLoopback(listen) && !isSecured) {
+    throw invalidArgument(
+      'listen',
+      listen,
+      'an address of this machine (127.0.0.1, localhost or [::1]) while connections are not secured: give every node the same cluster secret ' +
+        '(--secret-file), or certificates (--tls-ca, --tls-cert, --tls-key); docs/blocks/secured-connections.md has both word for word',
+    )
+  }
+  if (http !== undefined && !isLoopback(http) && !hasHttpTls && !isHttpInsecure) {
+    throw invalidArgument(
+      'http',
+      http,
+      'an address of this machine while the HTTP face has no certificate: give --http-cert and --http-key (or --tls-cert and --tls-key), or, behind a ' +
+        'proxy that adds TLS, --http-insecure',
+    )
+  }
+  if (dns !== undefined && !isLoopback(dns) && !isDnsInsecure) {
+    throw invalidArgument(
+      'dns',
+      dns,
+      'an address of this machine: whoever reaches it is told where every service is, and nothing of it is encrypted; to serve a network that may know, --dns-insecure',
+    )
+  }
+}
+
+export interface DoorExposure {
+  /** `host:port`, by the name of the door. */
+  readonly addresses: Readonly<Record<string, string | undefined>>
+  /** Connections between nodes and of clients are secured. */
+  readonly isSecured: boolean
+  readonly hasTls: boolean
+  readonly isInsecure: boolean
+}
+
+/** The same for the front doors. Their clients cannot use a cluster secret, so a cluster that has one needs a certificate even on this machine. */
+export function assertDoorsMayListen({ addresses, isSecured, hasTls, isInsecure }: DoorExposure): void {
+  for (const [door, address] of Object.entries(addresses)) {
+    if (address === undefined) continue
+    parseAddress(address, `--${door}`)
+    if (hasTls || isInsecure || (isLoopback(address) && !isSecured)) continue
+    const problem = isSecured
+      ? 'left out while the front doors have no certificate, because their clients cannot use the cluster secret'
+      : 'an address of this machine while the front doors have no certificate'
+    const advice = 'give --door-cert and --door-key, or, on a network that you trust, --door-insecure'
+    throw invalidArgument(`--${door}`, address, `${problem}: ${advice}`)
+  }
+}

@@ -1,0 +1,85 @@
+import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { getRequestListener } from '@hono/node-server'
+import { formatAddress, parseAddress } from '../core/contracts/address.ts'
+import type { Logger } from '../core/contracts/world.ts'
+import { listenFailure } from '../world/system-errors.ts'
+import { ServerCertificate } from './server-certificate.ts'
+
+export interface HttpListenerOptions {
+  readonly server?: ServerOptions
+  /** Connections past which more are closed at once. Default: no bound. */
+  readonly connectionsMax?: number
+  /** Serves HTTPS with these files; they are read again when they have changed. */
+  readonly tls?: HttpTls
+  readonly logger?: Logger
+  /** The handler answers `Expect: 100-continue` itself, so it can refuse a body before it is sent. */
+  readonly asksForBodies?: boolean
+}
+
+export interface HttpTls {
+  /** PEM. */
+  readonly certFile: string
+  readonly keyFile: string
+}
+
+/** A small HTTP server for one app, on one address. */
+export class HttpListener {
+  /** `host:port` as bound. */
+  readonly address: string
+  readonly #server: Server
+
+  /** Rejects with `unavailable` when the address is taken. */
+  static async start(
+    fetch: (request: Request) => Response | Promise<Response>,
+    address: string,
+    options: HttpListenerOptions = {},
+  ): Promise<HttpListener> {
+    const { host } = parseAddress(address, 'listen')
+    const listener = getRequestListener(fetch, { hostname: host })
+    return await HttpListener.serve((asked, reply) => void listener(asked, reply), address, options)
+  }
+
+  /** For a handler that needs the request as it came. */
+  static async serve(
+    handler: RequestListener,
+    address: string,
+    options: HttpListenerOptions,
+  ): Promise<HttpListener> {
+    const { host, port } = parseAddress(address, 'listen')
+    const { tls, logger = silent } = options
+    const server: Server =
+      tls === undefined
+        ? createServer(options.server ?? {}, handler)
+        : new ServerCertificate('the HTTP address', tls, logger).serve((pems) =>
+            createHttpsServer({ ...options.server, ...pems }, handler),
+          )
+    if (options.asksForBodies === true) server.on('checkContinue', handler)
+    return new Promise((resolve, reject) => {
+      server.listen(port, host, () =>
+        resolve(new HttpListener(server, formatAddress(host, (server.address() as AddressInfo).port))),
+      )
+      if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax
+      // For good: an error of one connection later on must not end the process.
+      server.on('error', (cause) => {
+        reject(listenFailure(address, cause))
+      })
+    })
+  }
+
+  private constructor(server: Server, address: string) {
+    this.#server = server
+    this.address = address
+  }
+
+  /** Cuts what is open. Idempotent. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve())
+      this.#server.closeAllConnections()
+    })
+  }
+}
+
+const silent: Logger = { log: () => {} }

@@ -1,0 +1,112 @@
+import type { PrincipalRef } from '../../../cluster/access/principal.ts'
+import { assert } from '../../../core/base/assert.ts'
+import { keptStorage } from '../../../core/base/async-context.ts'
+import type { Blobs } from '../../../core/contracts/blobs.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { Log } from '../../../core/contracts/log.ts'
+import type { ShardAdmin } from '../../../core/contracts/shards.ts'
+import type {
+  CallOptions,
+  GrantLeaseRequest,
+  LeaseId,
+  RangeRequest,
+  ReadOptions,
+  Store,
+  TxnRequest,
+  WatchRequest,
+} from '../../../core/contracts/store.ts'
+import type { FileService } from '../../../blocks/files/file-service.ts'
+import type { ShardedStores } from '../../../blocks/shards/server/sharded-stores.ts'
+
+/** Who makes the request that is being served. */
+export interface HttpCaller {
+  readonly principal: PrincipalRef
+  readonly store: Store
+  readonly sharded: ShardedStores
+  /** The same for all of this caller's requests. */
+  files(): FileService
+  /** Fires, with the reason, when the caller may ask for this route no more. */
+  readonly revoked: AbortSignal
+  /** For an answer that goes on after the route has returned. Returns what lets go; it may be called more than once. */
+  hold(): () => void
+}
+
+const callers = keptStorage<HttpCaller>()
+
+/** Whatever `work` does, and starts, is done for this caller. */
+export function runFor<T>(caller: HttpCaller, work: () => T): T {
+  return callers.run(caller, work)
+}
+
+/** Throws `internal` outside of a request: nothing is done for nobody. */
+export function currentCaller(): HttpCaller {
+  const caller = callers.getStore()
+  if (caller === undefined)
+    throw new AlthingError('internal', 'no request is being served', { outcome: 'none' })
+  return caller
+}
+
+/**
+ * The cluster's store as the caller of the request that is being served may use it. So a route cannot forget to ask whether its caller may do what it
+ * does.
+ */
+export class CurrentCallersStore implements Store {
+  readonly capabilities: Store['capabilities']
+
+  constructor(capabilities: Store['capabilities']) {
+    this.capabilities = capabilities
+  }
+
+  range(request: RangeRequest, options?: ReadOptions) {
+    return currentCaller().store.range(request, options)
+  }
+
+  txn(request: TxnRequest, options?: ReadOptions) {
+    return currentCaller().store.txn(request, options)
+  }
+
+  grantLease(request: GrantLeaseRequest, options?: CallOptions) {
+    return currentCaller().store.grantLease(request, options)
+  }
+
+  keepLeaseAlive(lease: LeaseId, options?: CallOptions) {
+    return currentCaller().store.keepLeaseAlive(lease, options)
+  }
+
+  revokeLease(lease: LeaseId, options?: CallOptions) {
+    return currentCaller().store.revokeLease(lease, options)
+  }
+
+  leases(options?: ReadOptions) {
+    return currentCaller().store.leases(options)
+  }
+
+  compact(revision: number, options?: CallOptions) {
+    return currentCaller().store.compact(revision, options)
+  }
+
+  watch(request: WatchRequest) {
+    return currentCaller().store.watch(request)
+  }
+
+  async openLog(): Promise<Log> {
+    const log = await currentCaller().store.openLog?.()
+    assert(log !== undefined, 'the store of a cluster has a log')
+    return log
+  }
+
+  async openBlobs(): Promise<Blobs> {
+    const blobs = await currentCaller().store.openBlobs?.()
+    assert(blobs !== undefined, 'the store of a cluster has blobs')
+    return blobs
+  }
+
+  async openShards(): Promise<ShardAdmin> {
+    const shards = await currentCaller().store.openShards?.()
+    assert(shards !== undefined, 'the store of a cluster has shards')
+    return shards
+  }
+
+  /** The callers' stores are closed by who opened them. */
+  async close(): Promise<void> {}
+}

@@ -1,0 +1,92 @@
+import type { Credentials } from '../../../cluster/access/access-control.ts'
+import type { PrincipalRef } from '../../../cluster/access/principal.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { FileService } from '../../../blocks/files/file-service.ts'
+import { ShardedStores } from '../../../blocks/shards/server/sharded-stores.ts'
+
+/** Callers that may have requests or watches open at this node's HTTP face at a time. */
+const callersMax = 256
+
+interface Speaker {
+  readonly principal: PrincipalRef
+  credentials(): Credentials
+}
+
+export interface CallerStoresOptions {
+  readonly world: World
+  /** Opens a store of the cluster on which a node speaks for that caller. */
+  open(speaker: Speaker): Store
+  /** The same for a sharded store that exists. */
+  openSharded(speaker: Speaker, name: string): Promise<Store>
+  credentials(): Credentials
+}
+
+interface CallerStore {
+  readonly store: Store
+  readonly sharded: ShardedStores
+  files?: FileService
+  uses: number
+}
+
+/** A store of the cluster for each caller of the HTTP face, in whose name its requests are made: the nodes decide what the caller may do, as for any client. */
+export class CallerStores {
+  readonly #options: CallerStoresOptions
+  /** The one used longest ago first. */
+  readonly #stores = new Map<string, CallerStore>()
+
+  constructor(options: CallerStoresOptions) {
+    this.#options = options
+  }
+
+  /** For one request; `release` when it has ended. Throws `overloaded` when too many callers have requests open. */
+  take(
+    principal: PrincipalRef,
+  ): Pick<CallerStore, 'store' | 'sharded'> & { files(): FileService; release(): void } {
+    const name = JSON.stringify(principal)
+    const entry = this.#stores.get(name) ?? this.#open(principal)
+    this.#stores.delete(name)
+    this.#stores.set(name, entry)
+    entry.uses++
+    let isReleased = false
+    return {
+      store: entry.store,
+      sharded: entry.sharded,
+      files: () => (entry.files ??= new FileService({ store: entry.store, world: this.#options.world })),
+      release: () => {
+        if (isReleased) return
+        isReleased = true
+        entry.uses--
+      },
+    }
+  }
+
+  async close(): Promise<void> {
+    const stores = [...this.#stores.values()]
+    this.#stores.clear()
+    await Promise.all(stores.map(closeAll))
+  }
+
+  #open(principal: PrincipalRef): CallerStore {
+    if (this.#stores.size >= callersMax) this.#closeIdle()
+    const { open, openSharded, credentials } = this.#options
+    const speaker = { principal, credentials }
+    return { store: open(speaker), sharded: new ShardedStores((name) => openSharded(speaker, name)), uses: 0 }
+  }
+
+  #closeIdle(): void {
+    for (const [name, entry] of this.#stores) {
+      if (entry.uses > 0) continue
+      this.#stores.delete(name)
+      void closeAll(entry)
+      return
+    }
+    throw new AlthingError('overloaded', `${callersMax} callers have requests open`, { outcome: 'none' })
+  }
+}
+
+async function closeAll({ store, sharded, files }: CallerStore): Promise<void> {
+  await files?.close()
+  await Promise.all([store.close(), sharded.close()])
+}

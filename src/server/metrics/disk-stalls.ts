@@ -1,0 +1,36 @@
+import type { Clock } from '../../core/contracts/world.ts'
+
+/** A write that a disk took long to make durable. Times are milliseconds since 1970. */
+export interface DiskStall {
+  readonly node: string
+  readonly startMs: number
+  readonly endMs: number
+}
+
+/** Shorter writes are those of any disk. */
+const noticedMs = 10
+const stallsMax = 1_000
+
+/** The latest slow writes of a node, for those who wait for them. */
+export class DiskStalls {
+  readonly #clock: Clock
+  readonly #node: string
+  readonly #stalls: DiskStall[] = []
+
+  constructor(clock: Clock, node: string) {
+    this.#clock = clock
+    this.#node = node
+  }
+
+  /** Of the write that has just ended. */
+  add(ms: number): void {
+    if (ms < noticedMs) return
+    const endMs = this.#clock.wallMs()
+    this.#stalls.push({ node: this.#node, startMs: endMs - ms, endMs })
+    if (this.#stalls.length > stallsMax) this.#stalls.shift()
+  }
+
+  between(fromMs: number, toMs: number): readonly DiskStall[] {
+    return this.#stalls.filter(({ startMs, endMs }) => endMs > fromMs && startMs < toMs)
+  }
+}

@@ -1,0 +1,39 @@
+import type { World } from '../../core/contracts/world.ts'
+import type { RecentQuantile } from './recent-quantile.ts'
+
+const tickMs = 3
+/** A tick that takes longer was held up by the processor. */
+const tickMsMax = 5
+/** So many slow writes are a hiccup, even if there are few others. */
+const outliers = 2
+
+/** How long a write takes, without the time in which this process could not run: a busy process sees the end of a fast write late. */
+export async function diskWaitMs(
+  { clock, timers }: Pick<World, 'clock' | 'timers'>,
+  write: () => Promise<void>,
+): Promise<number> {
+  let waitedMs = 0
+  let lastMs = clock.monotonicMs()
+  const count = (): void => {
+    const nowMs = clock.monotonicMs()
+    waitedMs += nowMs - lastMs <= tickMsMax ? nowMs - lastMs : tickMs
+    lastMs = nowMs
+  }
+  const tick = (): void => {
+    count()
+    timer = timers.after(tickMs, tick)
+  }
+  let timer = timers.after(tickMs, tick)
+  try {
+    await write()
+  } finally {
+    timer.cancel()
+  }
+  count()
+  return waitedMs
+}
+
+/** The 99th percentile. Of a few writes that would be the slowest one, so the slowest two never count. */
+export function usualWaitMs(waits: RecentQuantile): number {
+  return waits.count <= outliers ? 0 : (waits.at(Math.min(0.99, 1 - (outliers + 0.5) / waits.count)) ?? 0)
+}

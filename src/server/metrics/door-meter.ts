@@ -1,0 +1,71 @@
+import type { Registry } from 'prom-client'
+import { histogramValues, registerMetric } from '../../core/metrics/metric-table.ts'
+
+const secondsBounds = [0.00025, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.5, 10] as const
+
+class MethodFigures {
+  readonly buckets = secondsBounds.map((seconds) => ({ seconds, count: 0 }))
+  readonly outcomes = new Map<string, number>()
+  count = 0
+  secondsTotal = 0
+}
+
+/** Counts and times what the front doors of a node answer. A request costs three look-ups and allocates nothing. */
+export class DoorMeter {
+  readonly #methods = new Map<string, Map<string, MethodFigures>>()
+  readonly #refusals = new Map<string, number>()
+
+  answered(door: string, method: string, outcome: string, seconds: number): void {
+    const figures = this.#methods.get(door)?.get(method) ?? this.#add(door, method)
+    figures.outcomes.set(outcome, (figures.outcomes.get(outcome) ?? 0) + 1)
+    figures.count += 1
+    figures.secondsTotal += seconds
+    for (const bucket of figures.buckets) {
+      if (seconds > bucket.seconds) continue
+      bucket.count += 1
+      return
+    }
+  }
+
+  refused(door: string): void {
+    this.#refusals.set(door, (this.#refusals.get(door) ?? 0) + 1)
+  }
+
+  /** Adds its metrics. */
+  register(registry: Registry): void {
+    const all = () =>
+      [...this.#methods].flatMap(([door, methods]) =>
+        [...methods].map(([method, figures]) => ({ labels: { door, method }, figures })),
+      )
+    registerMetric(
+      registry,
+      'althing_door_requests_total',
+      'counter',
+      'Requests that a front door answered',
+      () =>
+        all().flatMap(({ labels, figures }) =>
+          [...figures.outcomes].map(([outcome, value]) => ({ labels: { ...labels, outcome }, value })),
+        ),
+    )
+    const name = 'althing_door_request_seconds'
+    registerMetric(registry, name, 'histogram', 'Until a front door has answered a request', () =>
+      all().flatMap(({ labels, figures }) => histogramValues(name, labels, figures)),
+    )
+    registerMetric(
+      registry,
+      'althing_door_refused_total',
+      'counter',
+      'Connections that a front door refused',
+      () => [...this.#refusals].map(([door, value]) => ({ labels: { door }, value })),
+    )
+  }
+
+  #add(door: string, method: string): MethodFigures {
+    const figures = new MethodFigures()
+    this.#methods.set(
+      door,
+      (this.#methods.get(door) ?? new Map<string, MethodFigures>()).set(method, figures),
+    )
+    return figures
+  }
+}

@@ -1,0 +1,60 @@
+import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
+import { diskWaitMs } from './disk-wait.ts'
+
+export interface DiskMeter {
+  /** Told of each sync of a file, writes that sync included. `waitMs` is the disk's own share; a bulk write has none. */
+  synced(seconds: number, waitMs: number | undefined): void
+  /** Bytes of a file were read or written. */
+  transferred(bytes: number): void
+}
+
+/** Snapshots, new log segments and blocks of files take long on the best disk. */
+const bulkBytes = 512 * 1024
+
+/** The same disk, with a clock at every sync: how long a durable write takes is what decides the speed of a store. */
+export function measureDisk(world: World, meter: DiskMeter): Disk {
+  const { disk } = world
+  return {
+    open: async (path, options) => measureFile(await disk.open(path, options), world, meter),
+    read: (path) => disk.read(path),
+    list: (directory) => disk.list(directory),
+    makeDirectory: (path) => disk.makeDirectory(path),
+    rename: (from, to) => disk.rename(from, to),
+    remove: (path) => disk.remove(path),
+    freeBytes: (directory) => disk.freeBytes(directory),
+    syncDirectory: (path) => disk.syncDirectory(path),
+    lock: (directory) => disk.lock(directory),
+  }
+}
+
+function measureFile(file: DiskFile, world: World, meter: DiskMeter): DiskFile {
+  let unsyncedBytes = 0
+  const counted = (chunks: readonly Uint8Array[]): readonly Uint8Array[] => {
+    const bytes = chunks.reduce((sum, { byteLength }) => sum + byteLength, 0)
+    unsyncedBytes += bytes
+    meter.transferred(bytes)
+    return chunks
+  }
+  const timed = async (sync: () => Promise<void>): Promise<void> => {
+    const startedMs = world.clock.monotonicMs()
+    const waitMs = await diskWaitMs(world, sync)
+    meter.synced(
+      (world.clock.monotonicMs() - startedMs) / 1_000,
+      unsyncedBytes < bulkBytes ? waitMs : undefined,
+    )
+    unsyncedBytes = 0
+  }
+  return {
+    size: () => file.size(),
+    read: async (offset, length) => {
+      const bytes = await file.read(offset, length)
+      meter.transferred(bytes.byteLength)
+      return bytes
+    },
+    write: (offset, chunks) => file.write(offset, counted(chunks)),
+    writeDurably: (offset, chunks) => timed(() => file.writeDurably(offset, counted(chunks))),
+    sync: () => timed(() => file.sync()),
+    truncate: (size) => file.truncate(size),
+    close: () => file.close(),
+  }
+}

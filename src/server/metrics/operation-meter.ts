@@ -1,0 +1,115 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { Registry } from 'prom-client'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import { bytesAttribute, operationsChannel, type TracedOperation } from '../../core/contracts/tracing.ts'
+import type { Clock } from '../../core/contracts/world.ts'
+import { type Exemplar, histogramValues, registerMetric } from '../../core/metrics/metric-table.ts'
+
+const secondsBounds = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60] as const
+/** More names are not told apart. */
+const namesMax = 500
+const otherName = 'althing.other.other'
+
+class OperationFigures {
+  readonly labels: { readonly block: string; readonly operation: string }
+  readonly buckets = secondsBounds.map((seconds) => ({ seconds, count: 0 }))
+  readonly exemplars: (Exemplar | undefined)[] = []
+  readonly failures = new Map<string, number>()
+  /** Absent for operations that move none. */
+  bytes: number | undefined
+  count = 0
+  secondsTotal = 0
+
+  constructor(name: string) {
+    const [, block = '', ...rest] = name.split('.')
+    this.labels = { block, operation: rest.join('.') }
+  }
+}
+
+/** Counts and times the operations of all blocks in this process, as they are published for tracing. */
+export class OperationMeter {
+  readonly #figures = new Map<string, OperationFigures>()
+  readonly #startedMs = new WeakMap<TracedOperation, number>()
+  #clock: Clock | undefined
+
+  start(clock: Clock): void {
+    this.#clock = clock
+    subscribe(operationsChannel, this.#listen)
+  }
+
+  stop(): void {
+    unsubscribe(operationsChannel, this.#listen)
+  }
+
+  /** Adds its metrics. */
+  register(registry: Registry): void {
+    const all = this.#figures
+    const name = 'althing_operation_seconds'
+    registerMetric(registry, name, 'histogram', 'Until an operation of a block has ended', () =>
+      [...all.values()].flatMap((figures) => histogramValues(name, figures.labels, figures)),
+    )
+    const help = 'Operations that failed, by code of error'
+    registerMetric(registry, 'althing_operation_failures_total', 'counter', help, () =>
+      [...all.values()].flatMap(({ labels, failures }) =>
+        [...failures].map(([code, value]) => ({ labels: { ...labels, code }, value })),
+      ),
+    )
+    registerMetric(
+      registry,
+      'althing_operation_bytes_total',
+      'counter',
+      'Bytes of operations that succeeded',
+      () =>
+        [...all.values()].flatMap(({ labels, bytes }) =>
+          bytes === undefined ? [] : [{ labels, value: bytes }],
+        ),
+    )
+  }
+
+  readonly #listen = (message: unknown): void => {
+    const operation = message as TracedOperation
+    const clock = this.#clock
+    if (clock === undefined || !operation.name.startsWith('althing.')) return
+    if (operation.outcome === undefined) {
+      this.#startedMs.set(operation, clock.monotonicMs())
+      return
+    }
+    const startedMs = this.#startedMs.get(operation)
+    if (startedMs !== undefined) this.#ended(operation, (clock.monotonicMs() - startedMs) / 1_000, clock)
+  }
+
+  #ended(
+    { name, outcome, error, context, attributes }: TracedOperation,
+    seconds: number,
+    clock: Clock,
+  ): void {
+    const figures = this.#figuresOf(name)
+    const found = secondsBounds.findIndex((bound) => seconds <= bound)
+    const bucket = found < 0 ? secondsBounds.length : found
+    const within = figures.buckets[bucket]
+    if (within !== undefined) within.count += 1
+    figures.count += 1
+    figures.secondsTotal += seconds
+    const hasFailed = outcome === 'failed'
+    const bytes = attributes[bytesAttribute]
+    if (!hasFailed && typeof bytes === 'number') figures.bytes = (figures.bytes ?? 0) + bytes
+    if (hasFailed) {
+      const { code } = asAlthingError(error)
+      figures.failures.set(code, (figures.failures.get(code) ?? 0) + 1)
+    }
+    // Those are the traces that are kept.
+    if (context !== undefined && (hasFailed || (context.flags & 1) === 1)) {
+      const labelSet = { trace_id: context.traceId }
+      figures.exemplars[bucket] = { labelSet, value: seconds, timestamp: clock.wallMs() / 1_000 }
+    }
+  }
+
+  #figuresOf(name: string): OperationFigures {
+    const known = this.#figures.get(name)
+    if (known !== undefined) return known
+    if (this.#figures.size >= namesMax && name !== otherName) return this.#figuresOf(otherName)
+    const figures = new OperationFigures(name)
+    this.#figures.set(name, figures)
+    return figures
+  }
+}

@@ -1,0 +1,479 @@
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { type AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { blobsPrefix } from '../../core/contracts/file-marks.ts'
+import type { KeyRange, Operation, Store } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { keysIn } from '../../core/block/range-pages.ts'
+import { familyOf } from '../inventory/owners.ts'
+import { BlobMover } from './blob-mover.ts'
+import { CarryOver } from './carry-over.ts'
+import { foldEvents } from './fold-events.ts'
+import { KeySurvey } from './key-survey.ts'
+import { LeaseMover } from './lease-mover.ts'
+import { leftBehind } from './left-behind.ts'
+import {
+  covers,
+  encodeMarker,
+  type Marker,
+  markerKey,
+  raiseKey,
+  type SourceMarker,
+  type TargetMarker,
+} from './marker.ts'
+import { patiently } from './patiently.ts'
+import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
+import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
+import { TargetWriter } from './target-writer.ts'
+import { TopicMover, type TopicsPass } from './topic-mover.ts'
+
+export interface MigrationOptions {
+  readonly from: Store
+  readonly to: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  /** What is moved. Default: every key. */
+  readonly range?: KeyRange
+  /** What the new store has in the range already makes way. Default: such a store is refused. */
+  readonly replace?: boolean
+  /** Moves only keys, the offsets of consumer groups among them. Default: topics move too, and an engine that cannot take them is refused. */
+  readonly withoutTopics?: boolean
+  /**
+   * Blobs, and with them the bytes of files, stay where they are. The old store must not be used after the hand-over: each would delete the other's.
+   * Default: they move too, and a migration that cannot move them is refused.
+   */
+  readonly withoutBlobs?: boolean
+  readonly progressed?: (progress: MigrationProgress) => void
+}
+
+export interface MigrationProgress {
+  readonly step: 'copying' | 'following' | 'comparing' | 'raising'
+  /** Of the old store: what the new one has. While raising: the new store's own. */
+  readonly revision: number
+  readonly keys?: number
+}
+
+export interface MigrationReport {
+  readonly keys: number
+  readonly bytes: number
+  /** Keys that were moved with their time to live, beside `keys`. Absent: none. */
+  readonly expiring?: number
+  /** What the new store lacks of the old one, for people. Absent: nothing. */
+  readonly stayed?: readonly string[]
+  /** Keys on leases that were not moved. */
+  readonly leased: number
+  /** The one that the old store ended at, and what the new one is at now: later. */
+  readonly revision: number
+  readonly newRevision: number
+  /** Passes of comparison: the last found no difference. */
+  readonly passes: number
+  /** Topics that were moved. Absent: none. */
+  readonly topics?: number
+  /** Blobs that were moved, those of files among them. Absent: none. */
+  readonly blobs?: { readonly count: number; readonly bytes: number }
+}
+
+export interface MigrationPlan {
+  /** The keys that would move, by block. `expiring` of them have a time to live. */
+  readonly blocks: readonly {
+    readonly name: string
+    readonly keys: number
+    readonly bytes: number
+    readonly expiring: number
+  }[]
+  readonly topics: readonly string[]
+  readonly blobs: { readonly count: number; readonly bytes: number }
+  /** What would stay behind, for people. */
+  readonly stays: readonly string[]
+}
+
+const everyKey: KeyRange = { key: '\u0001', end: null }
+/** Passes of {@link Migration.cutOver} that may find something to mend. */
+export const passesMax = 10
+/** Writes that raise the new store's revision, at a time. */
+const raisingAtOnce = 64
+/** Between two passes over the topics, while changes are followed. */
+const topicsEveryMs = 2_000
+const blobsEveryMs = 10_000
+
+/**
+ * Moves a live store to another engine: copies all keys at one revision, follows the changes since, and, once nobody writes any more, compares both and hands over. Everything that is done
+ * stands in both stores, so a run that ended, however it did, is taken up by the next; a run that is followed by another can change nothing.
+ *
+ * Values come over as they are; revisions and versions begin anew, but later than any that the old store gave, so that fencing tokens go on growing. Blocks keep what they derive from them,
+ * and keys keep their time to live. Keys of running processes stay behind. Messages of topics keep their offsets and times.
+ */
+export class Migration {
+  readonly #options: MigrationOptions
+  readonly #range: KeyRange
+  readonly #source: SourceMarker
+  readonly #writer: TargetWriter
+  readonly #topics: TopicMover | undefined
+  readonly #blobs: BlobMover | undefined
+
+  private constructor(options: MigrationOptions, source: SourceMarker, target: TargetMarker) {
+    this.#options = options
+    this.#range = rangeOf(options)
+    this.#source = source
+    this.#topics = topicMoverOf(options)
+    this.#blobs = blobMoverOf(options)
+    this.#writer = new TargetWriter({ store: options.to, world: options.world }, target)
+  }
+
+  /**
+   * Begins a migration, or takes up the one that the stores tell of. Rejects with `conflict` when the new store has keys in the range, unless they may be replaced, or is being filled from
+   * another store, and with `missing-guarantee` when its engine cannot take the topics or blobs, or a store is convergent.
+   */
+  static async begin(options: MigrationOptions): Promise<Migration> {
+    const found = await check(options)
+    const target = found?.role === 'target' ? found : undefined
+    const source = await sourceMarker(options, target)
+    const run = randomId(options.world)
+    const next: TargetMarker =
+      target === undefined
+        ? { role: 'target', id: source.id, run, sequence: 0, phase: 'copy', revision: 0, cursor: '' }
+        : { ...target, run, sequence: target.sequence + 1 }
+    await takeOver(options, found, next)
+    return new Migration(options, source, next)
+  }
+
+  /** A dry run: lists what would move and what would stay. Rejects as {@link Migration.begin} would. */
+  static async plan(options: MigrationOptions): Promise<MigrationPlan> {
+    await check(options)
+    const { from, range } = options
+    const survey = new KeySurvey()
+    for await (const kv of keysIn(from, rangeOf(options))) survey.see(kv)
+    const [topicMover, blobMover] = [topicMoverOf(options), blobMoverOf(options)]
+    const topics = (await topicMover?.topics().finally(() => topicMover.rest())) ?? []
+    const blobs = (await blobMover?.count().finally(() => blobMover.rest())) ?? { count: 0, bytes: 0 }
+    const unlisted = await new LeaseMover(options).load(survey)
+    const expiring = unlisted.length === 0 ? survey.leased(false) : undefined
+    const none = { keys: 0, bytes: 0 }
+    const blocks = [...new Set([...survey.durable.keys(), ...(expiring?.keys() ?? [])])]
+      .sort()
+      .map((name) => {
+        const [plain, timed] = [survey.durable.get(name) ?? none, expiring?.get(name) ?? none]
+        return { name, keys: plain.keys + timed.keys, bytes: plain.bytes + timed.bytes, expiring: timed.keys }
+      })
+    const stays = [...unlisted, ...(await leftBehind(from, { range, survey, topics, blobs: blobs.count }))]
+    return { blocks, topics: topics.map(({ name }) => name), blobs, stays }
+  }
+
+  /** How far it is. */
+  get reached(): Pick<TargetMarker, 'phase' | 'revision'> {
+    const { phase, revision } = this.#writer.marker
+    return { phase, revision }
+  }
+
+  /** Copies, then follows until `signal` fires. Rejects with `conflict` when another run has taken over. */
+  async follow(signal: AbortSignal): Promise<void> {
+    const failed = new AbortController()
+    const fail = (error: unknown): void => failed.abort(error)
+    await withAnySignal([signal, failed.signal], (either) =>
+      Promise.all(
+        [this.#followKeys(either), this.#followTopics(either), this.#followBlobs(either)].map((each) =>
+          each.catch(fail),
+        ),
+      ),
+    )
+    failed.signal.throwIfAborted()
+  }
+
+  async #followTopics(signal: AbortSignal): Promise<void> {
+    const { world } = this.#options
+    try {
+      for (; this.#topics !== undefined && !signal.aborted; await pause(world, topicsEveryMs, signal))
+        await this.#topics.pass(signal).catch((error: unknown) => {
+          // A topic was removed during the pass.
+          if (!isAlthingError(error, 'not-found')) throw error
+        })
+    } finally {
+      await this.#topics?.rest()
+    }
+  }
+
+  async #followBlobs(signal: AbortSignal): Promise<void> {
+    try {
+      for (
+        ;
+        this.#blobs !== undefined && !signal.aborted;
+        await pause(this.#options.world, blobsEveryMs, signal)
+      )
+        await this.#blobs.pass(false, signal)
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      await this.#blobs?.rest()
+    }
+  }
+
+  async #followKeys(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      if (this.#writer.marker.phase === 'copy') await this.#copy(signal)
+      else {
+        // Long where the old store has seen much more than the new one: so while programs still write, not at the hand-over.
+        await this.#raise(this.#writer.marker.revision, signal)
+        await this.#followFrom(this.#writer.marker.revision + 1, signal)
+      }
+    }
+  }
+
+  /**
+   * Hands over. Nobody may write to the old store any more: it is compared with the new one until nothing differs and its revision has stood still. Rejects with `conflict` when somebody
+   * still writes. Afterwards the new store's revision is later than the old one's.
+   */
+  async cutOver(): Promise<MigrationReport> {
+    try {
+      return await this.#cutOver()
+    } finally {
+      await this.#blobs?.rest()
+      await this.#topics?.rest()
+    }
+  }
+
+  async #cutOver(): Promise<MigrationReport> {
+    const { from, range } = this.#options
+    await this.#raise(await this.#newestRevision())
+    let topics = await this.#topics?.pass()
+    await this.#blobs?.pass(false)
+    for (let passes = 1; passes <= passesMax; passes++) {
+      const revision = await this.#newestRevision()
+      await this.#raise(revision)
+      const survey = new KeySurvey()
+      const tally = await this.#pass('comparing', revision, { survey })
+      const blobs = await this.#blobs?.pass(true)
+      const isWhole = tally !== undefined && tally.differences + (blobs?.differences ?? 0) === 0
+      const before = topics?.state
+      topics = await this.#topics?.pass()
+      if (!isWhole || topics?.state !== before || (await this.#newestRevision()) !== revision) continue
+      assertWhole(topics)
+      await this.#topics?.lowerOffsets(topics?.topics ?? [])
+      const { expiring, left } = await this.#carryOver(revision, survey)
+      if (await this.#wasWrittenSince(revision, tally.keys)) continue
+      const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
+      const stayed = [...left, ...(await leftBehind(from, taken))]
+      await this.#blobs?.finish()
+      await this.#markMoved()
+      await this.#writer.end()
+      const { keys, bytes, leased } = tally
+      const newRevision = await this.#newestRevision(this.#options.to)
+      const moved = topics?.topics.length ?? 0
+      const copied = blobs !== undefined &&
+        blobs.blobs > 0 && { blobs: { count: blobs.blobs, bytes: blobs.bytes } }
+      return {
+        keys,
+        bytes,
+        leased: leased - expiring,
+        ...(expiring > 0 && { expiring }),
+        ...(stayed.length > 0 && { stayed }),
+        revision,
+        newRevision,
+        passes,
+        ...(moved > 0 && { topics: moved }),
+        ...copied,
+      }
+    }
+    throw stillWritten()
+  }
+
+  async #carryOver(revision: number, survey: KeySurvey) {
+    const { to, world, range } = this.#options
+    const carry = new CarryOver({
+      ...this.#options,
+      range: this.#range,
+      revision,
+      survey,
+      writer: this.#writer,
+    })
+    const expiring = await carry.expiry()
+    await carry.order()
+    const copiedAt = await this.#newestRevision(to)
+    await carry.records(copiedAt)
+    // A watch from an old revision must get a resync, and not the steps of the copy. With a range, the history is others' too.
+    if (range === undefined)
+      await patiently(world, undefined, () => to.compact(copiedAt)).catch((error: unknown) => {
+        if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'compacted')) throw error
+      })
+    return { expiring, left: carry.left }
+  }
+
+  /** Leases that have ended do not count. */
+  async #wasWrittenSince(revision: number, durableKeys: number): Promise<boolean> {
+    if ((await this.#newestRevision()) === revision) return false
+    let found = 0
+    for await (const { key, lease, modRevision } of keysIn(this.#options.from, {
+      ...this.#range,
+      keysOnly: true,
+    })) {
+      if (isOwn(key)) continue
+      if (modRevision > revision && (lease === 0 || familyOf(key).lifetime !== 'process')) return true
+      if (lease === 0) found++
+    }
+    return found !== durableKeys
+  }
+
+  async #copy(signal: AbortSignal): Promise<void> {
+    const { revision, cursor } = this.#writer.marker
+    if (revision > 0 && (await this.#pass('copying', revision, { cursor, signal })) !== undefined) return
+    // First, so that the copies get higher revisions than their originals.
+    await this.#raise(await this.#newestRevision(), signal)
+    await this.#pass('copying', await this.#newestRevision(), { signal })
+  }
+
+  /** `undefined`: the old store has forgotten that revision meanwhile. */
+  async #pass(
+    step: 'copying' | 'comparing',
+    revision: number,
+    { cursor, signal, survey }: Pick<ReconcileOptions, 'cursor' | 'signal' | 'survey'>,
+  ): Promise<Tally | undefined> {
+    const { from, to, world } = this.#options
+    try {
+      return await reconcile({
+        ...{ from, to, world, range: this.#range, revision, writer: this.#writer, phase: 'follow' },
+        ...(cursor === undefined || cursor === '' ? {} : { cursor }),
+        signal,
+        survey,
+        passed: ({ keys }) => this.#options.progressed?.({ step, revision, keys }),
+      })
+    } catch (error) {
+      if (isAlthingError(error, 'aborted') && signal?.aborted === true) return undefined
+      if (isAlthingError(error, 'compacted')) return undefined
+      throw error
+    }
+  }
+
+  async #followFrom(fromRevision: number, signal: AbortSignal): Promise<void> {
+    const watch = this.#options.from.watch({ ...this.#range, fromRevision, signal })
+    try {
+      for await (const batch of watch) {
+        if (batch.kind === 'created')
+          this.#options.progressed?.({ step: 'following', revision: batch.revision })
+        if (batch.kind === 'resync') {
+          await this.#pass('copying', await this.#newestRevision(), { signal })
+          return
+        }
+        if (batch.kind !== 'events') continue
+        await this.#writer.write(foldEvents(batch.events), {
+          phase: 'follow',
+          revision: batch.revision,
+          cursor: '',
+        })
+        this.#options.progressed?.({ step: 'following', revision: batch.revision })
+      }
+    } finally {
+      watch.close()
+    }
+  }
+
+  async #newestRevision(store: Store = this.#options.from): Promise<number> {
+    // Each shard has a clock of its own. A read of all keys finds the latest, and sets the others to it.
+    const range = store.capabilities.sharded === true ? everyKey : { key: markerKey }
+    const read = store.range.bind(store, { ...range, countOnly: true })
+    return patiently(this.#options.world, undefined, async () => (await read()).revision)
+  }
+
+  /** Every change makes one revision: small ones, many at a time, until the new store is past the old one, or nobody waits for it any more. */
+  async #raise(past: number, signal?: AbortSignal): Promise<void> {
+    const { to, world } = this.#options
+    const ask = (then: readonly Operation[]): Promise<number> =>
+      patiently(world, signal, async () => (await to.txn({ then })).revision)
+    let revision = await this.#newestRevision(to)
+    while (revision <= past && signal?.aborted !== true) {
+      const count = Math.min(raisingAtOnce, past - revision + 1)
+      const put: Operation = { op: 'put', key: raiseKey, value: new Uint8Array(0) }
+      revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => ask([put])))))
+      this.#options.progressed?.({ step: 'raising', revision })
+    }
+    await ask([{ op: 'delete', key: raiseKey }])
+  }
+
+  async #markMoved(): Promise<void> {
+    const { from, world } = this.#options
+    const value = encodeMarker({ ...this.#source, state: 'moved' })
+    await patiently(world, undefined, () => from.txn({ then: [{ op: 'put', key: markerKey, value }] }))
+  }
+}
+
+/** Leaves no change. Resolves with the new store's marker. */
+async function check(options: MigrationOptions): Promise<Marker | undefined> {
+  for (const store of [options.from, options.to]) assertOrdered(store)
+  const found = await markerIn(options, options.to)
+  if (found !== undefined && found.role === 'source' && options.replace !== true) throw occupied()
+  const target = found?.role === 'target' ? found : undefined
+  if (target === undefined && options.replace !== true) await assertEmpty(options)
+  for (const mover of [topicMoverOf(options), blobMoverOf(options)]) {
+    try {
+      await mover?.check(target === undefined && options.replace !== true)
+    } finally {
+      await mover?.rest()
+    }
+  }
+  const source = await markerIn(options, options.from)
+  if (source?.role === 'target') throw filling()
+  if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
+  return found
+}
+
+function rangeOf({ range }: MigrationOptions): KeyRange {
+  return range ?? everyKey
+}
+
+export function assertOrdered({ capabilities: { sharded, watchResume } }: Store): void {
+  if (sharded !== true || watchResume) return
+  const problem =
+    'a migration needs conditions and watches, which quorum and multi-primary stores do not have'
+  throw refusal('missing-guarantee', problem, { recipe: 'migration', missing: ['watch-resume'] })
+}
+
+function topicMoverOf(options: MigrationOptions): TopicMover | undefined {
+  if (options.withoutTopics === true) return undefined
+  return new TopicMover({ ...options, range: rangeOf(options), replace: options.replace === true })
+}
+
+function blobMoverOf(options: MigrationOptions): BlobMover | undefined {
+  return options.withoutBlobs === true ? undefined : new BlobMover({ ...options, range: rangeOf(options) })
+}
+
+function assertWhole(topics: TopicsPass | undefined): void {
+  const [of] = topics?.heldUp ?? []
+  if (of === undefined) return
+  const advice =
+    'Stop its writer, wait until its lease has ended, read the topic to its end, and hand over again'
+  throw refusal(
+    'conflict',
+    `partition ${of.partition} of topic ${of.topic} has an open transaction. ${advice}`,
+  )
+}
+
+/** The old store tells of one migration at a time; one that is done makes way for the next. */
+async function sourceMarker(
+  options: MigrationOptions,
+  target: TargetMarker | undefined,
+): Promise<SourceMarker> {
+  if (target !== undefined) return { role: 'source', id: target.id, state: 'moving' }
+  const marker: SourceMarker = { role: 'source', id: randomId(options.world), state: 'moving' }
+  await patiently(options.world, undefined, () =>
+    options.from.txn({ then: [{ op: 'put', key: markerKey, value: encodeMarker(marker) }] }),
+  )
+  return marker
+}
+
+async function assertEmpty(options: MigrationOptions): Promise<void> {
+  const countIn = async (range: KeyRange): Promise<number> =>
+    (await patiently(options.world, undefined, () => options.to.range({ ...range, countOnly: true }))).count
+  let count = await countIn(rangeOf(options))
+  // A cluster's list of blocks is not replaced.
+  if (count > 0 && covers(rangeOf(options), blobsPrefix)) count -= await countIn(prefixRange(blobsPrefix))
+  if (count > 0) throw occupied(count)
+}
+
+export function stillWritten(): AlthingError {
+  return refusal(
+    'conflict',
+    `the old store has changed in each of ${passesMax} passes of comparison: stop all who write to it, then hand over again`,
+  )
+}
+
+function filling(): AlthingError {
+  return refusal('conflict', 'the old store is itself being filled by a migration')
+}

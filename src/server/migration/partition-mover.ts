@@ -1,0 +1,101 @@
+import { equalBytes } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import {
+  type Log,
+  logLimits,
+  type LogRecord,
+  type Partition,
+  type TopicSettings,
+} from '../../core/contracts/log.ts'
+import { recordBytes } from '../../core/contracts/log-arguments.ts'
+
+const nothing = new Uint8Array(0)
+
+/**
+ * Copies the committed records of one partition, each to its offset and with its time. The end of the new partition says how far it is, and refuses a record that comes twice. So
+ * any step may be repeated.
+ */
+export class PartitionMover {
+  readonly #from: Log
+  readonly #to: Log
+  readonly #of: Partition
+
+  constructor(from: Log, to: Log, of: Partition) {
+    this.#from = from
+    this.#to = to
+    this.#of = of
+  }
+
+  /** Whether the new partition is an earlier state of the old one, judged by its last record. It is not when the topic was removed and made again. */
+  async isCopy({ compact = false, retentionMs, retentionBytes }: TopicSettings): Promise<boolean> {
+    // The new one first: both may be the same partition, which grows meanwhile.
+    const target = await this.#to.state(this.#of)
+    const source = await this.#from.state(this.#of)
+    const last = target.highWatermark - 1
+    if (last < source.start) return true
+    if (last >= source.highWatermark) return false
+    const trimsItself = retentionMs !== undefined || retentionBytes !== undefined
+    if (target.start > source.start && !trimsItself) return false
+    if (last < target.start) return true
+    const [original, copy] = [await this.#recordAt(this.#from, last), await this.#recordAt(this.#to, last)]
+    if (original === undefined) return copy === undefined || compact
+    if (copy === undefined) return compact && original.value === undefined
+    return original.timeMs === copy.timeMs && equalBytes(original.value ?? nothing, copy.value ?? nothing)
+  }
+
+  /** Copies one read's worth from `offset` on, or from where the new partition ends. Returns where to go on: `offset` if there is nothing to read. */
+  async step(offset: number): Promise<number> {
+    const { highWatermark } = await this.#to.state(this.#of)
+    try {
+      const { records, next } = await this.#from.read(this.#of, { offset: Math.max(offset, highWatermark) })
+      for (const batch of batchesOf(records)) {
+        const [{ offset: first, timeMs }] = batch
+        await this.#to.append(this.#of, { records: batch, original: { offset: first, timeMs } })
+      }
+      return next
+    } catch (error) {
+      if (isAlthingError(error, 'compacted')) return (await this.#from.state(this.#of)).start
+      // An earlier attempt, or another run, has written them.
+      const now = isAlthingError(error, 'conflict') ? (await this.#to.state(this.#of)).highWatermark : 0
+      if (now > highWatermark) return now
+      throw error
+    }
+  }
+
+  /** Lets the new partition begin where the old one does. */
+  async trim(start: number): Promise<void> {
+    const target = await this.#to.state(this.#of)
+    if (target.start >= start) return
+    // Only a record moves the end of a partition. The trim deletes this one.
+    if (target.highWatermark < start)
+      await this.#to.append(this.#of, {
+        records: [{ key: nothing }],
+        original: { offset: start - 1, timeMs: 0 },
+      })
+    await this.#to.trim(this.#of, start)
+  }
+
+  async #recordAt(log: Log, offset: number): Promise<LogRecord | undefined> {
+    const [record] = (await log.read(this.#of, { offset, bytesMax: 1 })).records
+    return record?.offset === offset ? record : undefined
+  }
+}
+
+/** An append has one time, and offsets without a gap. */
+function* batchesOf(records: readonly LogRecord[]): Generator<[LogRecord, ...LogRecord[]]> {
+  let batch: [LogRecord, ...LogRecord[]] | undefined
+  let bytes = 0
+  for (const record of records) {
+    const size = recordBytes(record)
+    const follows = batch?.[0].timeMs === record.timeMs && batch[0].offset + batch.length === record.offset
+    if (follows && bytes + size <= logLimits.batchBytesMax) {
+      batch?.push(record)
+      bytes += size
+      continue
+    }
+    if (batch !== undefined) yield batch
+    batch = [record]
+    bytes = size
+  }
+  if (batch !== undefined) yield batch
+}

@@ -1,0 +1,59 @@
+/** How a run of a migration makes the new store its own, whatever the source is. */
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { decodeMarker, encodeMarker, type Marker, markerKey, type TargetMarker } from './marker.ts'
+import { patiently } from './patiently.ts'
+
+export interface MigrationTarget {
+  readonly to: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+}
+
+export async function markerIn(
+  { world }: Pick<MigrationTarget, 'world'>,
+  store: Store,
+): Promise<Marker | undefined> {
+  const { kvs } = await patiently(world, undefined, () => store.range({ key: markerKey }))
+  return kvs[0] && decodeMarker(kvs[0].value)
+}
+
+/** Replaces the marker that was `found`. From then on no earlier run can write. */
+export async function takeOver(
+  options: MigrationTarget,
+  found: Marker | undefined,
+  next: TargetMarker,
+): Promise<void> {
+  const { to, world } = options
+  const compare =
+    found === undefined
+      ? { target: 'version' as const, key: markerKey, op: '=' as const, value: 0 }
+      : { target: 'value' as const, key: markerKey, op: '=' as const, value: encodeMarker(found) }
+  const isTaken = await patiently(world, undefined, async () => {
+    const reply = await to.txn({
+      compare: [compare],
+      then: [{ op: 'put', key: markerKey, value: encodeMarker(next) }],
+    })
+    if (reply.succeeded) return true
+    const now = await markerIn(options, to)
+    return now?.role === 'target' && now.run === next.run
+  })
+  if (isTaken) return
+  throw refusal('conflict', 'another run of a migration has just begun in the new store')
+}
+
+export function occupied(count?: number): AlthingError {
+  const what = count === undefined ? 'was moved from here before' : `has ${count} keys in the range already`
+  return refusal('conflict', `the new store ${what}: give an empty one, or let its keys make way (replace)`)
+}
+
+export function filledFromElsewhere(): AlthingError {
+  return refusal(
+    'conflict',
+    'the new store is being filled from another store, or its old one has moved elsewhere since',
+  )
+}
+
+export function randomId({ random }: Pick<World, 'random'>): string {
+  return Buffer.from(random.bytes(8)).toString('hex')
+}

@@ -1,0 +1,193 @@
+import { errorText } from '../../core/base/error-text.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../core/contracts/log.ts'
+import { checkTopic } from '../../core/contracts/log-arguments.ts'
+import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { putJson, readKeys } from '../../core/block/key-operations.ts'
+import { storedNames } from '../../core/messages/stored-names.ts'
+import { readGroup } from '../../blocks/topics/group-view.ts'
+import { resolveOpenTransactions } from '../../blocks/topics/open-transactions.ts'
+import { allPartitions } from '../../blocks/topics/positions.ts'
+import {
+  GroupKeys,
+  groupsPrefix,
+  type OffsetRecord,
+  topicPrefix,
+  writerKeys,
+} from '../../blocks/topics/topic-keys.ts'
+import { covers } from './marker.ts'
+import { PartitionMover } from './partition-mover.ts'
+import { patiently } from './patiently.ts'
+
+export interface TopicMoverOptions {
+  readonly from: Store
+  readonly to: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  /** A topic is moved with its keys. */
+  readonly range: KeyRange
+  readonly replace: boolean
+}
+
+/** What a pass has found. */
+export interface TopicsPass {
+  readonly topics: readonly TopicSettings[]
+  /** Differs between two passes when anything was published, trimmed or configured between them. */
+  readonly state: string
+  /** Partitions that were copied only up to an open transaction. */
+  readonly heldUp: readonly Partition[]
+}
+
+const withoutTopics = 'To move only the keys, leave the topics out (--without-topics)'
+
+/** Moves the topics of one engine to another, with their settings, offsets and times. It deletes a topic of the new engine only to replace it. */
+export class TopicMover {
+  readonly #options: TopicMoverOptions
+  #logs: { from?: Log | undefined; to?: Log | undefined } = {}
+  #hasWarned = false
+
+  constructor(options: TopicMoverOptions) {
+    this.#options = options
+  }
+
+  /** Changes nothing. Rejects with `missing-guarantee` when the new engine cannot take a topic, and with `conflict` when a name is taken and `mustBeNew`. */
+  async check(mustBeNew: boolean): Promise<void> {
+    const topics = await this.topics()
+    if (topics.length === 0) return
+    const to = await this.#target(topics)
+    const there = mustBeNew ? await this.#patiently(() => to.topics()) : []
+    const taken = topics.find(({ name }) => there.some((each) => each.name === name))
+    if (taken !== undefined) throw occupied(taken.name)
+  }
+
+  /** Copies all that was published before the call. */
+  async pass(signal?: AbortSignal): Promise<TopicsPass> {
+    const topics = await this.topics()
+    const { from } = this.#logs
+    if (from === undefined || topics.length === 0) return { topics, state: '', heldUp: [] }
+    const to = await this.#target(topics)
+    const there = await this.#patiently(() => to.topics())
+    const ends = []
+    for (const topic of topics) {
+      if (signal?.aborted === true) break
+      const partitions = allPartitions(topic).map((partition) => ({ topic: topic.name, partition }))
+      const found = there.find(({ name }) => name === topic.name)
+      await this.#patiently(() => this.#prepare(from, to, topic, found))
+      ends.push(...(await Promise.all(partitions.map((of) => this.#copy(from, to, of, signal)))))
+    }
+    const heldUp = ends.filter(({ isWhole }) => !isWhole).map(({ of }) => of)
+    return { topics, state: JSON.stringify([topics, ends]), heldUp }
+  }
+
+  /** Aborted records at the end of a partition are not copied, so the new one may end earlier. Groups that had passed them go on at its end. */
+  async lowerOffsets(topics: readonly TopicSettings[]): Promise<void> {
+    const { to: store } = this.#options
+    for (const { name: topic } of topics)
+      await this.#patiently(async () => {
+        const log = await this.#target(topics)
+        for (const group of await storedNames(store, groupsPrefix(topic), {})) {
+          const keys = new GroupKeys(topic, group)
+          for (const [partition, committed] of (await readGroup(store, keys, {})).offsets) {
+            const { highWatermark: offset } = await log.state({ topic, partition })
+            if (committed <= offset) continue
+            await store.txn({
+              then: [putJson(keys.of('offsets', partition), { offset } satisfies OffsetRecord)],
+            })
+          }
+        }
+      })
+  }
+
+  /** Lets go of the connections. The next call opens new ones. */
+  async rest(): Promise<void> {
+    const { from, to } = this.#logs
+    this.#logs = {}
+    await Promise.all([from?.close(), to?.close()])
+  }
+
+  /** The topics that move. */
+  async topics(): Promise<readonly TopicSettings[]> {
+    const { from, range } = this.#options
+    const all = await this.#patiently(async () => {
+      const log = (this.#logs.from ??= await from.openLog?.())
+      const found = await log?.topics().catch((error: unknown) => {
+        // A cluster of a release without topics.
+        if (log.capabilities.transactions === 'markers' && isAlthingError(error, 'incompatible-peer'))
+          return []
+        if (!isAlthingError(error, 'permission-denied')) throw error
+        // Rights that were enough to move a store must stay so.
+        if (!this.#hasWarned)
+          process.emitWarning(`topics are not moved, because they may not be listed: ${error.message}`)
+        this.#hasWarned = true
+        return []
+      })
+      return found ?? []
+    })
+    return all.filter(({ name }) => covers(range, topicPrefix(name)))
+  }
+
+  async #target(topics: readonly TopicSettings[]): Promise<Log> {
+    const log = (this.#logs.to ??= await this.#patiently(async () => await this.#options.to.openLog?.()))
+    const refuse = (topic: TopicSettings | undefined, why: string): Error =>
+      refusal('missing-guarantee', `topic ${topic?.name} cannot be moved: ${why}. ${withoutTopics}`)
+    if (log === undefined) throw refuse(topics[0], 'the new engine keeps no topics')
+    if (!log.capabilities.restoresOffsets)
+      throw refuse(
+        topics[0],
+        'the new engine cannot keep the offsets of messages, which consumer groups go by',
+      )
+    for (const topic of topics) {
+      try {
+        checkTopic(topic, log.capabilities)
+      } catch (error) {
+        throw refuse(topic, errorText(error).replace('this engine', 'the new engine'))
+      }
+    }
+    return log
+  }
+
+  /** Afterwards the new engine has the topic with its settings, and no records but the old one's. */
+  async #prepare(from: Log, to: Log, topic: TopicSettings, found: TopicSettings | undefined): Promise<void> {
+    const { name } = topic
+    const isCopy = (partition: number): Promise<boolean> =>
+      new PartitionMover(from, to, { topic: name, partition }).isCopy(topic)
+    const isOther =
+      found !== undefined &&
+      (found.partitions !== topic.partitions ||
+        (await Promise.all(allPartitions(topic).map(isCopy))).includes(false))
+    if (isOther && !this.#options.replace) throw occupied(name)
+    if (isOther) await to.remove(name)
+    if (isOther || JSON.stringify(found) !== JSON.stringify(topic)) await to.create(topic)
+  }
+
+  async #copy(from: Log, to: Log, of: Partition, signal: AbortSignal | undefined) {
+    const mover = new PartitionMover(from, to, of)
+    const { start, highWatermark, open } = await this.#patiently(() => from.state(of))
+    if (open[0] !== undefined) await this.#patiently(() => this.#resolve(from, of, open[0]?.producer ?? ''))
+    let offset = start
+    for (let before = -1; offset > before && offset < highWatermark && signal?.aborted !== true; ) {
+      before = offset
+      offset = await this.#patiently(() => mover.step(offset))
+    }
+    await this.#patiently(() => mover.trim(start))
+    return { of, start, highWatermark, isWhole: offset >= highWatermark }
+  }
+
+  /** Only for writers that this store knows: another store may have decided to commit. */
+  async #resolve(log: Log, of: Partition, producer: string): Promise<void> {
+    const { from: store } = this.#options
+    const [decision] = await readKeys(store, [writerKeys(producer).decision], {})
+    if (decision === undefined) return
+    const world = { logger: { log: () => {} } }
+    await resolveOpenTransactions({ store, world, log }, of, new AbortController().signal)
+  }
+
+  #patiently<T>(work: () => Promise<T>): Promise<T> {
+    return patiently(this.#options.world, undefined, work)
+  }
+}
+
+function occupied(name: string): Error {
+  const problem = `the new store has another topic ${name}: remove it, or let it make way (replace)`
+  return refusal('conflict', `${problem}. ${withoutTopics}`)
+}

@@ -1,0 +1,400 @@
+import type { RateLimitOptions } from '../cluster/access/rate-limits.ts'
+import type { NodeLocation } from '../core/contracts/location.ts'
+import type { World } from '../core/contracts/world.ts'
+import type { StoreNodeOptions } from '../cluster/node/cluster-node-options.ts'
+import { type ClusterNode, openClusterNode } from '../cluster/node/cluster-node.ts'
+import type { MemberKeys } from '../cluster/node/cluster-protocol.ts'
+import type { DoorStatus, NodeVitals } from '../cluster/node/node-status.ts'
+import type { Plain } from '../cluster/operating/operator-calls.ts'
+import type { LinkDelays } from '../cluster/serving/link-delays.ts'
+import type { ConsensusProtocol } from '../protocols/consensus.ts'
+import type { RaftOptions } from '../protocols/raft/types.ts'
+import type { Member } from '../cluster/transport/peer-transport.ts'
+import { DiskStalls } from './metrics/disk-stalls.ts'
+import { measureDisk } from './metrics/measured-disk.ts'
+import { CollectedLogger } from '../blocks/telemetry/logs/collected-logger.ts'
+import { FigureTotals } from '../blocks/telemetry/figures/figure-totals.ts'
+import { NodeMetrics } from './metrics/node-metrics.ts'
+import type { Origin } from '../blocks/telemetry/otlp/otlp-resource.ts'
+import { sampledShare, Tracer } from '../blocks/telemetry/tracing/tracer.ts'
+import { heapUse } from '../world/heap-limit.ts'
+import { NodeLoopDelayMeter } from '../world/loop-delay.ts'
+import { NodeKeyDerivation } from '../world/key-derivation.ts'
+import { createNodeWorld } from '../world/node-world.ts'
+import { isSecretTls, type TlsOptions } from '../world/tls-options.ts'
+import { type CertificateVitals, certificateEnds } from './certificate-ends.ts'
+import { storeDirectory } from '../engines/open/data-folder.ts'
+import type { Finding } from './diagnosis/finding.ts'
+import { assertDoorsMayListen, assertMayListen } from './exposure.ts'
+import type { DoorTls } from '../compat/endpoints/door-listener.ts'
+import type { DoorAddresses, FrontDoors } from '../compat/endpoints/front-doors.ts'
+import type { HttpTls } from './http-listener.ts'
+import type { HttpServer } from './http/http-server.ts'
+import { metricsObserver } from './metrics-observer.ts'
+import { LogStore } from '../blocks/telemetry/server/logs/log-store.ts'
+import { NodeTelemetry } from '../blocks/telemetry/server/node-telemetry.ts'
+import { type NodeChecks, NodeServices } from './node-services.ts'
+import { answerProbes } from './recovery-probes.ts'
+import { Recovery, recoveringMessage } from './recovery.ts'
+import { Vitals } from './vitals.ts'
+import { version } from '../world/version.ts'
+
+/** Figures of programs that are told apart, by their labels. */
+const figuresMax = 2_000
+
+export interface NodeServerOptions extends NodeLocation {
+  readonly id: number
+  /** See `ClusterNodeOptions`. */
+  readonly members: readonly Member[]
+  /** The node is new and was invited; see `ClusterNodeOptions`. */
+  readonly join?: { readonly secret: string }
+  readonly clusterId: string
+  /** See `ClusterNodeOptions`. */
+  readonly protocol?: ConsensusProtocol | undefined
+  readonly keys?: MemberKeys | undefined
+  /** Folder of this node's log and snapshots. */
+  readonly dataFolder: string
+  /** Default: the address of this member in `members`. */
+  readonly listen?: string
+  /** `host:port` of the HTTP API and the console; absent: none. */
+  readonly http?: string
+  /** `host:port` of the supervisor of a local cluster, for the fault panel; absent: there is none. */
+  readonly control?: string
+  /** See `ClusterNodeOptions`. */
+  readonly delays?: LinkDelays
+  /** Files of the console; default: where the build puts them. */
+  readonly consoleFolder?: string
+  readonly raft?: Partial<Omit<RaftOptions, 'id' | 'leaseDriftMax'>>
+  /** Reads under a lease; see `RaftOptions`. The same on all nodes. */
+  readonly leaseDriftMax?: number
+  /** Bounds of the stores of which this node has copies. */
+  readonly store?: StoreNodeOptions
+  /** See `HistoryBounds`. */
+  readonly keepRevisions?: number
+  /** See {@link ClusterNodeOptions}. */
+  readonly snapshotEntries?: number
+  /** How connections between nodes, and of clients, are secured. Needed to listen elsewhere than on this machine's own addresses. */
+  readonly tls?: TlsOptions
+  /** Certificate of the HTTP face (default: that of `tls`, where it has one). */
+  readonly httpTls?: HttpTls
+  /** Serves HTTP to other machines without TLS, and without access control: behind a proxy that looks after both. */
+  readonly isHttpInsecure?: boolean
+  /** `host:port` at which services are found over DNS (UDP and TCP); absent: they are not. */
+  readonly dns?: string
+  /** Serves DNS to other machines: it has no encryption, and knows no callers. */
+  readonly isDnsInsecure?: boolean
+  /** Where the node speaks the protocols of etcd and ZooKeeper (default: nowhere). */
+  readonly doors?: DoorAddresses
+  /** Certificate of the doors (default: that of `tls`, where it has one). The rules of `tls` for clients' certificates hold at the doors too. */
+  readonly doorTls?: HttpTls
+  /** The doors serve other machines while access control is off, and need no certificate. */
+  readonly isDoorInsecure?: boolean
+  /** Default `'network'`. */
+  readonly checks?: NodeChecks
+  /** How often the copies of each group are compared, by the node that leads it (default: an hour; 0: only when asked). */
+  readonly replicaCheckMs?: number
+  /** How often the leader judges by the rules of alerts (default 10 s). */
+  readonly alertsEveryMs?: number
+  /** For each caller (default: none). */
+  readonly rateLimits?: RateLimitOptions
+  /** Told how far a slow start has come (default: the log is). */
+  readonly onRecovery?: (progress: string) => void
+  /** With `tls` it must secure its connections by the same. */
+  readonly world?: World
+}
+
+const replicaCheckMsDefault = 3_600_000
+
+/** One node as a server: the member of the cluster, and its HTTP face. */
+export interface NodeServer {
+  readonly node: ClusterNode
+  readonly world: World
+  /** `host:port`, as bound. */
+  readonly httpAddress: string | undefined
+  /** `host:port`, as bound. */
+  readonly dnsAddress: string | undefined
+  /** As bound. */
+  readonly doorAddresses: DoorAddresses
+  /** Idempotent. */
+  close(): Promise<void>
+}
+
+/** Rejects before it has taken any part when an option, the folder or an address is not usable. */
+export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
+  assertReach(options)
+  const { tls, clusterId } = options
+  const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
+  const vitals = new Vitals(given.timers, new NodeLoopDelayMeter(), certificatesOf(options, given))
+  let http: HttpServer | undefined
+  const found = (): readonly Finding[] => http?.findings ?? []
+  const figures = new FigureTotals(given.clock, figuresMax)
+  const metrics: NodeMetrics = new NodeMetrics({
+    figures,
+    labels: { cluster: clusterId, node: String(options.id) },
+    version,
+    gauges: () => node.status(),
+    findings: found,
+    loopDelay: () => vitals.loopDelay(),
+  })
+  const { world, stalls, logs, recovery } = observe(options, given, vitals, metrics)
+  const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
+  const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
+  // It loads while the disks work.
+  if (options.http !== undefined) void import('./http/http-server.ts')
+  let node: ClusterNode
+  let doors: FrontDoors | undefined
+  try {
+    node = await openNode(options, world, metrics, read, () => (hasDoors(options) ? doors?.status : []))
+  } catch (error) {
+    vitals.close()
+    recovery.close()
+    throw error
+  } finally {
+    await endProbes()
+  }
+  recovery.opened(() => node.status())
+  void node.closed.then(() => recovery.close())
+  let services: NodeServices | undefined
+  let telemetry: NodeTelemetry | undefined
+  let tracer: Tracer | undefined
+  try {
+    const onChosen = (traceId: string): void => tracer?.choose(traceId)
+    telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
+    tracer = tracerOf(options, world, telemetry)
+    services = await serveServices(options, node, world)
+    doors = await openDoors(options, node, world, metrics)
+    http = await serveHttp(options, node, world, metrics, services)
+  } catch (error) {
+    vitals.close()
+    await doors?.close()
+    await telemetry?.close()
+    await services?.close()
+    await node.close()
+    throw error
+  }
+  node.operators.register({ 'node.health': async () => found() as unknown as Plain })
+  // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
+  tracer?.start()
+  metrics.operations.start(world.clock)
+  vitals.started()
+  return new RunningNodeServer({ node, world, vitals, http, doors, services, telemetry, tracer, metrics })
+}
+
+/** The world with its disk, its log and its long work observed. */
+function observe(
+  options: NodeServerOptions,
+  given: World,
+  vitals: Vitals,
+  metrics: NodeMetrics,
+): { world: World; stalls: DiskStalls; logs: LogStore; recovery: Recovery } {
+  const stalls = new DiskStalls(given.clock, `node ${options.id}`)
+  const logs = new LogStore({ clock: given.clock })
+  const logger = new CollectedLogger(given, originOf(options), (line) => logs.add([line]))
+  const log = (progress: string): void => logger.log('info', recoveringMessage, { progress })
+  const recovery = new Recovery(given, options.onRecovery ?? log)
+  const disk = measureDisk(given, {
+    synced: (seconds, waitMs) => {
+      stalls.add(seconds * 1_000)
+      vitals.synced(seconds, waitMs)
+      metrics.synced(seconds)
+    },
+    transferred: (bytes) => recovery.transferred(bytes),
+  })
+  return { world: { ...given, disk, logger, onProgress: () => recovery.stepped() }, stalls, logs, recovery }
+}
+
+function assertReach(options: NodeServerOptions): void {
+  assertMayListen({
+    listen: options.listen ?? options.members.find(({ id }) => id === options.id)?.address,
+    http: options.http,
+    isSecured: options.tls !== undefined,
+    hasHttpTls: httpTlsOf(options) !== undefined,
+    isHttpInsecure: options.isHttpInsecure ?? false,
+    dns: options.dns,
+    isDnsInsecure: options.isDnsInsecure ?? false,
+  })
+  assertDoorsMayListen({
+    addresses: { ...options.doors },
+    isSecured: options.tls !== undefined,
+    hasTls: doorTlsOf(options) !== undefined,
+    isInsecure: options.isDoorInsecure ?? false,
+  })
+}
+
+/** As traces and logs name the node. */
+function originOf({ id }: NodeServerOptions): Origin {
+  return { service: 'althing', instance: `node-${id}` }
+}
+
+/** Of the HTTP API: a node's part in the store costs too little time for spans. */
+function tracerOf(options: NodeServerOptions, world: World, telemetry: NodeTelemetry): Tracer {
+  return new Tracer({
+    world,
+    ...originOf(options),
+    share: sampledShare,
+    keep: (spans) => void telemetry.add(spans),
+    chosen: (traceId) => telemetry.choose(traceId),
+  })
+}
+
+function serveServices(options: NodeServerOptions, node: ClusterNode, world: World): Promise<NodeServices> {
+  const { clusterId, dns, checks = 'network' } = options
+  return NodeServices.start({ world, node, clusterId, checks, dns })
+}
+
+function hasDoors({ doors = {} }: NodeServerOptions): boolean {
+  return Object.values(doors).some((address) => address !== undefined)
+}
+
+async function openDoors(
+  options: NodeServerOptions,
+  node: ClusterNode,
+  world: World,
+  metrics: NodeMetrics,
+): Promise<FrontDoors | undefined> {
+  if (!hasDoors(options)) return undefined
+  const { doors = {}, clusterId, isDoorInsecure: isInsecure } = options
+  const { FrontDoors } = await import('../compat/endpoints/front-doors.ts')
+  const tls = doorTlsOf(options)
+  return await FrontDoors.start({ world, node, clusterId, meter: metrics.doors, tls, isInsecure }, doors)
+}
+
+function certificatesOf(
+  { tls, httpTls, doorTls }: NodeServerOptions,
+  { clock }: World,
+): () => CertificateVitals {
+  const own = tls === undefined || isSecretTls(tls) ? [] : [tls.caFile, tls.certFile]
+  return certificateEnds(clock, [...own, httpTls?.certFile, doorTls?.certFile])
+}
+
+function openNode(
+  options: NodeServerOptions,
+  world: World,
+  metrics: NodeMetrics,
+  vitals: () => NodeVitals,
+  doors: () => readonly DoorStatus[] | undefined,
+): Promise<ClusterNode> {
+  const { id, members, clusterId, listen, http, raft, leaseDriftMax, store, join } = options
+  const { keepRevisions, snapshotEntries, region, zone, delays, protocol, keys } = options
+  return openClusterNode({
+    world,
+    id,
+    members,
+    clusterId,
+    protocol,
+    keys,
+    directory: storeDirectory,
+    version,
+    observer: metricsObserver(world.clock, metrics),
+    vitals,
+    replicaCheckMs: options.replicaCheckMs ?? replicaCheckMsDefault,
+    access: { derivation: new NodeKeyDerivation(), auditLog: 'audit.log', rateLimits: options.rateLimits },
+    listen,
+    httpAddress: http,
+    doors,
+    raft: { ...raft, leaseDriftMax },
+    store,
+    keepRevisions,
+    snapshotEntries,
+    join,
+    region,
+    zone,
+    delays,
+  })
+}
+
+async function serveHttp(
+  options: NodeServerOptions,
+  node: ClusterNode,
+  world: World,
+  metrics: NodeMetrics,
+  services: NodeServices,
+): Promise<HttpServer | undefined> {
+  const { http, clusterId, control, consoleFolder, isHttpInsecure } = options
+  const httpTls = httpTlsOf(options)
+  if (http === undefined) return undefined
+  const { HttpServer } = await import('./http/http-server.ts')
+  return await HttpServer.start({
+    world,
+    node,
+    clusterId,
+    listen: http,
+    version,
+    services,
+    metrics: (blocks, accept) => metrics.text(blocks, accept),
+    samples: (names, blocks) => metrics.samples(names, blocks),
+    alertsEveryMs: options.alertsEveryMs,
+    onRequest: (route, method, status, seconds) => metrics.requestAnswered(route, method, status, seconds),
+    tls: httpTls,
+    isHttpInsecure,
+    control,
+    consoleFolder,
+  })
+}
+
+interface RunningParts {
+  readonly node: ClusterNode
+  readonly world: World
+  readonly vitals: Vitals
+  readonly http: HttpServer | undefined
+  readonly doors: FrontDoors | undefined
+  readonly services: NodeServices
+  readonly telemetry: NodeTelemetry
+  readonly tracer: Tracer
+  readonly metrics: NodeMetrics
+}
+
+class RunningNodeServer implements NodeServer {
+  readonly node: ClusterNode
+  readonly world: World
+  readonly #parts: RunningParts
+  #closing: Promise<void> | undefined
+
+  constructor(parts: RunningParts) {
+    this.node = parts.node
+    this.world = parts.world
+    this.#parts = parts
+  }
+
+  get httpAddress(): string | undefined {
+    return this.#parts.http?.address
+  }
+
+  get dnsAddress(): string | undefined {
+    return this.#parts.services.dnsAddress
+  }
+
+  get doorAddresses(): DoorAddresses {
+    return this.#parts.doors?.addresses ?? {}
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    const { http, doors, services, vitals, telemetry, tracer, metrics } = this.#parts
+    metrics.operations.stop()
+    await doors?.close()
+    await http?.close()
+    tracer.stop()
+    await telemetry.close()
+    await services.close()
+    await this.node.close()
+    vitals.close()
+  }
+}
+
+function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefined {
+  if (httpTls !== undefined || tls === undefined || isSecretTls(tls)) return httpTls
+  const { certFile, keyFile } = tls
+  return certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }
+}
+
+function doorTlsOf(options: NodeServerOptions): DoorTls | undefined {
+  const { tls, doorTls } = options
+  const own = httpTlsOf({ ...options, httpTls: doorTls })
+  if (own === undefined || tls === undefined || isSecretTls(tls)) return own
+  return { ...own, caFile: tls.caFile, clientCertificates: tls.clientCertificates }
+}

@@ -1,0 +1,95 @@
+import type { LoopDelay, LoopDelayMeter } from '../core/contracts/vitals.ts'
+import type { Timer, Timers } from '../core/contracts/world.ts'
+import type { NodeVitals } from '../cluster/node/node-status.ts'
+import { usualWaitMs } from './metrics/disk-wait.ts'
+import { RecentQuantile } from './metrics/recent-quantile.ts'
+import type { CertificateVitals } from './certificate-ends.ts'
+
+/** A stall stays in view for at least this long, and for twice as long at most. */
+const periodMs = 10_000
+/** The same for syncs of the disk: fewer of them happen in a second. */
+const syncPeriodMs = 60_000
+
+/** How the process of a node does: its event loop and its disk, of late. */
+export class Vitals {
+  readonly #timers: Timers
+  readonly #meter: LoopDelayMeter
+  readonly #certificates: () => CertificateVitals
+  #syncSeconds = new RecentQuantile()
+  #lastSyncSeconds: RecentQuantile | undefined
+  #waitsMs = new RecentQuantile()
+  #lastWaitMs = 0
+  #lastPeriod: LoopDelay | undefined
+  #timer: Timer | undefined
+  #syncTimer: Timer | undefined
+
+  constructor(timers: Timers, meter: LoopDelayMeter, certificates: () => CertificateVitals = () => ({})) {
+    this.#timers = timers
+    this.#meter = meter
+    this.#certificates = certificates
+    this.#arm()
+    this.#armSyncs()
+  }
+
+  synced(seconds: number, waitMs: number | undefined): void {
+    if (waitMs !== undefined) this.#waitsMs.add(waitMs)
+    this.#syncSeconds.add(seconds)
+  }
+
+  /** Loading code and data blocks the event loop, which says nothing about the running node. */
+  started(): void {
+    this.#meter.reset()
+    this.#lastPeriod = undefined
+  }
+
+  /** Over the last 10 to 20 seconds. */
+  loopDelay(): LoopDelay {
+    const now = this.#meter.read()
+    const last = this.#lastPeriod
+    if (last === undefined) return now
+    return { ...last, p99Ms: Math.max(last.p99Ms, now.p99Ms), maxMs: Math.max(last.maxMs, now.maxMs) }
+  }
+
+  read(): NodeVitals {
+    const p50 = this.#sync(0.5)
+    const p99 = this.#sync(0.99)
+    return {
+      loopDelay: this.loopDelay(),
+      diskSyncP50Ms: p50 === undefined ? undefined : p50 * 1_000,
+      diskSyncP99Ms: p99 === undefined ? undefined : p99 * 1_000,
+      diskWaitP99Ms: Math.max(this.#lastWaitMs, usualWaitMs(this.#waitsMs)),
+      ...this.#certificates(),
+    }
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    this.#syncTimer?.cancel()
+    this.#meter.close()
+  }
+
+  /** The worse of the two last periods. */
+  #sync(q: number): number | undefined {
+    const last = this.#lastSyncSeconds?.at(q)
+    const now = this.#syncSeconds.at(q)
+    return last === undefined || now === undefined ? (now ?? last) : Math.max(last, now)
+  }
+
+  #armSyncs(): void {
+    this.#syncTimer = this.#timers.after(syncPeriodMs, () => {
+      this.#lastSyncSeconds = this.#syncSeconds
+      this.#syncSeconds = new RecentQuantile()
+      this.#lastWaitMs = usualWaitMs(this.#waitsMs)
+      this.#waitsMs = new RecentQuantile()
+      this.#armSyncs()
+    })
+  }
+
+  #arm(): void {
+    this.#timer = this.#timers.after(periodMs, () => {
+      this.#lastPeriod = this.#meter.read()
+      this.#meter.reset()
+      this.#arm()
+    })
+  }
+}

@@ -1,6 +1,0 @@
-/** Sharded stores: operators' calls, sessions, and what a quorum gives. Programs get the service as `althing.shards`, and a store from `open('althing://…?shards=NAME')`. */
-export type * from '../contracts/shards.ts'
-export { explainQuorum, type QuorumChoice, type QuorumExplanation } from './explain-quorum.ts'
-export { openShardedStore, type ShardedStoreOptions } from './open-sharded-store.ts'
-export { Session } from './session.ts'
-export { shardRequirements, ShardService } from './shard-service.ts'
