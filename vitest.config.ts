@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { entryPoints } from './scripts/entry-points.mjs'
 import { level, testTimeoutMs, waitTimeoutMs } from './test/levels/level.ts'
 import { filesOf, type Suite } from './test/levels/suites.ts'
 
@@ -7,8 +8,10 @@ const fromRoot = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
 /** The package's own name leads to the sources, so that code which uses only its exports is tested without a build. */
 const alias = [
-  { find: /^althing$/, replacement: fromRoot('./src/index.ts') },
-  { find: /^althing\/([a-z/-]+)$/, replacement: fromRoot('./src/$1/index.ts') },
+  ...entryPoints.map(({ name, folder }) => ({
+    find: new RegExp(`^${name}$`),
+    replacement: fromRoot(`./${folder}/index.ts`),
+  })),
   { find: /^fast-check$/, replacement: fromRoot('./test/seeded-fast-check.ts') },
 ]
 

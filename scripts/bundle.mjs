@@ -1,10 +1,11 @@
 // Puts the modules of the package together, so that Node.js reads a few files at the start and not hundreds. Each entry point takes the place of the module that the compiler wrote; what they
 // share lies in `dist/chunks`. The other modules in `dist/src` are for tests and tools of this repository, and are not published. Packages are put in too, with
 // their licences beside them: opening their files took longer than all else.
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
+import { entryPoints, forwards } from './entry-points.mjs'
 import { filesBelow, inTree } from './tree.mjs'
 
 const { exports: ownExports, peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
@@ -124,9 +125,7 @@ function licencesOf(modules) {
 
 /** The apps import this package by its name, as users do. */
 const alias = Object.fromEntries(
-  Object.entries(ownExports)
-    .filter(([, { types }]) => types !== undefined)
-    .map(([name]) => [`althing${name.slice(1)}$`, inTree('src', name, 'index.ts')]),
+  entryPoints.map(({ name, folder }) => [`${name}$`, inTree(folder, 'index.ts')]),
 )
 
 const entries = ['src', 'apps'].flatMap(filesBelow).filter(isEntry)
@@ -170,6 +169,15 @@ await build({
 for (const { require } of Object.values(ownExports))
   if (require !== undefined)
     writeFileSync(inTree(require.default), "module.exports = require('./index.js')\n")
+
+for (const { file, target } of forwards) {
+  mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })
+  writeFileSync(inTree('dist', `${file}.js`), `export * from '${target}'\n`)
+  writeFileSync(
+    inTree('dist', `${file}.cjs`),
+    `module.exports = require('${target.replace(/js$/, 'cjs')}')\n`,
+  )
+}
 
 const written = new Set(output.map(({ fileName }) => path.join('dist', fileName)))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))

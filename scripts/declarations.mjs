@@ -2,6 +2,7 @@
 // an entry point are kept. They compile without flags: they ask for Node's types themselves, and suit the oldest target.
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
+import { forwards } from './entry-points.mjs'
 import { capture } from './run.mjs'
 import { buildStamp, filesBelow, inTree } from './tree.mjs'
 
@@ -37,6 +38,10 @@ function reachable() {
     const entry = path.relative('dist', types)
     add(entry, '/// <reference types="node" />\n')
     found.set(entry.replace(/ts$/, 'cts'), forRequire)
+  }
+  for (const { file, target } of forwards) {
+    found.set(`${file}.d.ts`, `export * from '${target}'\n`)
+    found.set(`${file}.d.cts`, forRequire)
   }
   return found
 }

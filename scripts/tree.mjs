@@ -20,6 +20,7 @@ const buildInputs = [
   'scripts/build.mjs',
   'scripts/bundle.mjs',
   'scripts/cheap-spreads.mjs',
+  'scripts/entry-points.mjs',
 ]
 
 /** All files below `folder` (or `folder` itself when it is a file), as paths relative to the root. */

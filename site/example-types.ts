@@ -1,6 +1,7 @@
 // Asks TypeScript about the examples. They share one program with the sources of the package, which is read only once.
 import path from 'node:path'
 import ts from 'typescript-5'
+import { entryPoints } from '../scripts/entry-points.mjs'
 
 export interface Hover {
   readonly start: number
@@ -30,7 +31,7 @@ export function typeExamples(root: string, examples: ReadonlySet<string>): Map<s
       ts.readConfigFile(inRoot('tsconfig.json'), ts.sys.readFile).config.compilerOptions,
       root,
     ).options,
-    paths: { althing: [inRoot('src/index.ts')], 'althing/*': [inRoot('src/*/index.ts')] },
+    paths: Object.fromEntries(entryPoints.map(({ name, folder }) => [name, [inRoot(`${folder}/index.ts`)]])),
     noUnusedLocals: false,
     noUnusedParameters: false,
   }

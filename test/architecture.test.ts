@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
+import { entryPoints } from '../scripts/entry-points.mjs'
 import { importCycles } from './architecture/cycles.ts'
 import { forbiddenUses } from './architecture/forbidden.ts'
 import { linesMax, longFunctions } from './architecture/function-length.ts'
 import { appViolations, barrelViolations, consoleViolations, layerViolations } from './architecture/layers.ts'
 import { nameViolations } from './architecture/names.ts'
-import { publicFolders } from './architecture/public-folders.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
 import { readSources } from './architecture/source-tree.ts'
 import { machineTraces, trackedFiles } from './architecture/tracked-text.ts'
@@ -32,7 +32,12 @@ describe('the architecture', () => {
   })
 
   test('there are no barrels inside', () => {
-    expect(barrelViolations(library, publicFolders())).toEqual([])
+    expect(
+      barrelViolations(
+        library,
+        entryPoints.map(({ folder }) => folder.slice('src/'.length)),
+      ),
+    ).toEqual([])
   })
 
   test('only the worlds touch time, randomness, sockets, files and threads', () => {

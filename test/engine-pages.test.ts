@@ -32,13 +32,9 @@ test('a declaration that changes changes the tables', () => {
 test('every engine has declared a set-up, and its page is named where engines are chosen', () => {
   const folders = readdirSync(path.join(root, 'src/engines'), { withFileTypes: true })
   const declared = new Set(declaredSetUps.map(({ engine }) => engine.toLowerCase()))
-  // `core` and `polling` are what the stores share. The others keep only topics, or blobs.
+  // The stores share `open` and `polling`.
   const engines = folders
-    .filter(
-      (each) =>
-        each.isDirectory() &&
-        !['core', 'polling', 'log', 'server-log', 'kafka', 'blobs', 's3'].includes(each.name),
-    )
+    .filter((each) => each.isDirectory() && !['open', 'polling'].includes(each.name))
     .map(({ name }) => name)
   expect(engines.filter((name) => ![...declared].some((each) => each.startsWith(name)))).toEqual([])
   const pages = readdirSync(path.join(root, 'docs/engines')).filter((file) => file !== 'README.md')

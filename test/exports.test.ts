@@ -1,29 +1,15 @@
-import { existsSync } from 'node:fs'
-import path from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { manifestExports, publicFolders } from './architecture/public-folders.ts'
-import { filesBelow, root } from './architecture/source-tree.ts'
-
-const indexFiles = filesBelow('src').filter((file) => file.endsWith('/index.ts'))
+import { entryPoints, exportsTable } from '../scripts/entry-points.mjs'
+import { filesBelow, readText } from './architecture/source-tree.ts'
 
 describe('the exports of the package', () => {
-  test('every public folder has one subpath, and every subpath a public folder', () => {
-    const folders = indexFiles
-      .filter((file) => file !== 'src/index.ts')
-      .map((file) => file.slice('src/'.length, -'/index.ts'.length))
-    expect(publicFolders().toSorted()).toEqual(folders.toSorted())
+  test('every index has one import path, and every import path an index', () => {
+    const indexes = filesBelow('src').filter((file) => file.endsWith('/index.ts'))
+    expect(entryPoints.map(({ folder }) => `${folder}/index.ts`).toSorted()).toEqual(indexes.toSorted())
   })
 
-  test('each subpath names its types first, then the compiled index of the folder', () => {
-    for (const [subpath, target] of Object.entries(manifestExports())) {
-      if (subpath === './package.json') continue
-      const folder = subpath === '.' ? 'src' : `src/${subpath.slice('./'.length)}`
-      expect(existsSync(path.join(root, folder, 'index.ts')), `${folder}/index.ts exists`).toBe(true)
-      expect(Object.entries(target)).toEqual([
-        ['require', { types: `./dist/${folder}/index.d.cts`, default: `./dist/${folder}/index.cjs` }],
-        ['types', `./dist/${folder}/index.d.ts`],
-        ['default', `./dist/${folder}/index.js`],
-      ])
-    }
+  test('package.json has the table that `npm run fix` writes, with its conditions in order', () => {
+    const { exports } = JSON.parse(readText('package.json'))
+    expect(JSON.stringify(exports, null, 2)).toBe(JSON.stringify(exportsTable(), null, 2))
   })
 })

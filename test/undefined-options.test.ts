@@ -7,6 +7,7 @@ import { NestFactory } from '@nestjs/core'
 import { Hono } from 'hono'
 import ts from 'typescript-5'
 import { describe, expect, test } from 'vitest'
+import { entryPoints } from '../scripts/entry-points.mjs'
 import { SessionSocket } from '../src/blocks/sessions/client/session-socket.ts'
 import { SessionService } from '../src/blocks/sessions/session-service.ts'
 import { AlthingError, open, openBlobs, shutdown } from 'althing'
@@ -77,7 +78,6 @@ import { checkOptions as checkPostgres } from '../src/engines/postgres/options.t
 import { checkOptions as checkRedis } from '../src/engines/redis/options.ts'
 import { checkKafkaOptions } from '../src/blocks/topics/adapters/kafka/kafka-options.ts'
 import { checkNatsOptions } from '../src/engines/nats/nats-options.ts'
-import { manifestExports } from './architecture/public-folders.ts'
 import { root } from './architecture/source-tree.ts'
 
 /** The optional fields of every public type of options, by the name of the type. */
@@ -632,9 +632,7 @@ test('every public type of options has been tried', () => {
 })
 
 function readOptionalFields(): ReadonlyMap<string, readonly string[]> {
-  const entries = Object.values(manifestExports())
-    .flatMap((target) => (typeof target === 'string' ? [] : [target['types'] as string]))
-    .map((file) => path.join(root, file.replace('./dist/', '').replace('.d.ts', '.ts')))
+  const entries = entryPoints.map(({ folder }) => path.join(root, folder, 'index.ts'))
   const options = {
     module: ts.ModuleKind.NodeNext,
     allowImportingTsExtensions: true,

@@ -17,7 +17,7 @@ let built: string
 beforeAll(async () => {
   folder = await mkdtemp(path.join(os.tmpdir(), 'althing-world-'))
   built = path.join(folder, 'built')
-  for (const part of ['base', 'contracts', 'world']) await build(part)
+  for (const part of ['core/base', 'core/contracts', 'world']) await build(part)
   await symlink(path.resolve(source, '../node_modules'), path.join(built, 'node_modules'))
   await writeFile(path.join(built, 'package.json'), '{"type":"module"}')
 })

@@ -1,0 +1,6 @@
+export const entryPoints: readonly {
+  readonly name: string
+  readonly subpath: string
+  readonly folder: string
+}[]
+export function exportsTable(): Readonly<Record<string, unknown>>

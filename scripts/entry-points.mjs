@@ -1,0 +1,68 @@
+// The import paths of the package. The table of exports, the bundler, the tests and the site all follow from this list.
+
+/** The folder of `src` whose `index.ts` each `althing/PATH` stands for. After a change, run `npm run fix`. */
+const entryFolders = {
+  actors: 'blocks/actors',
+  bullmq: 'compat/bullmq',
+  cache: 'blocks/cache',
+  client: 'blocks/sessions/client',
+  compute: 'blocks/compute',
+  contracts: 'core/contracts',
+  coordination: 'blocks/exports/coordination',
+  engines: 'engines',
+  express: 'frameworks/express',
+  fastify: 'frameworks/fastify',
+  files: 'blocks/files',
+  hono: 'frameworks/hono',
+  ids: 'blocks/ids',
+  membership: 'blocks/membership',
+  messaging: 'blocks/exports/messaging',
+  migration: 'server/migration',
+  nest: 'frameworks/nest',
+  resilience: 'blocks/resilience',
+  shards: 'blocks/shards',
+  streams: 'blocks/streams',
+  traffic: 'blocks/exports/traffic',
+  transactions: 'blocks/transactions',
+  world: 'world',
+  ...below('protocols', ['chord', 'clocks', 'crdt', 'election']),
+  ...below('testing', [
+    'checkers',
+    'conformance',
+    'history',
+    'invariants',
+    'recipe-simulation',
+    'simulate',
+    'store-simulation',
+    'world',
+  ]),
+}
+
+function below(parent, names) {
+  return Object.fromEntries(names.map((name) => [`${parent}/${name}`, `${parent}/${name}`]))
+}
+
+/** `subpath` is the key in the table of exports, and `folder` starts at the root of the checkout. */
+export const entryPoints = [
+  { name: 'althing', subpath: '.', folder: 'src' },
+  ...Object.entries(entryFolders).map(([path, folder]) => ({
+    name: `althing/${path}`,
+    subpath: `./${path}`,
+    folder: `src/${folder}`,
+  })),
+]
+
+/** Programs may also load `dist/src/PATH/index.js`. Where the entry is built elsewhere, that file forwards to `target`. */
+export const forwards = Object.entries(entryFolders)
+  .filter(([path, folder]) => path !== folder)
+  .map(([path, folder]) => ({ file: `src/${path}/index`, target: `../${folder}/index.js` }))
+
+/** The `exports` of package.json. */
+export function exportsTable() {
+  const rows = entryPoints.map(({ subpath, folder }) => {
+    const built = `./dist/${folder}/index`
+    const require = { types: `${built}.d.cts`, default: `${built}.cjs` }
+    return [subpath, { require, types: `${built}.d.ts`, default: `${built}.js` }]
+  })
+  return { ...Object.fromEntries(rows), './package.json': './package.json' }
+}
