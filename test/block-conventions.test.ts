@@ -3,7 +3,7 @@ import { channel } from 'node:diagnostics_channel'
 import { type Althing, isAlthingError, open } from 'althing'
 import type { Flow } from 'althing/streams'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { BlockName } from '../src/blocks/list.ts'
+import type { BlockName } from '../src/blocks/services.ts'
 import { auditWrites } from '../src/server/inventory/declared-writes.test-support.ts'
 
 type Call = { readonly signal?: AbortSignal }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { declared } from '../src/blocks/declared.ts'
 import { blockMetrics } from '../src/server/metrics/block-metrics.ts'
 import { memberMetrics, processMetrics, upkeepMetrics } from '../src/server/metrics/cluster-metrics.ts'
 import { serviceMetrics } from '../src/blocks/gateway/server/gateway-metrics.ts'
@@ -47,7 +48,7 @@ describe('spans', () => {
 
   test('of blocks are named althing.BLOCK.METHOD, by the name under which programs get the block', () => {
     const blocks = found(sources.join('\n'), /^ +super\(\s*'([^']+)',\s*\w*[rR]equirements/gm)
-    const known = found(readText('src/blocks/list.ts'), /^ {2}(\w+):/gm)
+    const known = Object.keys(declared('services'))
     expect(blocks).toContain('queues')
     expect(blocks.filter((block) => !known.includes(block))).toEqual([])
   })

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { blocks } from './list.ts'
+import { blocks } from './services.ts'
 import { missingGuarantees } from '../core/block/guarantees.ts'
 import { declaredSetUps } from '../engines/declared-set-ups.ts'
 import { withMembers } from '../testing/conformance/broken-stores.test-support.ts'
@@ -87,7 +87,7 @@ describe('open', () => {
     )
     expect(lossy.length).toBeGreaterThan(2)
     for (const { capabilities } of lossy)
-      expect(missingGuarantees(capabilities, blocks.ids.needs)).toContain('durable')
+      expect(missingGuarantees(capabilities, blocks.ids.needs())).toContain('durable')
   })
 
   test('opens a store in memory, and closes it as often as asked', async () => {

@@ -12,7 +12,8 @@ import { AcceptanceNotices } from '../core/block/accepted-weaknesses.ts'
 import type { MasterKey } from './config/secret-box.ts'
 import { assertGuarantees, type Guarantee, missingGuarantees } from '../core/block/guarantees.ts'
 import { LeaseKeeper } from '../core/leases/lease-keeper.ts'
-import { type BlockName, type BlockParts, type Blocks, blocks } from './list.ts'
+import { type BlockName, type Blocks, blocks } from './services.ts'
+import type { BlockParts } from './service-parts.ts'
 import { masterKeysOf } from './config/adapters/config-keys.ts'
 import { credentialsOf, tlsOf } from '../engines/open/client-security.ts'
 import { ownLog, type ProgramLog } from './telemetry/adapters/own-log.ts'
@@ -218,14 +219,15 @@ export class Althing {
     return made
   }
 
-  #make({ needs, create }: (typeof blocks)[BlockName]): { close(): Promise<void> } {
+  #make(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {
+    const needs = service.needs()
     assertGuarantees(this.raw, needs, this.#parts)
     const missing = missingGuarantees(this.raw.capabilities, needs)
     if (missing.length > 0 && this.#closing === undefined) {
       this.#notices ??= detached(() => new AcceptanceNotices(this.#parts))
       detached(() => this.#notices?.publish(needs.recipe, missing))
     }
-    const made = detached(() => create(this.#parts))
+    const made = detached(() => service.create(this.#parts))
     if (this.#closing !== undefined) void made.close()
     return made
   }

@@ -1,9 +1,9 @@
 import { limitsOf, type StoreCapabilities } from '../../src/core/contracts/store.ts'
 import { missingGuarantees } from '../../src/core/block/guarantees.ts'
-import { blocks } from '../../src/blocks/list.ts'
+import { blocks } from '../../src/blocks/services.ts'
 import { type DeclaredSetUp, declaredSetUps } from '../../src/engines/declared-set-ups.ts'
 
-const recipes = Object.values(blocks).map(({ needs }) => needs)
+const recipes = Object.values(blocks).map(({ needs }) => needs())
 
 export const matrixStart = '<!-- from the declarations of the engines: npm run fix writes it -->'
 export const matrixEnd = '<!-- end of what is written -->'

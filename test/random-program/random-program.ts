@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { isAlthingError, open, type OpenOptions } from 'althing'
-import type { BlockName } from '../../src/blocks/list.ts'
+import type { BlockName } from '../../src/blocks/services.ts'
 import type { Timer, World } from '../../src/core/contracts/world.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { type Actions, type Application, type BlockUse, names, ttl } from './block-use.ts'

@@ -5,9 +5,9 @@ import { EngineRunner } from './engine-runner.ts'
 import type { Engine } from './place.ts'
 import { tmpdir } from 'node:os'
 import { assertGuarantees, missingGuarantees } from '../../src/core/block/guarantees.ts'
-import { blocks } from '../../src/blocks/list.ts'
+import { blocks } from '../../src/blocks/services.ts'
 
-const recipes = Object.values(blocks).map(({ needs }) => needs)
+const recipes = Object.values(blocks).map(({ needs }) => needs())
 
 /** Runs the test files of the recipes, those of the blocks that use a store, beside one real engine. */
 export async function describeRecipes(name: string, start: (world: World) => Promise<Engine>): Promise<void> {

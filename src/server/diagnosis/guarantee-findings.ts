@@ -1,10 +1,10 @@
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
 import { missingGuarantees } from '../../core/block/guarantees.ts'
-import { blocks } from '../../blocks/list.ts'
+import { blocks } from '../../blocks/services.ts'
 import { type Finding, ok, warning } from './finding.ts'
 
-const recipes = Object.values(blocks).map(({ needs }) => needs)
+const recipes = Object.values(blocks).map(({ needs }) => needs())
 
 /** Which recipes the store does not carry, and what runs on it all the same. */
 export function guaranteeFindings(

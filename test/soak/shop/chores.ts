@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { aggregates, type Flow } from 'althing/streams'
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
-import type { BlockName } from '../../../src/blocks/list.ts'
+import type { BlockName } from '../../../src/blocks/services.ts'
 
 /** The blocks that a customer's order or chat passes through. */
 type Serving =

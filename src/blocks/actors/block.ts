@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { actorInventory } from './actor-inventory.ts'
+import { actorRequirements, ActorService } from './actor-service.ts'
+
+export const actors = {
+  services: {
+    /** Durable objects that are called by id, with one active copy each. */
+    actors: {
+      needs: () => actorRequirements,
+      create: (parts) => new ActorService(parts),
+    },
+  },
+  data: { actors: () => actorInventory },
+  operations: { actors: () => import('./actor-operations.ts') },
+  workloads: { actors: () => import('./sim/actors.ts') },
+} satisfies Block

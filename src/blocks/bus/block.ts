@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { busInventory } from './bus-inventory.ts'
+import { busRequirements, BusService } from './bus.ts'
+
+export const bus = {
+  services: {
+    bus: {
+      needs: () => busRequirements,
+      create: (parts) => new BusService(parts),
+    },
+  },
+  data: { bus: () => busInventory },
+  operations: { bus: () => import('./bus-operations.ts') },
+  workloads: { bus: () => import('./sim/bus.ts') },
+} satisfies Block

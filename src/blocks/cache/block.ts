@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { cacheInventory } from './cache-inventory.ts'
+import { cacheRequirements, CacheService } from './cache-service.ts'
+
+export const cache = {
+  services: {
+    caches: {
+      needs: () => cacheRequirements,
+      create: (parts) => new CacheService(parts),
+    },
+  },
+  data: { caches: () => cacheInventory },
+  operations: { caches: () => import('./cache-operations.ts') },
+  workloads: { cache: () => import('./sim/cache.ts') },
+} satisfies Block

@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { computeInventory } from './compute-inventory.ts'
+import { computeRequirements, ComputeService } from './compute-service.ts'
+
+export const compute = {
+  services: {
+    /** Tasks, services and map-reduce jobs on a pool of workers. */
+    compute: {
+      needs: () => computeRequirements,
+      create: (parts) => new ComputeService(parts),
+    },
+  },
+  data: { compute: () => computeInventory },
+  operations: { compute: () => import('./compute-operations.ts') },
+  workloads: { compute: () => import('./sim/compute.ts'), 'map-reduce': () => import('./sim/map-reduce.ts') },
+} satisfies Block

@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { configInventory } from './config-inventory.ts'
+import { configRequirements, ConfigService } from './config.ts'
+
+export const config = {
+  services: {
+    /** Throws `invalid-argument` too where the keys for secrets are not of their form (`configKeys`). */
+    config: {
+      needs: () => configRequirements,
+      create: (parts) => new ConfigService({ ...parts, secrets: parts.secrets() }),
+    },
+  },
+  data: { config: () => configInventory },
+  operations: { config: () => import('./config-operations.ts') },
+  workloads: { config: () => import('./sim/config.ts') },
+} satisfies Block

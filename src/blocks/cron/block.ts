@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { cronInventory } from './cron-inventory.ts'
+import { cronRequirements, CronService } from './cron.ts'
+
+export const cron = {
+  services: {
+    cron: {
+      needs: () => cronRequirements,
+      create: (parts) => new CronService({ ...parts, instance: parts.program }),
+    },
+  },
+  data: { cron: () => cronInventory },
+  operations: { cron: () => import('./cron-operations.ts') },
+  workloads: { cron: () => import('./sim/cron.ts') },
+} satisfies Block

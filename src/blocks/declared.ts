@@ -1,0 +1,22 @@
+import * as list from './list.ts'
+
+type AnyBlock = (typeof list)[keyof typeof list]
+type KeysOfAny<Union> = Union extends unknown ? keyof Union : never
+type Intersection<Union> = (Union extends unknown ? (each: Union) => void : never) extends (
+  all: infer All,
+) => void
+  ? All
+  : never
+
+/** One field of every block's declaration, merged. */
+export type Declared<Field extends KeysOfAny<AnyBlock>> = Intersection<
+  Extract<AnyBlock, Record<Field, unknown>>[Field]
+>
+
+/** Call it with a literal: the build then leaves the other fields out of the caller's bundle. */
+export function declared<Field extends KeysOfAny<AnyBlock>>(field: Field): Declared<Field> {
+  return Object.assign(
+    {},
+    ...Object.values(list).map((block) => Reflect.get(block, field)),
+  ) as Declared<Field>
+}

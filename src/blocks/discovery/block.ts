@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { discoveryInventory } from './discovery-inventory.ts'
+import { Discovery, discoveryRequirements } from './discovery.ts'
+
+export const discovery = {
+  services: {
+    discovery: {
+      needs: () => discoveryRequirements,
+      create: (parts) => new Discovery(parts),
+    },
+  },
+  data: { discovery: () => discoveryInventory },
+  operations: { service: () => import('./service-operations.ts') },
+  workloads: { discovery: () => import('./sim/discovery.ts') },
+} satisfies Block

@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { electionInventory } from './election-inventory.ts'
+import { electionRequirements, ElectionService } from './election.ts'
+
+export const elections = {
+  services: {
+    elections: {
+      needs: () => electionRequirements,
+      create: (parts) => new ElectionService(parts),
+    },
+  },
+  data: { elections: () => electionInventory },
+  operations: { elections: () => import('./election-operations.ts') },
+  workloads: { election: () => import('./sim/election.ts') },
+} satisfies Block

@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { idInventory } from './id-inventory.ts'
+import { idRequirements, IdService } from './id-service.ts'
+
+export const ids = {
+  services: {
+    /** Snowflake and segment ids; needs `durable`. */
+    ids: {
+      needs: () => idRequirements,
+      create: (parts) => new IdService({ ...parts, label: parts.program }),
+    },
+  },
+  data: { ids: () => idInventory },
+  workloads: { ids: () => import('./sim/ids.ts') },
+} satisfies Block

@@ -1,0 +1,20 @@
+import type { Block } from '../declaration.ts'
+import { lockInventory } from './lock-inventory.ts'
+import { lockRequirements, LockService } from './lock.ts'
+
+export const locks = {
+  services: {
+    /** Throws `missing-guarantee` where the engine lacks what locks need, unless that is accepted (`accept`); so do the others. */
+    locks: {
+      needs: () => lockRequirements,
+      create: (parts) => new LockService(parts),
+    },
+  },
+  data: { locks: () => lockInventory },
+  operations: { locks: () => import('./lock-operations.ts') },
+  workloads: {
+    lock: () => import('./sim/lock.ts'),
+    'read-write-lock': () => import('./sim/read-write-lock.ts'),
+    'multi-lock': () => import('./sim/multi-lock.ts'),
+  },
+} satisfies Block

@@ -1,0 +1,23 @@
+import type { Block } from '../declaration.ts'
+import { callRequirements, CallService } from './calls/call-service.ts'
+import { resilienceInventory } from './resilience-inventory.ts'
+import { resilienceRequirements, ResilienceService } from './resilience-service.ts'
+
+export const resilience = {
+  services: {
+    /** Policies for calls that can fail. They work on any engine. */
+    resilience: {
+      needs: () => resilienceRequirements,
+      create: (parts) => new ResilienceService({ ...parts, secrets: parts.secrets() }),
+    },
+    /** Calls to other services over HTTP. */
+    calls: {
+      needs: () => callRequirements,
+      create: (parts) =>
+        new CallService({ ...parts, secrets: parts.secrets(), resilience: parts.resilience() }),
+    },
+  },
+  data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
+  operations: { resilience: () => import('./resilience-operations.ts') },
+  workloads: { resilience: () => import('./sim/resilience.ts') },
+} satisfies Block

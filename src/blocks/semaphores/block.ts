@@ -1,0 +1,15 @@
+import type { Block } from '../declaration.ts'
+import { semaphoreInventory } from './semaphore-inventory.ts'
+import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
+
+export const semaphores = {
+  services: {
+    semaphores: {
+      needs: () => semaphoreRequirements,
+      create: (parts) => new SemaphoreService(parts),
+    },
+  },
+  data: { semaphores: () => semaphoreInventory },
+  operations: { semaphores: () => import('./semaphore-operations.ts') },
+  workloads: { semaphore: () => import('./sim/semaphore.ts') },
+} satisfies Block

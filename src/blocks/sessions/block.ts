@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { sessionInventory } from './session-inventory.ts'
+import { sessionRequirements, SessionService } from './session-service.ts'
+
+export const sessions = {
+  services: {
+    /** WebSocket sessions that go on when their worker ends. */
+    sessions: {
+      needs: () => sessionRequirements,
+      create: (parts) => new SessionService(parts),
+    },
+  },
+  data: { sessions: () => sessionInventory },
+  operations: { sessions: () => import('./session-operations.ts') },
+  workloads: { sessions: () => import('./sim/sessions.ts') },
+} satisfies Block

@@ -1,0 +1,17 @@
+import type { Block } from '../declaration.ts'
+import { shardRequirements, ShardService } from './shard-service.ts'
+
+export const shards = {
+  services: {
+    /** Stores that are divided over many groups of a cluster, and sessions for reading them. */
+    shards: {
+      needs: () => shardRequirements,
+      create: (parts) => new ShardService(parts),
+    },
+  },
+  data: {
+    // Each sharded store has an inventory of its own.
+    shards: () => ({ keys: [] }),
+  },
+  operations: { shards: () => import('./shard-operations.ts') },
+} satisfies Block

@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { streamInventory } from './stream-inventory.ts'
+import { streamRequirements, StreamService } from './stream-service.ts'
+
+export const streams = {
+  services: {
+    /** Pipelines from topics to topics, with windows, joins and state. */
+    streams: {
+      needs: () => streamRequirements,
+      create: (parts) => new StreamService({ ...parts, topics: parts.topics() }),
+    },
+  },
+  data: { streams: () => streamInventory },
+  operations: { streams: () => import('./stream-operations.ts') },
+  workloads: { streams: () => import('./sim/streams.ts') },
+} satisfies Block

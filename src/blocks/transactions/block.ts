@@ -1,0 +1,16 @@
+import type { Block } from '../declaration.ts'
+import { transactionInventory } from './transaction-inventory.ts'
+import { transactionRequirements, TransactionService } from './transaction-service.ts'
+
+export const transactions = {
+  services: {
+    /** Sagas, commit protocols, idempotency keys, outbox and inbox; needs `durable`. */
+    transactions: {
+      needs: () => transactionRequirements,
+      create: (parts) => new TransactionService(parts),
+    },
+  },
+  data: { transactions: () => transactionInventory },
+  operations: { transactions: () => import('./transaction-operations.ts') },
+  workloads: { transactions: () => import('./sim/transactions.ts') },
+} satisfies Block

@@ -1,0 +1,14 @@
+import type { Block } from '../declaration.ts'
+import { treeInventory } from './tree-inventory.ts'
+import { Tree, treeRequirements } from './tree.ts'
+
+export const tree = {
+  services: {
+    tree: {
+      needs: () => treeRequirements,
+      create: (parts) => new Tree(parts),
+    },
+  },
+  data: { tree: () => treeInventory },
+  workloads: { tree: () => import('./sim/tree.ts') },
+} satisfies Block
