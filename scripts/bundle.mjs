@@ -1,14 +1,16 @@
-// Puts the modules of the package together, so that Node.js reads a few files at the start and not hundreds. Each entry point takes the place of the module that the compiler wrote; what they
-// share lies in `dist/chunks`. The other modules in `dist/src` are for tests and tools of this repository, and are not published. Packages are put in too, with
-// their licences beside them: opening their files took longer than all else.
+// Bundles the package, so that Node.js reads a few files at the start and not hundreds. The code goes to `dist/chunks`,
+// with the packages that it uses and their licences. Each entry point in `dist/src` becomes a small file that loads its
+// chunk. The other modules there are for this repository's tests and tools, and are not published.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
+import { asCommonJs, assertNoCycle } from './common-js.mjs'
+import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints, forwards } from './entry-points.mjs'
 import { filesBelow, inTree } from './tree.mjs'
 
-const { exports: ownExports, peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
+const { peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
 
 /** Started as processes or threads, by their path. */
 const started =
@@ -34,8 +36,8 @@ const chunkRoots = [
 
 const isEntry = (file) => file.endsWith('/index.ts') || started.test(file)
 
-/** A user's bundle in CommonJS has no `import.meta.url`. */
-const ownUrl = '(import.meta.url ?? `file://${__filename}`)'
+/** A user's bundle in ES module format has no `__filename`. */
+const ownUrl = `__pathToUrl(typeof __filename === "string" ? __filename : process.argv[1] ?? "bundle")`
 
 /** A module finds the files beside it from its own place: `import.meta.url` goes on to name that, wherever the module ends up. */
 const ownUrls = {
@@ -44,14 +46,12 @@ const ownUrls = {
     filter: { code: 'import.meta.url' },
     handler: (code, id) => {
       const place = path.relative(inTree(), id).replace(/\.ts$/, '.js')
-      return code.replaceAll('import.meta.url', `__urlOf(${JSON.stringify(place)})`)
+      const url = `new URL(${JSON.stringify(`../${place.replaceAll('\0', '')}`)}, ${ownUrl}).href`
+      return code.replaceAll('import.meta.url', url)
     },
   },
-  renderChunk: (code, { fileName }) =>
-    code.replace(/__urlOf\("([^"]+)"\)/g, (_, place) => {
-      const from = path.relative(path.dirname(fileName), place)
-      return place === fileName ? ownUrl : `new URL(${JSON.stringify(from)}, ${ownUrl}).href`
-    }),
+  renderChunk: (code) =>
+    code.includes('__pathToUrl') ? `import { pathToFileURL as __pathToUrl } from "node:url";\n${code}` : null,
 }
 
 /** A package that a module requires at its first use is put in too, and still runs only then. */
@@ -72,12 +72,16 @@ const optionalImports = {
     ),
 }
 
-/** As the last step: the bundler would remove what it adds. */
-const cheapSpreads = {
-  name: 'cheap-spreads',
+const isProgram = (chunk) => chunk.isEntry && chunk.exports.length === 0
+
+/** As the last step: the bundler would undo these changes. */
+const finalForm = {
+  name: 'final-form',
   generateBundle: (_, files) => {
-    for (const file of Object.values(files))
-      if (file.type === 'chunk') file.code = withCheapSpreads(file.code)
+    const chunks = Object.values(files)
+    assertNoCycle(chunks)
+    for (const chunk of chunks)
+      chunk.code = asCommonJs(withCheapSpreads(chunk.code), { isProgram: isProgram(chunk) })
   },
 }
 
@@ -128,20 +132,21 @@ const alias = Object.fromEntries(
   entryPoints.map(({ name, folder }) => [`${name}$`, inTree(folder, 'index.ts')]),
 )
 
-const entries = ['src', 'apps'].flatMap(filesBelow).filter(isEntry)
+const client = 'src/blocks/sessions/client/index'
+const entries = ['src', 'apps'].flatMap(filesBelow).filter((file) => isEntry(file) && file !== `${client}.ts`)
 const graph = await rolldown({
   cwd: inTree(),
   input: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ''), inTree(file)])),
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
-  plugins: [lateRequires, ownUrls, optionalImports, cheapSpreads],
+  plugins: [deferredBlocks, lateRequires, ownUrls, optionalImports, finalForm],
 })
 const { output } = await graph.write({
   dir: inTree('dist'),
   format: 'esm',
-  entryFileNames: '[name].js',
-  chunkFileNames: 'chunks/[name]-[hash].js',
+  entryFileNames: ({ name }) => `chunks/${name.replaceAll('/', '-')}-[hash].cjs`,
+  chunkFileNames: 'chunks/[name]-[hash].cjs',
   comments: { legal: true, annotation: false, jsdoc: false },
   charset: 'ascii',
   codeSplitting: { groups },
@@ -165,10 +170,26 @@ await build({
   output: { file: inTree(`dist/${pageClient}.js`), format: 'esm', minify: true },
 })
 
-// CommonJS gets the same modules, through a file whose format matches its type declarations.
-for (const { require } of Object.values(ownExports))
-  if (require !== undefined)
-    writeFileSync(inTree(require.default), "module.exports = require('./index.js')\n")
+// `import` and `require` lead to the same chunk, so a process has one copy of every class.
+for (const chunk of output.filter((each) => each.isEntry)) {
+  const { name, fileName, exports } = chunk
+  const target = path.posix.relative(path.posix.dirname(name), fileName)
+  const text = isProgram(chunk)
+    ? `#!/usr/bin/env node\nimport { createRequire } from 'node:module'\nawait createRequire(import.meta.url)('${target}')\n`
+    : `import chunk from '${target}'\nexport const { ${exports.join(', ')} } = chunk\n`
+  mkdirSync(path.dirname(inTree('dist', name)), { recursive: true })
+  writeFileSync(inTree('dist', `${name}.js`), text)
+  if (name.endsWith('/index'))
+    writeFileSync(inTree('dist', `${name}.cjs`), `module.exports = require('${target}')\n`)
+}
+
+// Browsers load `althing/client` as it is, so it stays an ES module.
+await build({
+  input: inTree(`${client}.ts`),
+  platform: 'browser',
+  output: { file: inTree(`dist/${client}.js`), format: 'esm' },
+})
+writeFileSync(inTree(`dist/${client}.cjs`), "module.exports = require('./index.js')\n")
 
 for (const { file, target } of forwards) {
   mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })

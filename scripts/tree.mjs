@@ -20,6 +20,8 @@ const buildInputs = [
   'scripts/build.mjs',
   'scripts/bundle.mjs',
   'scripts/cheap-spreads.mjs',
+  'scripts/common-js.mjs',
+  'scripts/deferred-blocks.mjs',
   'scripts/entry-points.mjs',
 ]
 

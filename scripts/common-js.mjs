@@ -1,0 +1,78 @@
+// Turns the bundler's chunks into CommonJS, which can be loaded on demand without `await`. The bundler's own CommonJS
+// reads every import through a getter. Here an import is a constant, so chunks may form no cycle and export no `let`.
+import { parseSync } from 'rolldown/utils'
+import { edited } from './edited.mjs'
+
+const loadNow = /__loadNow\(import\(("[^"]+")\)(?:\.then\(\(n\) => n(\.[\w$]+)\))?\)/g
+const loadLater = /\bimport\(("\.\/[^"]+\.cjs")\)/g
+
+/** `simulate` replaces these functions while it runs, so each call looks them up. */
+const replaceable = /^node:(crypto random|dgram createSocket|fs\/promises (?!constants))/
+
+/** A user's bundle in ES module format may have no `require` for Node's own modules. */
+const required = ({ raw, value }) =>
+  value.startsWith('node:')
+    ? `(globalThis.process.getBuiltinModule?.(${raw}) ?? require(${raw}))`
+    : `require(${raw})`
+
+function importText({ specifiers, source }) {
+  const module = required(source)
+  const names = []
+  const lines = specifiers.flatMap(({ type, local, imported }) => {
+    if (type === 'ImportDefaultSpecifier' && source.value.startsWith('.'))
+      names.push(`default: ${local.name}`)
+    else if (imported === undefined) return `const ${local.name} = ${module};`
+    else if (replaceable.test(`${source.value} ${imported.name}`))
+      return `const ${local.name} = ((owner) => (...args) => owner.${imported.name}(...args))${module};`
+    else names.push(imported.name === local.name ? local.name : `${imported.name}: ${local.name}`)
+    return []
+  })
+  if (names.length > 0) lines.push(`const { ${names.join(', ')} } = ${module};`)
+  return specifiers.length === 0 && !source.value.startsWith('node:') ? `${module};` : lines.join('\n')
+}
+
+function statementText(node, code, mutable) {
+  if (node.type === 'ImportDeclaration') return importText(node)
+  if (node.type === 'ExportDefaultDeclaration')
+    return `exports.default = ${code.slice(node.declaration.start, node.declaration.end)};`
+  if (node.type === 'ExportAllDeclaration' || node.declaration)
+    throw new Error(`unexpected in a chunk: ${code.slice(node.start, node.start + 80)}`)
+  const lines = node.specifiers.map(({ local, exported }) => {
+    if (node.source) return `exports.${exported.name} = ${required(node.source)}.${local.name};`
+    if (mutable.has(local.name))
+      throw new Error(`${local.name} can change, and another chunk would not see it: export a function`)
+    return `exports.${exported.name} = ${local.name};`
+  })
+  return lines.join('\n')
+}
+
+/** A program may use `await` at its top level, so it exports the promise of its end. */
+export function asCommonJs(code, { isProgram = false } = {}) {
+  const { body } = parseSync('chunk.js', code, { sourceType: 'module' }).program
+  const mutable = new Set(
+    body.flatMap(({ kind, declarations = [] }) =>
+      declarations.filter(({ init }) => kind === 'let' || !init).map(({ id }) => id.name),
+    ),
+  )
+  const edits = body
+    .filter(({ type }) => /^(Import|Export)/.test(type))
+    .map((node) => ({ start: node.start, end: node.end, text: statementText(node, code, mutable) }))
+  const text = edited(code, edits)
+    .replace(/^#!.*/, '')
+    .replace(loadNow, '(require($1)$2)')
+    .replace(loadLater, 'Promise.resolve().then(() => require($1))')
+  const [left] = /__loadNow.*/.exec(text) ?? []
+  if (left !== undefined) throw new Error(`a deferred import has no chunk of its own: ${left}`)
+  return `"use strict";\n${isProgram ? `module.exports = (async () => {\n${text}\n})();` : text}`
+}
+
+/** Throws if the chunks import each other in a cycle. */
+export function assertNoCycle(chunks) {
+  const importsOf = new Map(chunks.map(({ fileName, imports }) => [fileName, imports]))
+  const visit = (file, way) => {
+    if (way.includes(file)) throw new Error(`chunks form a cycle: ${[...way, file].join(' -> ')}`)
+    for (const next of importsOf.get(file) ?? []) visit(next, [...way, file])
+    importsOf.delete(file)
+  }
+  for (const { fileName } of chunks) visit(fileName, [])
+}
