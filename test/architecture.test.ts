@@ -3,7 +3,14 @@ import { entryPoints } from '../scripts/entry-points.mjs'
 import { importCycles } from './architecture/cycles.ts'
 import { forbiddenUses } from './architecture/forbidden.ts'
 import { linesMax, longFunctions } from './architecture/function-length.ts'
-import { appViolations, barrelViolations, consoleViolations, layerViolations } from './architecture/layers.ts'
+import {
+  appViolations,
+  barrelViolations,
+  consoleViolations,
+  entriesOfSource,
+  layerViolations,
+  usersOf,
+} from './architecture/layers.ts'
 import { nameViolations } from './architecture/names.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
 import { readSources } from './architecture/source-tree.ts'
@@ -17,6 +24,14 @@ const all = [...library, ...apps, ...webConsole, ...readSources(['bench', 'test'
 describe('the architecture', () => {
   test('imports follow the direction of the layers', () => {
     expect(layerViolations(library)).toEqual([])
+  })
+
+  test('src has only the folders of the map', () => {
+    expect(new Set(library.map(({ path }) => path.split('/')[1]))).toEqual(new Set(entriesOfSource))
+  })
+
+  test.each(['actors', 'streams'])('%s can be removed with its line in the list', (block) => {
+    expect(usersOf(block, library)).toEqual(['src/blocks/list.ts'])
   })
 
   test('apps use the published exports only', () => {

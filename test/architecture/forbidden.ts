@@ -1,5 +1,4 @@
 import ts from 'typescript-5'
-import { folderOf } from './layers.ts'
 import { type Import, isTest, lineOf, type SourceFile, walk } from './source-tree.ts'
 
 /** What only the world may touch, and what to write instead. */
@@ -80,12 +79,21 @@ const engineLibraries: Readonly<Record<string, string>> = {
 }
 
 /** Processes start and end here: they may open HTTP servers, child processes and files, but time and randomness are the world's all the same. */
-const compositionRoots = ['node', 'cli']
+const compositionRoots = [
+  /^src\/(server|engines\/open|frameworks\/shutdown|compat\/(endpoints|etcd|s3|zookeeper))\//,
+  /^src\/blocks\/((discovery|gateway|telemetry)\/server|files\/server\/http|(compute|config|telemetry)\/adapters)\//,
+  /^src\/blocks\/althing\.ts$|\/cli\//,
+]
 
+/** The gateway's adapters are the real world's HTTP proxy, and the client of sessions brings a browser's world. */
 function isWorld(path: string): boolean {
-  return ['src/world/', 'src/testing/world/', 'src/testing/simulate/'].some((folder) =>
-    path.startsWith(folder),
-  )
+  return [
+    'src/world/',
+    'src/blocks/gateway/adapters/',
+    'src/blocks/sessions/client/web-surroundings.ts',
+    'src/testing/world/',
+    'src/testing/simulate/',
+  ].some((folder) => path.startsWith(folder))
 }
 
 export function forbiddenUses(files: readonly SourceFile[]): string[] {
@@ -95,7 +103,7 @@ export function forbiddenUses(files: readonly SourceFile[]): string[] {
 }
 
 function forbiddenModules(file: SourceFile): string[] {
-  if (compositionRoots.includes(folderOf(file.path))) {
+  if (compositionRoots.some((root) => root.test(file.path))) {
     return file.imports
       .filter((each) => /^node:(timers|perf_hooks)/.test(each.specifier))
       .map((each) => moduleMessage(file, each, modules[each.specifier] ?? 'world.timers'))

@@ -1,97 +1,97 @@
 import type { Import, SourceFile } from './source-tree.ts'
 import { isTest } from './source-tree.ts'
 
-/** The blocks in their order: each may use those of the rows above it. */
+/** Each block may use those of the rows above it. */
 const blockRows = [
-  ['coordination'],
+  ['locks', 'elections', 'primitives', 'cron', 'ids', 'membership', 'shards', 'telemetry'],
+  ['semaphores', 'tree', 'discovery', 'files'],
+  ['config', 'sessions'],
   ['resilience'],
-  ['ids', 'membership', 'traffic'],
-  ['messaging'],
-  ['cache', 'migration', 'transactions', 'files', 'shards'],
-  ['actors', 'compute', 'streams'],
-]
-const blocks = blockRows.flat()
-const foundation = ['base', 'contracts']
-const library = [
-  ...foundation,
-  'protocols',
-  'models',
-  'access',
-  'replication',
-  'engines',
-  'store',
-  ...blocks,
-  'observe',
-  'world',
-  'client',
+  ['gateway', 'queues', 'topics'],
+  ['bus', 'cache', 'transactions', 'compute', 'actors', 'streams'],
 ]
 
-/** Which folders of `src` each folder may import from, besides itself. The picture is in `docs/architecture.md`. */
+const pure = ['core', 'protocols']
+const machinery = [...pure, 'world', 'cluster', 'engines']
+
+/**
+ * What each layer may import besides itself. The picture is in `docs/architecture.md`. `list` is the files directly in
+ * `src/blocks`, `block` a block's API and model, and `block/PART` its other parts.
+ */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  contracts: ['base'],
-  protocols: foundation,
-  models: foundation,
-  replication: [...foundation, 'protocols', 'models'],
-  access: [...foundation, 'models'],
-  engines: [...foundation, 'protocols', 'models', 'replication', 'access'],
-  store: foundation,
-  ...Object.fromEntries(
-    blockRows.flatMap((row, i) =>
-      row.map((block) => [block, [...foundation, 'protocols', 'store', ...blockRows.slice(0, i).flat()]]),
-    ),
-  ),
-  // A store made of the cluster's groups: a block to programs, and an engine to the other blocks.
-  shards: [...foundation, 'protocols', 'models', 'engines', 'store', 'coordination'],
-  observe: foundation,
-  world: foundation,
-  // Runs in browsers too: takes what imports nothing of Node.js.
-  client: [...foundation, 'traffic', 'world'],
-  // The folder '' has the list of the blocks (src/blocks.ts) and the package's main entry.
-  testing: [...library, ''],
-  node: [...library, ''],
-  // Opens stores as programs do.
-  bullmq: [...library, 'node'],
-  // Middleware, with one public folder for each framework. Nothing in src uses them.
-  frameworks: [...library, 'node'],
-  ...Object.fromEntries(
-    ['express', 'fastify', 'hono', 'nest'].map((framework) => [framework, [...library, 'frameworks']]),
-  ),
-  cli: [...library, 'testing', 'node', 'bullmq', ''],
-  '': [...library, 'node'],
+  core: [],
+  world: ['core'],
+  protocols: ['core'],
+  cluster: pure,
+  engines: machinery,
+  block: pure,
+  'block/adapters': [...machinery, 'block', 'block/server'],
+  'block/server': [...machinery, 'block', 'block/adapters', 'server'],
+  'block/cli': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'server', 'cli'],
+  'block/sim': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'testing'],
+  testing: [...machinery, 'list', 'block'],
+  frameworks: [...machinery, 'list', 'block'],
+  compat: [...machinery, 'list', 'block', 'server', 'cli'],
+  server: [...machinery, 'list', 'compat'],
+  cli: [...machinery, 'list', 'compat', 'server', 'testing'],
 }
 
-export function folderOf(file: string): string {
-  const parts = file.split('/')
-  return parts.length > 2 ? (parts[1] as string) : ''
+/** The folders and files that `src` may have. */
+export const entriesOfSource = [
+  ...Object.keys(mayImport).filter((layer) => !layer.startsWith('block')),
+  'blocks',
+  'index.ts',
+]
+
+const blockOf = (file: string): string | undefined => /^src\/blocks\/(?!exports)([^/]+)\//.exec(file)?.[1]
+const rowOf = (block: string): number => blockRows.findIndex((row) => row.includes(block))
+
+function layerOf(file: string): string {
+  const [, top = '', , part] = file.split('/')
+  if (top !== 'blocks') return top
+  if (blockOf(file) === undefined) return 'list'
+  return `block/${part}` in mayImport ? `block/${part}` : 'block'
 }
 
 /** Imports against the direction of the layers. Tests may import what they please. */
 export function layerViolations(files: readonly SourceFile[]): string[] {
   return files
     .filter((file) => !isTest(file.path))
-    .flatMap((file) => file.imports.flatMap((each) => layerViolation(file.path, each)))
+    .flatMap((file) =>
+      file.imports.flatMap((each) => {
+        const problem = problemOf(file.path, each)
+        return problem === undefined ? [] : `${file.path}:${each.line} imports ${each.target}: ${problem}`
+      }),
+    )
 }
 
-function layerViolation(file: string, { target, line }: Import): string[] {
-  const from = folderOf(file)
+function problemOf(file: string, { target, typeOnly }: Import): string | undefined {
+  if (target === undefined) return undefined
+  if (!target.startsWith('src/')) return 'what src needs must live in src'
+  const [from, to] = [layerOf(file), layerOf(target)]
+  // Import paths and declarations only name things, wherever those are.
+  if (/\/index\.ts$|^src\/blocks\/[^/]+\/block\.ts$/.test(file)) return undefined
+  if (from === 'list')
+    return typeOnly || [...machinery, 'list', 'block', 'block/adapters'].includes(to)
+      ? undefined
+      : `every program would load ${to}`
   const allowed = mayImport[from]
-  if (allowed === undefined) {
-    return [`${file}: the folder src/${from} has no place in the layers; give it one in ${here}`]
-  }
-  if (target === undefined) return []
-  if (!target.startsWith('src/')) {
-    return [`${file}:${line} imports ${target}, outside src; what src needs must live in src`]
-  }
-  const to = folderOf(target)
-  if (to === from || allowed.includes(to)) return []
-  // A public folder may give programs the real world. The files behind it are told which one they are in.
-  if (to === 'world' && file === `src/${from}/index.ts`) return []
-  return [
-    `${file}:${line} imports src/${to}, which stands above or beside src/${from}. ${from} may import: ` +
-      `${allowed.join(', ') || 'nothing'}. Take what is needed as a parameter (an interface in src/contracts), or move the ` +
-      'shared part down',
-  ]
+  if (allowed === undefined) return `src/${from} has no place in the layers; give it one in ${here}`
+  if (to !== from && !allowed.includes(to))
+    return `${from} may import ${allowed.join(', ') || 'nothing'}. Take it as a parameter, declare it in a block.ts, or move it down`
+  const [user, used] = [blockOf(file), blockOf(target)]
+  if (user === undefined || used === undefined || user === used) return undefined
+  return rowOf(used) >= 0 && rowOf(used) < rowOf(user) ? undefined : `${used} is not below ${user} in ${here}`
+}
+
+/** The files outside a block's folder that import from it, tests included. */
+export function usersOf(block: string, files: readonly SourceFile[]): string[] {
+  return files
+    .filter(
+      ({ path, imports }) =>
+        blockOf(path) !== block && imports.some(({ target = '' }) => blockOf(target) === block),
+    )
+    .map(({ path }) => path)
 }
 
 const here = 'test/architecture/layers.ts'

@@ -14,11 +14,11 @@ describe('the rules themselves', () => {
   test('an import against the layers is found, type or value', () => {
     const file = source(
       'src/protocols/raft/raft.ts',
-      "import { assert } from '../../base/assert.ts'",
-      "import type { Group } from '../../replication/group.ts'",
+      "import { assert } from '../../core/base/assert.ts'",
+      "import type { Group } from '../../cluster/group.ts'",
     )
     expect(layerViolations([file])).toEqual([
-      expect.stringMatching(/^src\/protocols\/raft\/raft\.ts:2 imports src\/replication/),
+      expect.stringMatching(/^src\/protocols\/raft\/raft\.ts:2 imports src\/cluster/),
     ])
   })
 
@@ -27,11 +27,21 @@ describe('the rules themselves', () => {
     expect(layerViolations([file])).toHaveLength(1)
   })
 
-  test('blocks may import coordination, but no engine', () => {
-    const good = source('src/messaging/queue.ts', "import { Lock } from '../coordination/lock.ts'")
-    const bad = source('src/messaging/queue.ts', "import { open } from '../engines/open.ts'")
+  test('blocks may import lower blocks, but no engine', () => {
+    const good = source('src/blocks/queues/queue.ts', "import { Lock } from '../locks/lock.ts'")
+    const bad = source('src/blocks/queues/queue.ts', "import { open } from '../../engines/open.ts'")
     expect(layerViolations([good])).toEqual([])
     expect(layerViolations([bad])).toHaveLength(1)
+  })
+
+  test.each([
+    ['blocks/locks/lock.ts', '../queues/queue.ts'],
+    ['blocks/topics/topic.ts', './server/topic-server.ts'],
+    ['cluster/node.ts', '../blocks/list.ts'],
+    ['server/http.ts', '../blocks/queues/queue.ts'],
+    ['cli/program.ts', '../blocks/locks/cli/lock-command.ts'],
+  ])('%s may not import %s', (file, target) => {
+    expect(layerViolations([source(`src/${file}`, `import '${target}'`)])).toHaveLength(1)
   })
 
   test('a rejection that is expected in a repeated attempt is found', () => {
