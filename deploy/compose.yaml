@@ -1,4 +1,4 @@
-# Three nodes and their backups on one machine: see docs/deployment.md.
+# Three nodes and their backups on one machine: see docs/operations/deployment.md.
 # Settings come from a file .env beside this one; each has its default below.
 name: althing
 

@@ -1,4 +1,4 @@
-// `npm test`, `CI=true npm test` and `npm run test:long [-- PART...]`: the three levels of docs/development.md.
+// `npm test`, `CI=true npm test` and `npm run test:long [-- PART...]`: the three levels of docs/internals/development.md.
 import { checks } from './checks.mjs'
 import { ltsNode, ltsVersion } from './lts-node.mjs'
 import { build, install } from './prepare.mjs'

@@ -8,8 +8,8 @@ export type Language = (typeof languages)[number]
 export const home = ''
 export const introduction = 'README.md'
 export const contents = 'docs/README.md'
-export const gettingStarted = 'docs/getting-started.md'
-export const guide = 'docs/which-block.md'
+export const gettingStarted = 'docs/start/tutorial.md'
+export const guide = 'docs/start/which-block.md'
 
 const special: Readonly<Record<string, string>> = {
   [home]: 'index.html',

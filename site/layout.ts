@@ -62,7 +62,7 @@ function topBar(place: Place): Html {
 <nav aria-label="${text.start}">
 <a href="${place.linkTo(introduction)}">${text.documentation}</a>
 <a href="${place.linkTo(guide)}">${text.guide}</a>
-<a href="${place.linkTo('docs/errors.md')}">${text.errors}</a>
+<a href="${place.linkTo('docs/reference/errors.md')}">${text.errors}</a>
 <a href="${place.rewrite('', 'bench/README.md')}">${text.benchmarks}</a>
 </nav>
 <a class="tool language" lang="${other}" hreflang="${other}" href="${place.linkTo(place.file, other)}">${texts[other].name}</a>

@@ -24,12 +24,12 @@ const english = {
       'Each guarantee names its conditions and the test that shows it.',
     ],
     [
-      'docs/blocks/simulate-your-code.md',
+      'docs/guides/testing.md',
       'A simulator for your code',
       'Break networks, disks and clocks in an ordinary test. A seed replays the failure.',
     ],
     [
-      'docs/blocks/operations.md',
+      'docs/operations/backup-and-recovery.md',
       'Made to be operated',
       'A console, rolling upgrades, online backups, traces and a doctor come with it.',
     ],
@@ -84,11 +84,15 @@ const chinese: Texts = {
     ],
     ['docs/guarantees.md', '每项保证都有测试', '每项保证都写明成立的条件，以及验证它的测试。'],
     [
-      'docs/blocks/simulate-your-code.md',
+      'docs/guides/testing.md',
       '用模拟器测试你的代码',
       '在普通测试里制造网络、磁盘和时钟故障。用种子即可重放失败。',
     ],
-    ['docs/blocks/operations.md', '为运维而设计', '自带控制台、滚动升级、在线备份、链路追踪和诊断工具。'],
+    [
+      'docs/operations/backup-and-recovery.md',
+      '为运维而设计',
+      '自带控制台、滚动升级、在线备份、链路追踪和诊断工具。',
+    ],
   ],
   documentation: '文档',
   errors: '错误码',

@@ -9,7 +9,7 @@ import {
 import { readText } from './architecture/source-tree.ts'
 
 const codes = Object.keys(errorCodes) as ErrorCode[]
-const page = readText('docs/errors.md')
+const page = readText('docs/reference/errors.md')
 
 /** The text under each heading of a code. */
 function sections(): Map<string, string> {
@@ -23,7 +23,7 @@ function sections(): Map<string, string> {
 }
 
 describe('error codes', () => {
-  test('docs/errors.md has a section for every code, and for nothing else', () => {
+  test('docs/reference/errors.md has a section for every code, and for nothing else', () => {
     expect([...sections().keys()].toSorted()).toEqual([...codes].toSorted())
   })
 

@@ -104,5 +104,5 @@ test('"Which block do I need?" names every block of the index', () => {
   const tables = readText('docs/README.md').match(/^\| block \|.*\n(\|.*\n)+/gm) ?? []
   const blocks = [...tables.join('').matchAll(/^\| \[.+?\]\((.+?)\)/gm)].map(([, page]) => page)
   expect(blocks.length).toBeGreaterThan(50)
-  expect(blocks.filter((page) => !readText('docs/which-block.md').includes(`](${page}`))).toEqual([])
+  expect(blocks.filter((page) => !readText('docs/start/which-block.md').includes(`](${page}`))).toEqual([])
 })

@@ -10,7 +10,7 @@ const found = (text: string, pattern: RegExp): string[] =>
 
 describe('metrics', () => {
   // `src/server/metrics/node-metrics.test.ts` shows that the page lists every metric.
-  const pages = readText('docs/blocks/metrics.md') + readText('docs/blocks/block-metrics.md')
+  const pages = readText('docs/reference/metrics.md') + readText('docs/reference/metrics.md')
   const listed = found(pages, /(?:^\||`,) `althing_([^`]+)/gm)
 
   /** Breaks the rule, but dashboards use it. */

@@ -23,7 +23,7 @@ function shapeOf(file: string): { code: string[]; sections: string[] } {
   }
 }
 
-// A change of words alone is not noticed: see "Translations" in docs/development.md.
+// A change of words alone is not noticed: see "Translations" in docs/internals/development.md.
 test.each(pages)('docs/zh-CN/%s has the code, headings and table rows of its English page', (page) => {
   const [english, chinese] = [`docs/${page}`, `docs/zh-CN/${page}`]
   expect(existsSync(path.join(root, english)), `${english} is gone. Move or delete ${chinese} too`).toBe(true)

@@ -1,6 +1,6 @@
 # Rules for Prometheus. Load it with `rule_files` and scrape /metrics of every node. Thresholds suit a cluster on one site with local SSDs: change what does
 # not suit yours. `severity: page` is worth a person's night, `severity: ticket` a look on the next day. The nodes judge by the same rules themselves: see
-# docs/blocks/alerts.md.
+# docs/operations/monitoring.md.
 groups:
   - name: althing
     rules:
@@ -96,7 +96,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The disk of node {{ $labels.node }} is almost full: it does not lead, and refuses writes that need space'
-          description: 'Make room on it now; deletes are still let in. See docs/blocks/operations.md, "A full disk".'
+          description: 'Make room on it now; deletes are still let in. See docs/operations/backup-and-recovery.md, "A full disk".'
       - alert: AlthingBlocksUnreadable
         expr: max by (cluster) (althing_blob_blocks_unreadable) > 0
         for: 60s

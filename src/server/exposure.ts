@@ -29,7 +29,7 @@ export function assertMayListen(exposure: Exposure): void {
       'listen',
       listen,
       'an address of this machine (127.0.0.1, localhost or [::1]) while connections are not secured: give every node the same cluster secret ' +
-        '(--secret-file), or certificates (--tls-ca, --tls-cert, --tls-key); docs/blocks/secured-connections.md has both word for word',
+        '(--secret-file), or certificates (--tls-ca, --tls-cert, --tls-key); docs/operations/security.md has both word for word',
     )
   }
   if (http !== undefined && !isLoopback(http) && !hasHttpTls && !isHttpInsecure) {

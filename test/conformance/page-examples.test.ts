@@ -24,7 +24,7 @@ test('errors', async ({ onTestFinished }) => {
   const node = await openClusterNode({ world, id: 1, members: [{ id: 1, address }], clusterId: 'examples' })
   onTestFinished(() => node.close())
   await expect.poll(() => node.host.group.isLeaderReady).toBe(true)
-  await runAll(examplesOf('docs/errors.md'), { '10.0.0.1:7400': address })
+  await runAll(examplesOf('docs/reference/errors.md'), { '10.0.0.1:7400': address })
 })
 
 test.skipIf(etcdUnavailable() !== undefined)('etcd', async ({ onTestFinished }) => {

@@ -1,4 +1,4 @@
-// The guard of rows in a real PostgreSQL, by the program that docs/blocks/fencing.md shows.
+// The guard of rows in a real PostgreSQL, by the program that docs/guides/locks.md shows.
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
@@ -12,7 +12,7 @@ import { readText } from '../architecture/source-tree.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 
 test('the page of fencing shows the program that runs here', () => {
-  const shown = /```typescript\n([\s\S]*?)```/.exec(readText('docs/blocks/fencing.md'))?.[1]
+  const shown = /```typescript\n([\s\S]*?)```/.exec(readText('docs/guides/locks.md'))?.[1]
   expect(shown).toBe(readText('docs/examples/fencing-postgres.ts'))
 })
 

@@ -72,6 +72,6 @@ describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL
     const order = await openShop(await opened(), pool)
     await order('7')
     await expect.poll(() => server.query('select id from invoices')).toEqual([{ id: '7' }])
-    expect(readText('docs/blocks/outbox.md')).toContain(readText('docs/examples/outbox-postgres.ts'))
+    expect(readText('docs/guides/transactions.md')).toContain(readText('docs/examples/outbox-postgres.ts'))
   })
 })

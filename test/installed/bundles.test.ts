@@ -1,4 +1,4 @@
-// Programs in a bundle, with the commands of docs/package.md. Whole bundles run in a folder that has no packages.
+// Programs in a bundle, with the commands of docs/start/installation.md. Whole bundles run in a folder that has no packages.
 import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -119,7 +119,7 @@ test('a job reads no file outside the folders of its worker', async () => {
 
 test('the two files on the page of tasks run as they stand', async () => {
   const folder = scratchFolder('page')
-  const page = readFileSync(join(packageFolder, 'docs/blocks/tasks.md'), 'utf8')
+  const page = readFileSync(join(packageFolder, 'docs/guides/compute.md'), 'utf8')
   for (const [, name = '', code = ''] of page.matchAll(/```js\n\/\/ (\S+)\n([\s\S]*?)```/g))
     writeFileSync(join(folder, name), code)
   mkdirSync(join(folder, 'node_modules'))

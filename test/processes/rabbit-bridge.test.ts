@@ -145,7 +145,7 @@ describe.skipIf(unavailable !== undefined)('a bridge to RabbitMQ', () => {
   })
 
   test('does what the page about it shows', async () => {
-    const page = readFileSync(join(packageFolder, 'docs/blocks/rabbitmq.md'), 'utf8')
+    const page = readFileSync(join(packageFolder, 'docs/guides/bus.md'), 'utf8')
     const program = readFileSync(join(packageFolder, 'docs/examples/rabbitmq.ts'), 'utf8')
     expect(/```typescript\n([\s\S]*?)```/.exec(page)?.[1]).toBe(program)
     await declare('mails')

@@ -66,7 +66,7 @@ backup:
   # A claim of your own, instead of NAME-backups.
   claim: ""
 
-# Nodes with an empty volume wait for a backup, and no backups are taken: see docs/kubernetes.md.
+# Nodes with an empty volume wait for a backup, and no backups are taken: see docs/operations/kubernetes.md.
 restore: false
 
 # required: never two nodes on one machine. preferred: for a test cluster with few machines.

@@ -11,7 +11,7 @@ export const agoraScript = (name: string): string =>
 export const agoraCluster = {
   // One revision holds the changes of many agents, so the usual 25,000 would double the store.
   keepRevisions: 5_000,
-  // A full garbage collection of a million keys takes a second of processor time. These make it rare; see docs/sizing.md.
+  // A full garbage collection of a million keys takes a second of processor time. These make it rare; see docs/operations/sizing.md.
   runtimeFlags: [
     '--heap-growing-percent=300',
     '--no-memory-reducer',

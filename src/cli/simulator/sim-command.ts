@@ -31,7 +31,7 @@ import { runSimTask, type SimTask } from './sim-task.ts'
 
 const shared = {
   '--seeds <range>': ['one seed, or FIRST..LAST', '1..100'],
-  '--faults <list>': ['all, none, or classes set off by commas (docs/blocks/simulated-world.md)', 'all'],
+  '--faults <list>': ['all, none, or classes set off by commas (docs/guides/testing.md)', 'all'],
   '--seconds <number>': 'virtual seconds under faults (default: drawn of 8 to 20)',
   '--jobs <number>': ['seeds to run at the same time, each in a process', '2'],
   '--stop-on-first': 'stop at the first seed that fails',

@@ -121,7 +121,7 @@ export interface MemberStatus extends NodeLocation {
   readonly doors?: readonly DoorAddress[]
 }
 
-/** How one node sees another (or shows itself). It tells who answers, and decides nothing: see `docs/blocks/membership.md`. */
+/** How one node sees another (or shows itself). It tells who answers, and decides nothing: see `docs/guides/membership.md`. */
 export interface MemberSight {
   readonly state: MemberState
   /** For how long it has been so, as seen from here. */

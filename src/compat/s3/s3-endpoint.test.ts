@@ -73,7 +73,7 @@ type Presigner = { presign: Awaited<ReturnType<EndpointBed['s3']['config']['sign
 
 describe('the S3 endpoint', () => {
   test('runs the example of its page, and the object is a file', async () => {
-    expect(readText('docs/blocks/s3-endpoint.md')).toContain(readText('docs/examples/s3-endpoint.ts'))
+    expect(readText('docs/guides/s3-api.md')).toContain(readText('docs/examples/s3-endpoint.ts'))
     const log = vi.spyOn(console, 'log').mockImplementation(() => {})
     vi.stubEnv('S3_ENDPOINT', bed.origin).stubEnv('S3_SECRET', credentials.secretAccessKey)
     try {

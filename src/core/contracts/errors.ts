@@ -1,6 +1,6 @@
 import { errorText } from '../base/error-text.ts'
 /**
- * Every code that an Althing error can carry, and whether the same call may be tried again as it is. `docs/errors.md`
+ * Every code that an Althing error can carry, and whether the same call may be tried again as it is. `docs/reference/errors.md`
  * has a section for each; a test compares the two.
  */
 export const errorCodes = {

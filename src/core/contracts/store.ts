@@ -7,7 +7,7 @@ import type { ThreadEntry } from './world.ts'
 
 /**
  * The store contract: revisioned keys, transactions, leases, watches (the data model of etcd v3). Narrow on purpose; the
- * typed client and all recipes are written once, above it. The rules of behaviour stand in `docs/blocks/store.md` and are
+ * typed client and all recipes are written once, above it. The rules of behaviour stand in `docs/guides/store.md` and are
  * the same on every engine except where {@link StoreCapabilities} says otherwise.
  *
  * Every method rejects with an `AlthingError`; a mutating one with `outcome` set. An argument outside its bounds rejects with

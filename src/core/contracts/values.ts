@@ -1,4 +1,4 @@
-// The one rule for users' values: see docs/blocks/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
+// The one rule for users' values: see docs/guides/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
 import { errorText } from '../base/error-text.ts'
 import { exactJson, type JsonDialect, type Misfit, parseExactJson } from '../base/exact-json.ts'
 import { AlthingError, invalidArgument, isAlthingError } from './errors.ts'

@@ -310,7 +310,7 @@ export class LeaseKeeper {
       {
         error: error === undefined ? 'none' : String(error),
         ...(isMissing
-          ? { advice: 'if this program is bundled, mark althing as external (docs/package.md)' }
+          ? { advice: 'if this program is bundled, mark althing as external (docs/start/installation.md)' }
           : {}),
       },
     )

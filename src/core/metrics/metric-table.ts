@@ -24,7 +24,7 @@ type Reading = number | boolean | undefined
 export type Series = readonly [...labels: string[], reading: Reading]
 
 /**
- * Metrics that are read from a `Source` at each scrape. A key is written as in `docs/blocks/metrics.md`, without `althing_`: `queue_jobs{queue,state}`.
+ * Metrics that are read from a `Source` at each scrape. A key is written as in `docs/reference/metrics.md`, without `althing_`: `queue_jobs{queue,state}`.
  * Names that end in `_total` are counters, and the others gauges.
  */
 export type MetricTable<Source> = Readonly<

@@ -145,7 +145,8 @@ export const readyRules: readonly AlertRule[] = [
     by: ['node'],
     above: 0,
     summary: 'The disk of node {node} is almost full: it does not lead, and refuses writes that need space',
-    advice: 'Make room on it now; deletes are still let in. See docs/blocks/operations.md, "A full disk".',
+    advice:
+      'Make room on it now; deletes are still let in. See docs/operations/backup-and-recovery.md, "A full disk".',
   },
   {
     name: 'AlthingBlocksUnreadable',

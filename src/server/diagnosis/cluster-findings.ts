@@ -81,7 +81,7 @@ function quorumFinding(members: readonly MemberAnswer[]): Finding {
   const spare = alive - quorumOf(protocol, total)
   if (spare < 0) {
     const advice =
-      'start the missing nodes. Until then, reads work with --serializable. If the nodes are lost for good, save a copy and restore it as a new cluster (docs/blocks/operations.md)'
+      'start the missing nodes. Until then, reads work with --serializable. If the nodes are lost for good, save a copy and restore it as a new cluster (docs/operations/backup-and-recovery.md)'
     const command = 'althing backup FILE --all --serializable'
     return problem('quorum', 'there is no quorum', advice, { command })
   }

@@ -49,7 +49,7 @@ function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Fin
   const advice =
     `start ${some}${nodes(silentVoters)}, with the data it had. ` +
     (store === undefined ? '' : `\`althing shards show ${store}\` says what the other copies still serve. `) +
-    'If they are lost for good, save what is left and restore it as a new cluster (docs/blocks/operations.md)'
+    'If they are lost for good, save what is left and restore it as a new cluster (docs/operations/backup-and-recovery.md)'
   const about = { subject: name, forMs, command: 'althing backup FILE --all --serializable' }
   return problem('groups', message, advice, about)
 }

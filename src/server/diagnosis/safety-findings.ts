@@ -36,7 +36,7 @@ function accessFindings(members: readonly MemberAnswer[]): Finding[] {
     return [ok('access', 'access control is off; only this machine reaches the nodes'), ...audits]
   const message = 'access control is off: everyone who reaches a node may read and change everything'
   const command = 'althing access enable'
-  return [problem('access', message, 'turn it on (docs/blocks/access.md)', { command }), ...audits]
+  return [problem('access', message, 'turn it on (docs/operations/security.md)', { command }), ...audits]
 }
 
 function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Finding[] {
@@ -47,7 +47,7 @@ function certificateFindings({ id, status }: MemberAnswer, nowMs: number): Findi
     if (leftMs >= certificateMsWarning)
       return ok('certificates', `${name} holds for ${formatDurationMs(leftMs)}`, about)
     const advice =
-      'replace the file with a renewed one. New connections use it without a restart (docs/blocks/secured-connections.md)'
+      'replace the file with a renewed one. New connections use it without a restart (docs/operations/security.md)'
     if (leftMs <= 0) {
       const message = `${name} ended ${formatDurationMs(-leftMs)} ago: new connections fail`
       return problem('certificates', message, advice, about)
@@ -62,7 +62,7 @@ function unreadableFindings({ id, status }: MemberAnswer): Finding[] {
   return (status?.vitals?.unreadableCertificates ?? []).map(({ file, problem: why }) => {
     const message = `the certificate ${file} of node ${id} cannot be used: ${why}. The earlier one stays in use until it ends`
     const advice =
-      'replace it with a complete file that the node may read. Otherwise the node cannot restart (docs/blocks/secured-connections.md)'
+      'replace it with a complete file that the node may read. Otherwise the node cannot restart (docs/operations/security.md)'
     return problem('certificates', message, advice, { node: id, subject: file })
   })
 }
@@ -101,7 +101,7 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
       const advice =
         faulty.length === 0
           ? 'no majority agrees. Back up each copy first, then compare again'
-          : 'that node has stopped: replace it (docs/blocks/operations.md)'
+          : 'that node has stopped: replace it (docs/operations/backup-and-recovery.md)'
       const command = faulty.length === 0 ? 'althing check replicas' : `althing member replace ${faulty[0]}`
       return [problem('replicas', message, advice, { ...about, command })]
     },

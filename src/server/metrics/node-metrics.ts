@@ -29,7 +29,7 @@ const secondsBuckets = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
 ]
 
-/** The metrics of one node, in a registry of their own. Names begin with `althing_`; `docs/blocks/metrics.md` tells what each means. */
+/** The metrics of one node, in a registry of their own. Names begin with `althing_`; `docs/reference/metrics.md` tells what each means. */
 export class NodeMetrics {
   readonly #registry = new Registry()
   /** Of this process, once it is started. */

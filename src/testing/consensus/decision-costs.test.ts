@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { consensusProtocols } from '../../protocols/consensus.ts'
 import { measureDecision } from './decision-costs.ts'
 
-const page = readFileSync(new URL('../../../docs/blocks/protocols.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../../docs/internals/consensus.md', import.meta.url), 'utf8')
 const row = (...cells: unknown[]) => `| ${cells.join(' | ')} |`
 
 test.for([4, 7, 16, 31, 64])('a decision of %i members costs what the page says', (nodes) => {

@@ -35,7 +35,7 @@ export interface ReturnEvent {
   readonly error?: string
 }
 
-/** One line of a history. The format is documented in `docs/blocks/checker.md`. */
+/** One line of a history. The format is documented in `docs/internals/checkers.md`. */
 export type HistoryEvent = CallEvent | ReturnEvent
 
 /** One line of the format, without the line end. */

@@ -31,7 +31,7 @@ export const historyLimits: HistoryLimits = {
 }
 
 /**
- * Reads a history: one JSON event a line (see `docs/blocks/checker.md`). Empty lines are passed over. Throws `invalid-argument`
+ * Reads a history: one JSON event a line (see `docs/internals/checkers.md`). Empty lines are passed over. Throws `invalid-argument`
  * or `too-large` with the number of the line and the name of the field; never anything else, whatever the text.
  */
 export function parseHistory(text: string, limits: HistoryLimits = historyLimits): Operation[] {

@@ -25,7 +25,7 @@ export interface HistoryFile {
 }
 
 /**
- * Reads a history in any format of `docs/blocks/other-histories.md`, or in ours. The content tells which it is.
+ * Reads a history in any format of `docs/internals/checkers.md`, or in ours. The content tells which it is.
  * Throws `invalid-argument` or `too-large` with the line; never anything else, whatever the text.
  */
 export function readHistory(given: string, options: ReadHistoryOptions = {}): HistoryFile {

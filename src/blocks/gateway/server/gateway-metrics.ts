@@ -81,7 +81,7 @@ export const serviceMetrics: MetricTable<Services> = {
   ],
 }
 
-/** The metrics of one gateway, with the label `service`. `docs/blocks/block-metrics.md` tells what each means. `unrouted`: requests that fit no rule so far, of no service. */
+/** The metrics of one gateway, with the label `service`. `docs/reference/metrics.md` tells what each means. `unrouted`: requests that fit no rule so far, of no service. */
 export function gatewayMetrics(figures: () => readonly ServiceFigures[], unrouted: () => number): Registry {
   const registry = new Registry()
   registerTable(
