@@ -1,14 +1,11 @@
-// Writes the generated parts of the docs: the tables of docs/engines/README.md, as the engines declare them, and docs/guarantees.md, from the pages
-// of the blocks and engines. A part of `npm run fix`; also `node scripts/pages.mjs`.
-import { writeFileSync } from 'node:fs'
+// Writes the generated parts of the docs: the tables of docs/engines/README.md, as the engines declare them.
+// A part of `npm run fix`; also `node scripts/pages.mjs`.
 import { argv } from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { guaranteesPage } from './guarantees-page.mjs'
 import { capture } from './run.mjs'
 import { inTree } from './tree.mjs'
 
 export async function writePages() {
-  writeFileSync(inTree('docs/guarantees.md'), guaranteesPage())
   const command = [inTree('node_modules/vitest/vitest.mjs'), 'run', '--project', 'unit']
   const { code, output } = await capture(process.execPath, [...command, 'test/engine-pages.test.ts'], {
     env: { ...process.env, ALTHING_WRITE_PAGES: '1' },

@@ -1,0 +1,42 @@
+/** What each program in docs/examples prints, by the name of its file. */
+export const data = {
+  barrier: [['all 3 are there'], ['all have left'], ['open']],
+  blobs: [[11, 'again'], [['notes/']]],
+  cache: [[{ id: 'ada', name: 'ADA' }], [{ id: 'ada', name: 'ADA' }], [1]],
+  consistency: [['likes tea']],
+  'counter-and-atomic': [[43n], [true], [{ requests: 200 }]],
+  config: [
+    [10, 'north', 2],
+    ['pool'],
+    [20],
+    ['pool', { value: 20, isSecret: false }, { value: 10, isSecret: false }],
+  ],
+  cron: [['manual run succeeded: {"sent":42}'], [true]],
+  files: [['rice'], [['copy.csv', 'log', 'may']], [36]],
+  discovery: [[['api-1 at 10.0.0.3:80']], ['ask api-1'], ['nobody is left']],
+  election: [['node-2 leads: 10.0.0.2:80, term grew: true']],
+  'failure-detection': [
+    [false, true],
+    [false, true],
+  ],
+  'http-cache': [['make', '/news'], ['althing; hit']],
+  ids: [[true, true, 19], ['billing-1'], ['1,2,3'], [true, 'uuid']],
+  fencing: [[204], [204], [412, 'sent'], ['stale-token']],
+  lock: [[null], [2]],
+  local: [[{ text: 'hello' }]],
+  'memory-cache': [['<h1>Hello</h1>', undefined], [{ hits: 1, misses: 1, deleted: 1 }], [true, false]],
+  'multi-lock': [[['accounts/42', 'accounts/7'], null]],
+  'read-write-lock': [[true], [null], ['write']],
+  'replicated-cache': [[['apples', 'pears']]],
+  semaphore: [
+    [1, null],
+    [10, 10],
+  ],
+  membership: [[['b alive', 'a alive']]],
+  shards: [[['ann 70', 'zoe 30']]],
+  tree: [['/workers/w-0000000000'], [1, 'children-changed'], [['w-0000000001']]],
+  store: [
+    [true, ['stock/apples 2', 'stock/pears 5']],
+    ['stock/figs', 7],
+  ],
+}
