@@ -4,7 +4,7 @@ import type { BlockOperations } from '../core/block/operation.ts'
 /** From these follow HTTP routes, commands and the console's client. */
 export const operationLoaders = {
   ...declared('operations'),
-  alerts: () => import('./alerts/alert-operations.ts'),
+  alerts: () => import('../blocks/alerts/server/alert-operations.ts'),
 } satisfies Readonly<Record<string, () => Promise<BlockOperations>>>
 
 /** What the blocks declare, by their names; only that of block `called` where there is one of this name. */

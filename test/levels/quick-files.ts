@@ -21,7 +21,7 @@ export const quickFiles: readonly string[] = [
   'src/blocks/ids/{segment-ids,snowflake}.test.ts',
   'src/blocks/membership/membership.test.ts',
   'src/blocks/{bus/bus,topics/events/event-store,queues/queue,topics/topic}.test.ts',
-  'src/server/alerts/alert-judge.test.ts',
+  'src/blocks/alerts/server/alert-judge.test.ts',
   'src/blocks/telemetry/{analysis/analysis,tracing/tracer}.test.ts',
   'src/core/metrics/metrics-text.test.ts',
   'src/blocks/resilience/{calls/calls,cluster/shared-breaker,deciders}.test.ts',

@@ -267,11 +267,11 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'alert-ends-at-the-first-good-reading',
-    file: 'server/alerts/alert-judge.ts',
+    file: 'blocks/alerts/server/alert-judge.ts',
     find: 'if (nowMs - wellSinceMs < quietMs) return alert',
     replace: '',
     source: 'an alert that flaps pages again and again',
-    test: 'server/alerts/alert-judge.test.ts',
+    test: 'blocks/alerts/server/alert-judge.test.ts',
   },
   {
     name: 'failed-answer-is-replayed',

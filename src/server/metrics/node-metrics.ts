@@ -1,5 +1,5 @@
 import { Counter, Histogram, Registry } from 'prom-client'
-import type { Sample } from '../alerts/alert-readings.ts'
+import type { Sample } from '../../blocks/alerts/server/alert-readings.ts'
 import { type BlockGauges, blockMetrics } from './block-metrics.ts'
 import {
   memberMetrics,

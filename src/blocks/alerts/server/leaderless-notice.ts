@@ -1,5 +1,5 @@
-import { errorText } from '../../core/base/error-text.ts'
-import type { World } from '../../core/contracts/world.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import type { Alert } from './alert-judge.ts'
 import type { Sample } from './alert-readings.ts'
 import type { AlertSettings } from './alert-settings.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { eventually, GrowingCluster } from '../../cluster/node/growing-cluster.test-support.ts'
-import { MemberClients } from '../http/cluster/member-clients.ts'
+import { eventually, GrowingCluster } from '../../../cluster/node/growing-cluster.test-support.ts'
+import { MemberClients } from '../../../server/http/cluster/member-clients.ts'
 import { sampleCalls, samplesOfAll } from './cluster-samples.ts'
 
 test('the metrics of all nodes, and which of them answer', async () => {

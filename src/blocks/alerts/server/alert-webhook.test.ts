@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { simulate } from '../../core/block/test-bed.test-support.ts'
-import { AlthingError } from '../../core/contracts/errors.ts'
-import type { HttpProbe, World } from '../../core/contracts/world.ts'
+import { simulate } from '../../../core/block/test-bed.test-support.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { HttpProbe, World } from '../../../core/contracts/world.ts'
 import { tellWebhook } from './alert-webhook.ts'
 
 // alertmanager#1822

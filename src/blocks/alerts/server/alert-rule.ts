@@ -1,7 +1,7 @@
 import { z } from 'zod'
-import type { Duration } from '../../core/base/duration.ts'
-import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
 
 const duration = z.union([z.number(), z.string().max(64)])
 const label = z.string().regex(/^[A-Za-z_]\w{0,63}$/, 'a name of letters, digits and _')

@@ -1,6 +1,6 @@
 import { createHash, createHmac } from 'node:crypto'
-import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
-import type { World } from '../../core/contracts/world.ts'
+import { AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import type { Alert } from './alert-judge.ts'
 
 const timeoutMs = 5_000

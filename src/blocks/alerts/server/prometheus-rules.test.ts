@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { prometheusExpression, prometheusRule } from './prometheus-rules.test-support.ts'
 import { readyRules } from './ready-rules.ts'
 
-const file = fileURLToPath(new URL('../../../docs/examples/alerts.yml', import.meta.url))
+const file = fileURLToPath(new URL('../../../../docs/examples/alerts.yml', import.meta.url))
 const start = '  - name: althing\n    rules:\n'
 const end = '  # What only Prometheus can say.\n'
 

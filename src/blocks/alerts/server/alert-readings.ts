@@ -1,4 +1,4 @@
-import { grouped } from '../../core/base/grouped.ts'
+import { grouped } from '../../../core/base/grouped.ts'
 import type { RulePlan } from './alert-rule.ts'
 import { CounterGrowth } from './counter-growth.ts'
 import { type KnownHours, UsualHours } from './usual-hours.ts'
