@@ -1,5 +1,5 @@
 import { grouped } from '../../../src/core/base/grouped.ts'
-import { startGatewayServer } from '../../../src/blocks/gateway/server/gateway-server.ts'
+import { startGatewayServer } from '../../../src/blocks/gateway/cli/gateway-server.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import { figuresOf, type PlainFigures, type Window } from './request-times.ts'
 

@@ -1,4 +1,4 @@
-import { startGatewayServer } from '../../../src/blocks/gateway/server/gateway-server.ts'
+import { startGatewayServer } from '../../../src/blocks/gateway/cli/gateway-server.ts'
 import { answerParent } from '../../scale/bench-process.ts'
 import { timeouts } from './gateways.ts'
 

@@ -2,5 +2,5 @@
 export type * from '../../core/contracts/shards.ts'
 export { explainQuorum, type QuorumChoice, type QuorumExplanation } from './explain-quorum.ts'
 export { openShardedStore, type ShardedStoreOptions } from './adapters/open-sharded-store.ts'
-export { Session } from './session.ts'
+export { Session } from '../../core/store/session.ts'
 export { shardRequirements, ShardService } from './shard-service.ts'

@@ -15,7 +15,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { checkShardsName } from './model/shard-settings.ts'
 import { explainQuorum, type QuorumChoice, type QuorumExplanation } from './explain-quorum.ts'
-import { Session } from './session.ts'
+import { Session } from '../../core/store/session.ts'
 
 export const shardRequirements: Requirements = { recipe: 'shards', needs: [] }
 

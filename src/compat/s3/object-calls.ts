@@ -2,7 +2,7 @@ import { byteStringFromText, textFromByteString } from '../../core/base/bytes.ts
 import { blobLimits } from '../../core/contracts/blobs.ts'
 import { missing, type ObjectName, type StoredObject } from '../../blocks/files/buckets/object-rules.ts'
 import type { Span } from '../../blocks/files/records.ts'
-import { wantedSpan } from '../../blocks/files/server/http/content-conditions.ts'
+import { wantedSpan } from '../../server/http/content-conditions.ts'
 import { checksumHeader, checksumNamed, checksumNames } from './checksums.ts'
 import {
   checksumElements,

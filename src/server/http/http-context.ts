@@ -3,7 +3,7 @@ import type { ReadOptions, RangeReply, RangeRequest, Store } from '../../core/co
 import type { World } from '../../core/contracts/world.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
-import type { NodeServices } from '../node-services.ts'
+import type { NodeServices } from '../../blocks/discovery/server/node-services.ts'
 import type { HealthWatch } from '../diagnosis/health-watch.ts'
 import type { AlertWatch } from '../../blocks/alerts/server/alert-watch.ts'
 import type { HttpAccess } from './access/http-access.ts'

@@ -1,4 +1,4 @@
-import { failedCondition, wantedSpan } from '../../../src/blocks/files/server/http/content-conditions.ts'
+import { failedCondition, wantedSpan } from '../../../src/server/http/content-conditions.ts'
 import { type FuzzTarget, PropertyViolation } from '../fuzz-target.ts'
 
 const seeds = ['bytes=0-4\n"v1"', 'bytes=-300\nW/"v1", "v2"', 'bytes=99-\n*', 'bytes=1-2,5-6\n"v0"']

@@ -7,7 +7,7 @@ import {
   type ShardRequest,
 } from '../../../src/blocks/shards/model/shard-requests.ts'
 import { shardPackr, shardSnapshot } from '../../../src/blocks/shards/model/shard-snapshot.ts'
-import { Session } from '../../../src/blocks/shards/session.ts'
+import { Session } from '../../../src/core/store/session.ts'
 import { type FuzzTarget, PropertyViolation, refusal } from '../fuzz-target.ts'
 
 const stamp = { session: 1, sequence: 1, acknowledged: 0 }

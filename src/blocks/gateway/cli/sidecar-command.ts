@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { Sidecar } from '../server/sidecar.ts'
+import { Sidecar } from './sidecar.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { commandWorld, targetUrl } from '../../../cli/target.ts'

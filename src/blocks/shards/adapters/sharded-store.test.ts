@@ -5,7 +5,7 @@ import type { Store, WatchBatch } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { eventually, get, put, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { OrderedHost } from '../server/ordered-host.ts'
-import { Session } from '../session.ts'
+import { Session } from '../../../core/store/session.ts'
 import { putting, type ShardedScene, withShards } from '../sharded-cluster.test-support.ts'
 
 const one = { nodes: 1 }

@@ -1,6 +1,6 @@
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { ReadOptions } from '../../../core/contracts/store.ts'
-import { Session } from '../session.ts'
+import { Session } from '../../../core/store/session.ts'
 import type { WriteOrderOptions } from '../../../testing/checkers/consistency/staleness.ts'
 import { Calls } from './calls.ts'
 import { registers } from './keys.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { DiskStall } from '../../../server/metrics/disk-stalls.ts'
+import type { DiskStall } from './disk-stalls.ts'
 import type { Span } from '../tracing/span.ts'
 import { explain } from './bottleneck.ts'
 import { withDiskWaits } from './disk-waits.ts'

@@ -1,4 +1,4 @@
-import type { DiskStall } from '../../../server/metrics/disk-stalls.ts'
+import type { DiskStall } from './disk-stalls.ts'
 import type { Span } from '../tracing/span.ts'
 import { diskOf, locking, waitAttributes } from './bottleneck.ts'
 

@@ -16,7 +16,7 @@ import type {
   WatchRequest,
 } from '../../../core/contracts/store.ts'
 import type { FileService } from '../../../blocks/files/file-service.ts'
-import type { ShardedStores } from '../../../blocks/shards/server/sharded-stores.ts'
+import type { ShardedStores } from './sharded-stores.ts'
 
 /** Who makes the request that is being served. */
 export interface HttpCaller {

@@ -4,7 +4,7 @@ import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { FileService } from '../../../blocks/files/file-service.ts'
-import { ShardedStores } from '../../../blocks/shards/server/sharded-stores.ts'
+import { ShardedStores } from './sharded-stores.ts'
 
 /** Callers that may have requests or watches open at this node's HTTP face at a time. */
 const callersMax = 256

@@ -8,7 +8,7 @@ import {
   type Store,
 } from '../../../core/contracts/store.ts'
 import { durationField } from '../../../core/block/operation-fields.ts'
-import { Session } from '../../../blocks/shards/session.ts'
+import { Session } from '../../../core/store/session.ts'
 import { currentCaller } from '../access/caller-context.ts'
 import { timeoutField } from '../fields.ts'
 import { callOptions, type HttpContext } from '../http-context.ts'

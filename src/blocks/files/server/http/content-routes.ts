@@ -21,7 +21,7 @@ import {
   type RouteInput,
   streamRoute,
 } from '../../../../server/http/route.ts'
-import { failedCondition, wantedSpan } from './content-conditions.ts'
+import { failedCondition, wantedSpan } from '../../../../server/http/content-conditions.ts'
 import { TransferRoom } from './transfer-room.ts'
 
 type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>

@@ -10,7 +10,7 @@ import type { TxnMutation } from '../../../../core/model/txn.ts'
 import { BusService } from '../../../bus/bus.ts'
 import { LockService } from '../../../locks/lock.ts'
 import { TypedStore } from '../../../../core/store/typed-store.ts'
-import { Session } from '../../session.ts'
+import { Session } from '../../../../core/store/session.ts'
 import { putting, type ShardedScene, withShards } from '../../sharded-cluster.test-support.ts'
 
 async function until(world: World, holds: () => Promise<boolean>): Promise<void> {

@@ -1,5 +1,5 @@
 // The headers by which a request asks for a version or a part of a file: RFC 9110, sections 13 and 14.
-import type { Span } from '../../records.ts'
+import type { Span } from '../../blocks/files/records.ts'
 
 export interface ConditionHeaders {
   readonly 'if-match'?: string

@@ -1,5 +1,5 @@
-import { invalidArgument } from '../../core/contracts/errors.ts'
-import type { StoreSession } from '../../core/contracts/store.ts'
+import { invalidArgument } from '../contracts/errors.ts'
+import type { StoreSession } from '../contracts/store.ts'
 
 /** Counters are `NAME-VALUE`, the value in base 36, joined by `~`, behind the number of the form. */
 const tokenForm = /^1(?:~[\w.:]{1,40}-[0-9a-z]{1,11})*$/

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/contracts/world.ts'
+import type { Clock } from '../../../core/contracts/world.ts'
 
 /** A write that a disk took long to make durable. Times are milliseconds since 1970. */
 export interface DiskStall {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../../cli/command-run.test-support.ts'
 import { type Althing, open } from '../../althing.ts'
-import { operations } from './gateway-operations.ts'
+import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServer, startGatewayServer } from './gateway-server.ts'
 import { type HttpTestBed, openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
 

@@ -13,7 +13,7 @@ import { limitsInHeaders } from '../../resilience/scope-headers.ts'
 import { traceContextIn } from '../../../core/contracts/trace-context.ts'
 import { NodeHttpProxyHost } from '../adapters/http-proxy.ts'
 import { type Althing, open } from '../../althing.ts'
-import { refusedExchange, SidecarExchange } from './sidecar-exchange.ts'
+import { refusedExchange, SidecarExchange } from '../server/sidecar-exchange.ts'
 
 export interface SidecarOptions {
   /** Of the store that has the discovery. */
