@@ -20,6 +20,7 @@ export const work = {
   logs: [['info and worse are sent']],
   'message-types': [[{ total: 7, currency: 'EUR' }]],
   queue: [['sent to ada@example.com']],
+  'queue-tasks': [['dead'], ['sent to ada@example.com'], [false], [{ total: 30 }, 'issued'], [true]],
   'shared-resilience': [['order 42']],
   resilience: [['order 42, not cancelled: true'], ['none'], [3]],
   sessions: [['1: hello']],

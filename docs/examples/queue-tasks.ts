@@ -1,0 +1,54 @@
+import { open } from 'althing'
+import { reject, retryAfter } from 'althing/messaging'
+
+const althing = await open('memory:')
+const isMailServerBusy = () => false
+
+const mails = althing.queues.open<{ to: string }>('mails', {
+  attempts: 5,
+  backoff: { first: '10s', most: '5m' },
+})
+const worker = mails.process(({ data }) => {
+  if (!data.to.includes('@')) throw reject('invalid address') // no more attempts
+  if (isMailServerBusy()) throw retryAfter('10m', 'server busy')
+  return `sent to ${data.to}`
+})
+
+const failed = await mails.add({ to: 'ada' })
+await failed.result().catch(() => console.log('dead'))
+await mails.replay({ id: failed.id, data: { to: 'ada@example.com' } })
+console.log(await mails.result(failed.id)) // sent to ada@example.com
+
+const mail = { to: 'bob@example.com' }
+const reminder = await mails.add(mail, { delay: '5m' })
+await mails.add(mail, { priority: 10 }) // higher runs first
+await mails.repeat('digest', mail, { cron: '0 8 * * *', timeZone: 'Europe/Berlin' })
+
+await mails.add(mail, { id: 'welcome-bob' })
+const again = await mails.add(mail, { id: 'welcome-bob' })
+console.log(again.isNew) // false
+
+const invoices = althing.queues.open<number>('invoices', {
+  concurrency: 20,
+  rate: { max: 100, per: '1m' },
+  perKey: { concurrency: 1 },
+})
+await invoices.add(7, { key: 'customer-42' })
+
+const { compare, then } = await invoices.writes(8)
+const value = new TextEncoder().encode(JSON.stringify({ total: 30 }))
+await althing.raw.txn({ compare, then: [{ op: 'put', key: 'orders/8', value }, ...then] })
+
+invoices.process((job) => {
+  job.atEnd(althing.store.transaction().thenPut(`invoices/${job.data}`, 'issued'))
+})
+await invoices.drained()
+console.log((await althing.store.get('orders/8'))?.value, (await althing.store.get('invoices/8'))?.value)
+
+const first = await mails.add(mail)
+await mails.add(mail, { after: [first] })
+
+console.log(await mails.cancel(reminder.id)) // true, unless the job had ended
+
+await worker.drain()
+await althing.close()
