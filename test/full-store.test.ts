@@ -2,13 +2,13 @@ import { describe, expect, test } from 'vitest'
 import { refusal } from '../src/core/contracts/errors.ts'
 import type { Store } from '../src/core/contracts/store.ts'
 import type { World } from '../src/core/contracts/world.ts'
-import { openClusterStore } from '../src/engines/cluster/cluster-store.ts'
 import { eventually, GrowingCluster, sleep } from '../src/cluster/node/growing-cluster.test-support.ts'
 import { Althing } from '../src/blocks/althing.ts'
 import { problem } from '../src/server/diagnosis/finding.ts'
 import { shardFindings, withContents } from '../src/server/diagnosis/space-findings.ts'
 import { withShards } from '../src/blocks/shards/sharded-cluster.test-support.ts'
 import { effort } from './levels/level.ts'
+import { openClusterStore } from '../src/blocks/open-stores.ts'
 
 const MiB = 1024 * 1024
 const quotaBytes = 16 * MiB

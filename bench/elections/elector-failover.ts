@@ -8,9 +8,9 @@ import type {
   ElectorAlgorithm,
 } from '../../src/blocks/elections/electors/elector-types.ts'
 import { openElector } from '../../src/blocks/elections/electors/open-elector.ts'
-import { openClusterNode } from '../../src/cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../src/engines/cluster/cluster-store.ts'
 import { Simulation } from '../../src/testing/world/simulation.ts'
+import { openClusterNode } from '../../src/blocks/open-node.ts'
+import { openClusterStore } from '../../src/blocks/open-stores.ts'
 
 /** What the end of one leader costs, with the defaults of the elector. */
 export interface Failover {

@@ -28,6 +28,7 @@ import { NodeAesGcm } from '../core/base/aes-gcm.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
+import { declaredAdapters } from './declared-adapters.ts'
 
 export interface OpenOptions extends EngineOptions {
   /** A loop that hangs for longer loses its locks and registrations (default '30s'). */
@@ -87,7 +88,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   let pairedBlobs: PairedBlobs | undefined
   try {
     pairedBlobs = await pairedBlobsOf(options)
-    const { store, world } = await detached(() => kind.open(url, options))
+    const { store, world } = await detached(() => kind.open(url, options, declaredAdapters()))
     return new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs })
   } catch (error) {
     await Promise.all([pairedLog?.close(), pairedBlobs?.close()])

@@ -3,6 +3,8 @@ import type { BlockOperations } from '../core/block/operation.ts'
 import type { BlockData } from '../core/contracts/block-data.ts'
 import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
 import type { BlockParts } from './service-parts.ts'
+import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
+import type { EngineAdapters } from '../engines/engine-adapters.ts'
 
 type ByName<Value> = Readonly<Record<string, Value>>
 
@@ -19,6 +21,10 @@ interface ServiceDeclaration {
 export interface Block {
   /** Properties of the object that `open()` returns. */
   readonly services?: ByName<ServiceDeclaration>
+  /** Its implementations of the engines' optional contracts, such as `openLog`. */
+  readonly adapters?: ByName<() => EngineAdapters>
+  /** Its part of each cluster node. */
+  readonly node?: ByName<CreateNodePlugin>
   /** For backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
   /** HTTP routes, commands and the console's client follow from these. */

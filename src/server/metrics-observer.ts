@@ -1,7 +1,7 @@
 import type { Clock } from '../core/contracts/world.ts'
 import type { NodeMetrics } from './metrics/node-metrics.ts'
 import type { MachineEffect, MachineEvent } from '../protocols/machine.ts'
-import type { GroupObserver } from '../cluster/replication/group-shell.ts'
+import type { GroupObserver } from '../cluster/replication/group-shell-options.ts'
 
 /** Batches on their way through the log whose time is taken; past it some are not measured. */
 const batchesMax = 4_096

@@ -2,7 +2,7 @@ import type { RateLimitOptions } from '../cluster/access/rate-limits.ts'
 import type { NodeLocation } from '../core/contracts/location.ts'
 import type { World } from '../core/contracts/world.ts'
 import type { StoreNodeOptions } from '../cluster/node/cluster-node-options.ts'
-import { type ClusterNode, openClusterNode } from '../cluster/node/cluster-node.ts'
+import type { ClusterNode } from '../cluster/node/cluster-node.ts'
 import type { MemberKeys } from '../cluster/node/cluster-protocol.ts'
 import type { DoorStatus, NodeVitals } from '../cluster/node/node-status.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
@@ -38,6 +38,7 @@ import { answerProbes } from './recovery-probes.ts'
 import { Recovery, recoveringMessage } from './recovery.ts'
 import { Vitals } from './vitals.ts'
 import { version } from '../world/version.ts'
+import { openClusterNode } from '../blocks/open-node.ts'
 
 /** Figures of programs that are told apart, by their labels. */
 const figuresMax = 2_000

@@ -5,14 +5,11 @@ import type { Store } from '../core/contracts/store.ts'
 import type { Network, World } from '../core/contracts/world.ts'
 import type { NodeSpeaker } from '../cluster/client/endpoint-pool.ts'
 import type { ClusterNode } from '../cluster/node/cluster-node.ts'
-import {
-  type ClusterStore,
-  type ClusterStoreOptions,
-  openClusterStore,
-} from '../engines/cluster/cluster-store.ts'
+import type { ClusterStore, ClusterStoreOptions } from '../engines/cluster/cluster-store.ts'
 import { InProcessLine } from '../world/in-process-connection.ts'
 import { NodeNetwork } from '../world/network.ts'
 import { CallerStores } from './http/access/caller-stores.ts'
+import { openClusterStore } from '../blocks/open-stores.ts'
 
 export interface NodeStoresOptions {
   readonly world: World
@@ -53,7 +50,7 @@ export class NodeStores {
 
   /** A sharded store that exists, with a caller's rights. The caller closes it. */
   async openSharded(principal: PrincipalRef, name: string): Promise<Store> {
-    const { openShardedStore } = await import('../blocks/shards/adapters/open-sharded-store.ts')
+    const { openShardedStore } = await import('../blocks/open-sharded-store.ts')
     const place = this.#as({ principal, credentials: this.credentials })
     return await openShardedStore(this.#world, { ...place, shards: { name }, mustExist: true })
   }

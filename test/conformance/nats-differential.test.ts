@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { openNatsStore } from '../../src/engines/nats/open-nats-store.ts'
 import type { NatsStore } from '../../src/engines/nats/open-nats-store.ts'
 import { concurrentRun } from '../../src/testing/conformance/concurrent-run.ts'
 import { differentialRun } from '../../src/testing/conformance/differential/differential-run.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
+import { openNatsStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 

@@ -5,17 +5,14 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { NatsConnection as OurNatsConnection } from '../../src/engines/nats/nats-library.ts'
-import {
-  type NatsStore,
-  type NatsStoreOptions,
-  openNatsStore,
-} from '../../src/engines/nats/open-nats-store.ts'
+import type { NatsStore, NatsStoreOptions } from '../../src/engines/nats/open-nats-store.ts'
 import { open } from '../../src/blocks/althing.ts'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
+import { openNatsStore } from '../../src/blocks/open-outside-stores.ts'
 
 const nodeWorld = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 // A thread loads what is built; the sources run in this loop.

@@ -1,6 +1,6 @@
 import { jetstreamManager } from '@nats-io/jetstream'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type NatsStore, openNatsStore } from '../../src/engines/nats/open-nats-store.ts'
+import type { NatsStore } from '../../src/engines/nats/open-nats-store.ts'
 import { concurrentRun } from '../../src/testing/conformance/concurrent-run.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -8,6 +8,7 @@ import { expectToEnd, expectTruth, Follower, Writer } from '../engines/fault-tra
 import { oneOf, testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { slack } from '../engines/slack.ts'
+import { openNatsStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 

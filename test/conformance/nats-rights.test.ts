@@ -3,16 +3,13 @@ import { connect } from '@nats-io/transport-node'
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import type { AlthingError } from '../../src/core/contracts/errors.ts'
-import {
-  type NatsStore,
-  type NatsStoreOptions,
-  openNatsStore,
-} from '../../src/engines/nats/open-nats-store.ts'
+import type { NatsStore, NatsStoreOptions } from '../../src/engines/nats/open-nats-store.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { LoopThreads } from '../engines/loop-threads.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { slack } from '../engines/slack.ts'
+import { openNatsStore } from '../../src/blocks/open-outside-stores.ts'
 
 const nodeWorld = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 // A thread loads what is built; the sources run in this loop.

@@ -1,6 +1,5 @@
 // The programs on the pages of the engines and of errors, on real servers.
 import { expect, test } from 'vitest'
-import { openClusterNode } from '../../src/cluster/node/cluster-node.ts'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'
@@ -10,6 +9,7 @@ import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { temporaryFolder } from '../engines/servers/server-process.ts'
+import { openClusterNode } from '../../src/blocks/open-node.ts'
 
 async function runAll(examples: readonly string[], servers: Readonly<Record<string, string>>): Promise<void> {
   expect(examples).not.toEqual([])

@@ -2,7 +2,7 @@ import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Operation, RangeReply, Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
-import { openRedisStore, type RedisStoreOptions } from '../../src/engines/redis/open-redis-store.ts'
+import type { RedisStoreOptions } from '../../src/engines/redis/open-redis-store.ts'
 import { checkOptions } from '../../src/engines/redis/options.ts'
 import { placeOf } from '../../src/engines/redis/place.ts'
 import { scripts } from '../../src/engines/redis/script.ts'
@@ -10,6 +10,7 @@ import { open } from '../../src/blocks/althing.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 

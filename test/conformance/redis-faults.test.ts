@@ -1,6 +1,5 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { untilRoom } from '../../src/core/block/insist.ts'
-import { openRedisStore } from '../../src/engines/redis/open-redis-store.ts'
 import { QueueService } from '../../src/blocks/queues/queue-service.ts'
 import { concurrentRun } from '../../src/testing/conformance/concurrent-run.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
@@ -9,6 +8,7 @@ import { expectToEnd, Writer } from '../engines/fault-traffic.ts'
 import { testServerInTrouble, wait } from '../engines/server-in-trouble.ts'
 import { RedisServer, redisUnavailable, urlAt } from '../engines/servers/redis-server.ts'
 import { slack } from '../engines/slack.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 

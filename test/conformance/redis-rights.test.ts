@@ -2,12 +2,13 @@ import { Cluster } from 'ioredis'
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
-import { openRedisStore, type RedisStoreOptions } from '../../src/engines/redis/open-redis-store.ts'
+import type { RedisStoreOptions } from '../../src/engines/redis/open-redis-store.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
 import { waitTimeoutMs } from '../levels/level.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 

@@ -5,13 +5,13 @@ import { Cluster, Redis } from 'ioredis'
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
-import { openRedisStore } from '../../src/engines/redis/open-redis-store.ts'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { examplesOf, runExample } from '../engines/page-examples.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { eventually, ServerProcess } from '../engines/servers/server-process.ts'
 import { waitTimeoutMs } from '../levels/level.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
 const weak = { linearizable: false, durability: 'memory', leaseSurvivesFailover: false, fencing: false }

@@ -1,13 +1,14 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import { LockService } from '../../src/blocks/locks/lock.ts'
-import { openRedisStore, type RedisStore } from '../../src/engines/redis/open-redis-store.ts'
+import type { RedisStore } from '../../src/engines/redis/open-redis-store.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, urlAt } from '../engines/servers/redis-server.ts'
 import { eventually } from '../engines/servers/server-process.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { slack } from '../engines/slack.ts'
 import { waitTimeoutMs } from '../levels/level.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 
 // The servers lose data here, and the clients say so: that is what is tested.
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })

@@ -30,7 +30,7 @@ export const blockMutations: readonly Mutation[] = [
   {
     name: 'member-leaves-before-its-blocks',
     file: 'cluster/node/cluster-duties.ts',
-    find: 'this.blocks.keeper.needs(id, answering)',
+    find: 'duty.needs?.(id, answering)',
     replace: 'false',
     source: 'decommissioning that counts on the other copies',
     test,

@@ -32,7 +32,7 @@ export const clusterProtocolMutations: readonly Mutation[] = [
   },
   {
     name: 'cluster-ended-by-one-liar',
-    file: 'cluster/node/cluster-node.ts',
+    file: 'cluster/node/own-membership.ts',
     find: 'if (this.#refusers.size > liars) this.#leave(error)',
     replace: 'this.#leave(error)',
     source: 'where f members may lie, only f + 1 are believed',

@@ -5,13 +5,13 @@ import { takeBackup } from '../../src/cluster/backup/take-backup.ts'
 import { verifyBackup } from '../../src/cluster/backup/verify-backup.ts'
 import { PieceFiles } from '../../src/blocks/files/server/piece-files.ts'
 import type { World } from '../../src/core/contracts/world.ts'
-import { openClusterNode } from '../../src/cluster/node/cluster-node.ts'
 import { NodeClient } from '../../src/cluster/client/node-client.ts'
 import { openNodeStorage } from '../../src/cluster/storage/node-storage.ts'
-import { openShardedStore } from '../../src/blocks/shards/adapters/open-sharded-store.ts'
 import { Simulation } from '../../src/testing/world/simulation.ts'
 import { quotaBytes } from './fill-and-empty.ts'
 import { type FirstHalf, type Place, type Results, runProgram, sleep } from './random-program.ts'
+import { openClusterNode } from '../../src/blocks/open-node.ts'
+import { openShardedStore } from '../../src/blocks/open-sharded-store.ts'
 
 export type Backup = () => AsyncIterable<Uint8Array>
 

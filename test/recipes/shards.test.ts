@@ -1,6 +1,6 @@
 import { simulate } from '../../src/core/block/test-bed.test-support.ts'
-import { openShardedStore } from '../../src/blocks/shards/adapters/open-sharded-store.ts'
 import { describeRecipesOn } from './describe-recipes.ts'
+import { openShardedStore } from '../../src/blocks/open-sharded-store.ts'
 
 const shards = { name: 'recipes', count: 5, replicas: 1 }
 

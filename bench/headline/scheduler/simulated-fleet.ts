@@ -5,7 +5,6 @@ import { type Account, Limits } from '../../../src/blocks/compute/workers/limits
 import type { Machine, MachineOptions, TaskOutcome } from '../../../src/blocks/compute/workers/machine.ts'
 import { worldMachine } from '../../../src/blocks/compute/workers/world-machine.ts'
 import type { World } from '../../../src/core/contracts/world.ts'
-import { openLocalStore } from '../../../src/engines/local/local-store.ts'
 import { jsonIn } from '../../../src/blocks/queues/job-record.ts'
 import { Simulation } from '../../../src/testing/world/simulation.ts'
 import {
@@ -16,6 +15,7 @@ import {
   type Work,
   workerSize,
 } from './task-mix.ts'
+import { openLocalStore } from '../../../src/blocks/open-stores.ts'
 
 interface Modelled extends Account {
   cpuMs: number

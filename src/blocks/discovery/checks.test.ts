@@ -218,7 +218,7 @@ describe('checks by the cluster', () => {
           bed.simulation.process(
             'checker',
             async (checking) => {
-              const { openClusterStore } = await import('../../engines/cluster/cluster-store.ts')
+              const { openClusterStore } = await import('../open-stores.ts')
               const own = openClusterStore(checking, { endpoints: ['node:7400'] })
               void new CheckDuty({ store: own, world: checking, candidate: 'c', allowScripts })
             },

@@ -1,6 +1,9 @@
 import type { Block } from '../declaration.ts'
 import { fileInventory } from './file-inventory.ts'
 import { fileRequirements, FileService } from './file-service.ts'
+import { blobAdapters } from './adapters/blob-adapters.ts'
+import { BlockDuties } from './server/block-duties.ts'
+import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
 
 export const files = {
   services: {
@@ -10,6 +13,8 @@ export const files = {
       create: (parts) => new FileService(parts),
     },
   },
+  adapters: { files: () => blobAdapters },
+  node: { files: (): NodePlugin => ({ start: (cluster) => new BlockDuties(cluster) }) },
   data: { files: () => fileInventory },
   operations: { files: () => import('./file-operations.ts') },
   workloads: { files: () => import('./sim/files.ts') },

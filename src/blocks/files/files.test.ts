@@ -6,10 +6,10 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store, TxnRequest } from '../../core/contracts/store.ts'
 import { aborted, eventually, failureOf, keysUnder, sleep } from '../../core/block/test-bed.test-support.ts'
 import { BlobFolder } from './adapters/folder/blob-folder.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
 import { fileKeys } from './file-keys.ts'
 import { type FileBed, patterned, replacing, withFiles } from './files.test-support.ts'
+import { openLocalStore } from '../open-stores.ts'
 
 const refused = (reason: string) => ({ code: 'conflict', outcome: 'none', details: { reason } })
 const overQuota = { code: 'no-space', outcome: 'none', details: { reason: 'quota' } }

@@ -1,5 +1,7 @@
 import type { Block } from '../declaration.ts'
 import { shardRequirements, ShardService } from './shard-service.ts'
+import { shardAdapters } from './adapters/shard-adapters.ts'
+import { shardPlugin } from './server/shard-duties.ts'
 
 export const shards = {
   services: {
@@ -9,6 +11,8 @@ export const shards = {
       create: (parts) => new ShardService(parts),
     },
   },
+  adapters: { shards: () => shardAdapters },
+  node: { shards: (node) => shardPlugin(node) },
   data: {
     // Each sharded store has an inventory of its own.
     shards: () => ({ keys: [] }),

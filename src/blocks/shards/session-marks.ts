@@ -1,6 +1,5 @@
 import type { StoreSession, TxnReply } from '../../core/contracts/store.ts'
-import type { MappedShard, ShardMap } from './model/shard-map.ts'
-import type { TxnPart } from './adapters/divided-txn.ts'
+import type { MappedShard, ShardMap, TxnPart } from './model/shard-map.ts'
 
 /** What an ordered store keeps in a session: the greatest revision that it has seen, that of each shard, and the handovers that its map must know of. */
 export class SessionMarks {

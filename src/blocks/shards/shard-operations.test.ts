@@ -3,10 +3,10 @@ import type { Desk, Operation } from '../../core/block/operation.ts'
 import { get, put, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
 import { Migration } from '../../server/migration/migration.ts'
 import { open } from '../althing.ts'
-import { openShardedStore } from './adapters/open-sharded-store.ts'
 import { operations } from './shard-operations.ts'
 import { ShardService } from './shard-service.ts'
 import { putting, type ShardedScene, withShards } from './sharded-cluster.test-support.ts'
+import { openShardedStore } from '../open-sharded-store.ts'
 
 /** Runs an operation as a command does, and resolves with what a terminal shows. */
 function terminalOf({ cluster, world }: ShardedScene) {

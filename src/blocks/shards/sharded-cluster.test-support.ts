@@ -4,7 +4,7 @@ import type { Operation, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNodeOptions } from '../../cluster/node/cluster-node-options.ts'
 import { GrowingCluster, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
-import { openShardedStore } from './adapters/open-sharded-store.ts'
+import { openShardedStore } from '../open-sharded-store.ts'
 
 export const putting = (key: string, value: string): Operation => ({
   op: 'put',

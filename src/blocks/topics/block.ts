@@ -1,6 +1,8 @@
 import type { Block } from '../declaration.ts'
 import { topicInventory } from './topic-inventory.ts'
 import { topicRequirements, TopicService } from './topic-service.ts'
+import { topicAdapters } from './adapters/topic-adapters.ts'
+import { topicPlugin } from './server/topic-plugin.ts'
 
 export const topics = {
   services: {
@@ -10,6 +12,8 @@ export const topics = {
       create: (parts) => new TopicService(parts),
     },
   },
+  adapters: { topics: () => topicAdapters },
+  node: { topics: (node) => topicPlugin(node) },
   data: { topics: () => topicInventory },
   operations: { topics: () => import('./topic-operations.ts') },
   workloads: {

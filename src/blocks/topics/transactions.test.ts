@@ -10,7 +10,6 @@ import {
   overriding,
   sleep,
 } from '../../core/block/test-bed.test-support.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { TypedStore } from '../../core/store/typed-store.ts'
 import {
   collect,
@@ -25,6 +24,7 @@ import {
 import { storeIdKey, writersPrefix } from './topic-keys.ts'
 import { TopicService } from './topic-service.ts'
 import type { TopicTransaction } from './transaction-draft.ts'
+import { openLocalStore } from '../open-stores.ts'
 
 const noAnswer = () => new AlthingError('timeout', 'no answer', { outcome: 'unknown' })
 const valueOf = async ({ store }: App, key: string) => (await new TypedStore(store).get(key))?.value

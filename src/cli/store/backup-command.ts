@@ -14,7 +14,6 @@ import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { credentialsOf } from '../../engines/open/client-security.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
-import { openShardedStore } from '../../blocks/shards/adapters/open-sharded-store.ts'
 import { openNode } from '../open-node.ts'
 import { once, wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../server/diagnosis/member-answer.ts'
@@ -27,6 +26,7 @@ import { print, write } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { addressesOf, commandWorld, targetUrl } from '../target.ts'
 import { registerVerifyCommand } from './verify-command.ts'
+import { openShardedStore } from '../../blocks/open-sharded-store.ts'
 
 const takes = {
   '<file>': 'file to write, or - for standard output',

@@ -6,14 +6,14 @@ import { backupState } from '../../cluster/backup/backup-state.ts'
 import { planRestore, type RestoredGroup } from '../../cluster/backup/restore-backup.ts'
 import { type FileMarks, hasBytesElsewhere, marksIn } from '../../cluster/backup/restored-files.ts'
 import type { VerifiedBackup } from '../../cluster/backup/verify-backup.ts'
-import { openClusterNode } from '../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { readBack } from '../../server/inventory/read-back.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
-import { openShardedStore } from '../../blocks/shards/adapters/open-sharded-store.ts'
 import { InProcessLine } from '../../world/in-process-connection.ts'
 import { makeFolder } from './restored-folder.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
+import { openShardedStore } from '../../blocks/open-sharded-store.ts'
 
 export interface ReadStore extends Pick<Awaited<ReturnType<typeof readBack>>, 'holdings' | 'problems'> {
   readonly store: string

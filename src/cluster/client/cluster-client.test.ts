@@ -5,9 +5,9 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeCommand } from '../../core/model/codec.ts'
 import { encodeStoreReply } from '../../core/model/wire.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { methods, replyStatus, encodeReply } from './protocol.ts'
 import { commandAnswers, unavailable, withScriptedNodes } from './scripted-node.test-support.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const put = { op: 'put', key: 'k', value: bytesFromText('v') } as const
 const write = (store: Store, timeoutMs?: number) => store.txn({ then: [put] }, { timeoutMs })

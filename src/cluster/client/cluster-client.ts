@@ -1,4 +1,3 @@
-import { lateModule } from '../../core/base/late-module.ts'
 import { checkRegion } from '../../core/contracts/location.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import type { Log } from '../../core/contracts/log.ts'
@@ -49,13 +48,13 @@ import { closedError, CommandStore } from '../store/command-store.ts'
 import { allLeases, type LeasePage } from '../store/lease-pages.ts'
 import { unwrapReply } from '../store/unwrap-reply.ts'
 import { problemOfWatch } from '../store/watch-validation.ts'
-import type { ShardLink } from '../../blocks/shards/adapters/shard-link.ts'
 import { callCluster } from './call.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { CommandStamps } from './command-stamps.ts'
 import { clusterCapabilities } from './cluster-capabilities.ts'
 import { EndpointPool, type NodeSpeaker } from './endpoint-pool.ts'
 import { decodeRenewals, type Method, malformed, methods } from './protocol.ts'
+import { type ClientAdapters, type ClientParts, noAdapter } from './client-adapters.ts'
 
 export interface ClusterStoreOptions {
   /** `host:port` of one or more nodes. */
@@ -78,12 +77,13 @@ export interface ClusterStoreOptions {
  * {@link Store} on a cluster reached over the network. Every call is tried at whatever node can serve it until its time is over; commands carry a
  * session, so that each is applied once.
  */
-export class ClusterStore extends CommandStore implements Store {
+export class ClusterStore<Link = unknown> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities = clusterCapabilities
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
   readonly #options: ClusterStoreOptions
+  readonly #adapters: ClientAdapters<Link>
   readonly #timeoutMs: number
   readonly #watches = new Set<ClusterWatch>()
   #stamps: CommandStamps | undefined
@@ -92,8 +92,14 @@ export class ClusterStore extends CommandStore implements Store {
   #isClosed = false
 
   /** `renewal` says how a thread can renew this store's leases; absent in that thread itself. */
-  constructor(world: World, options: ClusterStoreOptions, renewal?: RenewalSource) {
+  constructor(
+    world: World,
+    options: ClusterStoreOptions,
+    renewal?: RenewalSource,
+    adapters: ClientAdapters<Link> = {},
+  ) {
     super()
+    this.#adapters = adapters
     if (options.endpoints.length === 0) {
       throw invalidArgument('endpoints', options.endpoints, 'one or more addresses of the form host:port')
     }
@@ -173,43 +179,21 @@ export class ClusterStore extends CommandStore implements Store {
   }
 
   /** Topics belong to the cluster: the stores of all its groups have the same ones. */
-  async openLog(): Promise<Log> {
-    const [{ BuiltInLog }, { ClusterTopics }] = await lateModule(() =>
-      Promise.all([
-        import('../../blocks/topics/adapters/built-in-log.ts'),
-        import('../../blocks/topics/adapters/cluster-topics.ts'),
-      ]),
-    )
-    const topics = new ClusterTopics(this.#world, this.#anotherPool(), this.#timeoutMs)
-    return new BuiltInLog(this.#world, topics, 'quorum-disk')
+  openLog(): Promise<Log> {
+    return this.#adapters.clusterLog?.(this.#parts()) ?? noAdapter('topics')
   }
 
   /** Blobs belong to the cluster: what is known of them lies in its default store, whichever this one is. */
-  async openBlobs(): Promise<Blobs> {
-    const [{ ClusterBlobs }, { BlockLink }] = await lateModule(() =>
-      Promise.all([
-        import('../../blocks/files/adapters/cluster/cluster-blobs.ts'),
-        import('../../blocks/files/adapters/cluster/block-link.ts'),
-      ]),
-    )
-    const pool = this.#anotherPool()
-    const store = new ClusterStore(this.#world, {
-      ...this.#options,
-      endpoints: this.addresses,
-      group: undefined,
-    })
-    pool.onClose(() => void store.close())
-    return new ClusterBlobs(this.#world, store, new BlockLink(this.#world, pool))
+  openBlobs(): Promise<Blobs> {
+    return this.#adapters.clusterBlobs?.(this.#parts()) ?? noAdapter('blobs')
   }
 
-  async openShards(): Promise<ShardAdmin> {
-    const { ClusterShards } = await lateModule(() => import('../../blocks/shards/adapters/cluster-shards.ts'))
-    return new ClusterShards(await this.openShardLink())
+  openShards(): Promise<ShardAdmin> {
+    return this.#adapters.clusterShards?.(this.#parts()) ?? noAdapter('shards')
   }
 
-  async openShardLink(): Promise<ShardLink> {
-    const { ShardLink } = await lateModule(() => import('../../blocks/shards/adapters/shard-link.ts'))
-    return new ShardLink(this.#world, this.#anotherPool(), this.#timeoutMs)
+  openShardLink(): Promise<Link> {
+    return this.#adapters.shardLink?.(this.#parts()) ?? noAdapter('shards')
   }
 
   async close(): Promise<void> {
@@ -223,6 +207,16 @@ export class ClusterStore extends CommandStore implements Store {
     const command = encodeCommand({ session: 0, sequence: 0, acknowledged: 0, ...txn })
     const reply = await this.#read(methods.readTxn, options, replyFrom, () => [command, 'serializable'])
     return unwrapReply(reply, 'txn').reply
+  }
+
+  #parts(): ClientParts {
+    return {
+      world: this.#world,
+      timeoutMs: this.#timeoutMs,
+      openPool: () => this.#anotherPool(),
+      openDefaultStore: () =>
+        new ClusterStore(this.#world, { ...this.#options, endpoints: this.addresses, group: undefined }),
+    }
   }
 
   /** Connections of their own, so that no lease waits behind their traffic. They are closed with the store. */

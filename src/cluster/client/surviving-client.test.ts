@@ -4,10 +4,10 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Member } from '../transport/peer-transport.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { connectLeaseStore } from '../../engines/cluster/renewal-thread.ts'
 import { encodeReply, methods, replyStatus } from './protocol.ts'
 import { type Answer, commandAnswers, unavailable, withScriptedNodes } from './scripted-node.test-support.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const put = { op: 'put', key: 'k', value: bytesFromText('v') } as const
 const write = (store: Store, timeoutMs = 5_000) => store.txn({ then: [put] }, { timeoutMs })

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import type { Connection, World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { type ClusterNode, openClusterNode } from '../node/cluster-node.ts'
+import type { ClusterNode } from '../node/cluster-node.ts'
 import { eventually, sleep } from '../node/growing-cluster.test-support.ts'
 import { NodeClient } from '../client/node-client.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
 
 /** What the nodes have sent. */
 class Meter {

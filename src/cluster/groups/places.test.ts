@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import type { World } from '../../core/contracts/world.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { eventually, get, GrowingCluster, put, sleep, Writer } from '../node/growing-cluster.test-support.ts'
 import { type MemberRecord, memberKeys } from '../members/member-record.ts'
 import { LinkDelays } from '../serving/link-delays.ts'
 import { SystemStore } from '../node/system-store.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const leaderStableMs = 1_000
 const regions = ['eu', 'us', 'asia']

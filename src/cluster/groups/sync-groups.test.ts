@@ -5,10 +5,10 @@ import { openNodeStorage } from '../storage/node-storage.ts'
 import { planRestore, restoreNode } from '../backup/restore-backup.ts'
 import { takeBackup } from '../backup/take-backup.ts'
 import { verifyBackup } from '../backup/verify-backup.ts'
-import { openClusterNode } from '../node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { NodeClient } from '../client/node-client.ts'
 import { eventually, get, GrowingCluster, put, sleep, Writer } from '../node/growing-cluster.test-support.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const id = 2
 

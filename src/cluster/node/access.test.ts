@@ -21,12 +21,14 @@ import {
   whole,
 } from '../../blocks/files/server/block-record.ts'
 import { EndpointPool } from '../client/endpoint-pool.ts'
-import { type ClusterNode, openClusterNode } from './cluster-node.ts'
-import { type ClusterStore, openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from './cluster-node.ts'
+import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { decodeJoinToken } from '../members/join-token.ts'
 import { NodeClient } from '../client/node-client.ts'
 import type { Plain } from '../operating/operator-calls.ts'
 import { encodeHello } from '../client/protocol.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const key = byteStringFromText
 const put = (name: string, value = 'v') =>

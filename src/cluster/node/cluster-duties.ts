@@ -12,7 +12,6 @@ import type { ReplicatedGroup } from '../replication/replicated-group.ts'
 import type { NodeStorage } from '../storage/node-storage.ts'
 import type { PeerTransport } from '../transport/peer-transport.ts'
 import type { StoreHost } from '../store/store-host.ts'
-import { BlockDuties, type BlockDutiesOptions } from '../../blocks/files/server/block-duties.ts'
 import { EndpointPool, type NodeSpeaker } from '../client/endpoint-pool.ts'
 import type { ClusterProtocol } from './cluster-protocol.ts'
 import { belongsOn, type GroupDescriptor, isNeeded, viewOf } from '../groups/group-descriptor.ts'
@@ -39,14 +38,15 @@ import {
   type Plain,
 } from '../operating/operator-calls.ts'
 import type { OperatorLinks } from '../operating/operator-links.ts'
-import { TopicCatalog } from '../../blocks/topics/server/log/topic-catalog.ts'
-import { TopicRegistry } from '../../blocks/topics/server/topic-registry.ts'
-import { TopicServer } from '../../blocks/topics/server/topic-server.ts'
-import { ShardDuties } from '../../blocks/shards/server/shard-duties.ts'
 import { SystemStore } from './system-store.ts'
 import { type GroupsView, TroubledGroups } from '../operating/troubled-groups.ts'
+import type { ClusterParts, NodeDuty, NodePlugin } from './node-plugin.ts'
 
-export interface ClusterDutiesOptions extends Pick<BlockDutiesOptions, 'directory' | 'spaceLowBytes'> {
+export interface ClusterDutiesOptions {
+  /** The node's folder. */
+  readonly directory: string
+  /** The free space that its log needs. */
+  readonly spaceLowBytes: number
   readonly world: World
   readonly self: NodeId
   readonly clusterId: string
@@ -91,17 +91,14 @@ export class ClusterDuties {
   readonly doors: MemberDoors
   readonly routes: GroupRoutes
   readonly troubled: TroubledGroups
-  readonly catalog: TopicCatalog
-  readonly topics: TopicServer
-  readonly shards: ShardDuties
-  readonly blocks: BlockDuties
+  readonly plugged: readonly NodeDuty[]
   readonly #options: ClusterDutiesOptions
   readonly #registry: GroupRegistry
   readonly #ledGroups: LedGroups
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(options: ClusterDutiesOptions) {
+  constructor(options: ClusterDutiesOptions, plugins: readonly NodePlugin[]) {
     const { world, self, host, groupHost, transport, operators } = options
     this.#options = options
     this.system = new SystemStore(host)
@@ -119,7 +116,8 @@ export class ClusterDuties {
       admission: this.admission,
       holdsGroups: (id) => this.#someGroup((group) => belongsOn(group, id)),
       isNeeded: (id, answering) =>
-        this.#someGroup((group) => isNeeded(group, id, answering)) || this.blocks.keeper.needs(id, answering),
+        this.#someGroup((group) => isNeeded(group, id, answering)) ||
+        this.plugged.some((duty) => duty.needs?.(id, answering)),
     })
     this.routes = new GroupRoutes({
       ...shared,
@@ -140,18 +138,14 @@ export class ClusterDuties {
       membership: this.membership,
       forward: (name, argument) => this.#forward(name, argument),
     })
-    this.catalog = new TopicCatalog(this.system)
-    const ofTopics = { ...shared, group: host.group, catalog: this.catalog, copies: groupHost.copies }
-    this.topics = new TopicServer(ofTopics)
-    const { leaderCalls, ownCalls } = new TopicRegistry({ ...ofTopics, registry: this.#registry })
-    operators.register(
-      this.#atLeader({ ...memberCalls.calls, ...this.#registry.calls, ...this.access.calls, ...leaderCalls }),
-    )
-    operators.register({ ...this.access.ownCalls, ...ownCalls })
-    this.shards = this.#makeShardDuties()
-    this.blocks = this.#makeBlockDuties()
+    const parts = this.#parts()
+    this.plugged = plugins.map((plugin) => plugin.start(parts))
     this.doors = this.#makeDoors()
-    operators.register(this.#atLeader({ ...this.shards.calls, ...this.blocks.calls, ...this.doors.calls }))
+    for (const { calls } of [memberCalls, this.#registry, this.access, this.doors])
+      operators.register(this.#atLeader(calls))
+    operators.register(this.access.ownCalls)
+    for (const { leaderCalls, ownCalls } of this.plugged)
+      operators.register({ ...this.#atLeader(leaderCalls), ...ownCalls })
   }
 
   start(): void {
@@ -163,7 +157,7 @@ export class ClusterDuties {
     this.#isClosed = true
     this.#timer?.cancel()
     this.routes.close()
-    this.shards.keeper.close()
+    for (const duty of this.plugged) duty.stop?.()
   }
 
   /** The region and zone of a member. */
@@ -193,9 +187,9 @@ export class ClusterDuties {
     return new MemberDoors({ clock: world.clock, self, system: this.system, operators, own, hasLeader })
   }
 
-  #makeShardDuties(): ShardDuties {
-    const { host, groupHost } = this.#options
-    return new ShardDuties({
+  #parts(): ClusterParts {
+    const { host, groupHost, transport } = this.#options
+    return {
       ...this.#options,
       group: host.group,
       copies: groupHost.copies,
@@ -203,19 +197,10 @@ export class ClusterDuties {
       groups: this.groups,
       registry: this.#registry,
       placeOf: (member) => this.placeOf(member),
-      openPool: () => this.#openPool(),
-    })
-  }
-
-  #makeBlockDuties(): BlockDuties {
-    const { transport } = this.#options
-    return new BlockDuties({
-      ...this.#options,
-      system: this.system,
       membership: this.membership,
       isConnected: (peer) => transport.isConnected(peer) && !transport.blocked.has(peer),
       openPool: () => this.#openPool(),
-    })
+    }
   }
 
   /** Connections to all nodes, in this node's name. Access control may be switched on while they are open. */
@@ -246,8 +231,7 @@ export class ClusterDuties {
     this.doors.tick()
     this.#registry.tick()
     this.troubled.tick()
-    this.shards.keeper.tick()
-    this.blocks.tick()
+    for (const duty of this.plugged) duty.tick?.()
     const { groupHost, self } = this.#options
     this.showViews()
     this.#ledGroups.tick(groupHost.copies, this.groups.all)

@@ -1,95 +1,54 @@
 import type { AccessControl } from '../access/access-control.ts'
 import { anonymous } from '../access/principal.ts'
-import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { checkLocation, locationOf, type NodeLocation } from '../../core/contracts/location.ts'
+import { AlthingError, asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { locationOf, type NodeLocation } from '../../core/contracts/location.ts'
 import type { Connection, Timer, World } from '../../core/contracts/world.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type { SyncSet } from '../../protocols/machine.ts'
-import type { ShardMap } from '../../blocks/shards/model/shard-map.ts'
-import { membersOf } from '../../protocols/raft/configuration.ts'
 import { type Configuration, type NodeId, raftDefaults } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import { peerVersion } from '../transport/message-codec.ts'
 import { type NodeStorage, type OpenedGroup, spaceLowBytesOf } from '../storage/node-storage.ts'
 import { type Member, PeerTransport } from '../transport/peer-transport.ts'
-import type { GroupObserver } from '../replication/group-shell.ts'
 import { machineOf } from '../replication/machines.ts'
-import { type CopyStart, openCopy } from '../replication/replicated-group.ts'
+import { openCopy } from '../replication/replicated-group.ts'
 import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
 import { StoreHost, storeOf } from '../store/store-host.ts'
-import { PartitionHost } from '../../blocks/topics/server/log/partition-host.ts'
-import { ReadPacer } from '../../blocks/topics/server/log/read-pacer.ts'
-import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
 import { ClusterDuties } from './cluster-duties.ts'
 import {
   addressOf,
   type ClusterNodeOptions,
-  firstConfiguration,
   machineOptionsOf,
   storeOptionsOf,
-  validateMembers,
 } from './cluster-node-options.ts'
-import {
-  type ClusterProtocol,
-  checkProtocol,
-  clusterProtocolOf,
-  liarsTolerated,
-  namedProtocol,
-} from './cluster-protocol.ts'
+import { type ClusterProtocol, clusterProtocolOf, namedProtocol } from './cluster-protocol.ts'
 import { ClusterServer } from '../serving/cluster-server.ts'
 import { describeConsensus, describeGroups, describeMembers, describeStore } from './describe-node.ts'
 import { Eligibility } from '../operating/drain.ts'
 import { ownGroupName, storeModel } from '../groups/group-descriptor.ts'
 import { GroupHost, ownGroup } from '../groups/group-host.ts'
 import { AddressBook } from '../members/address-book.ts'
-import { removedMember } from '../members/admission.ts'
-import { joinCluster } from '../members/join-cluster.ts'
 import { MemberWatch } from '../members/member-watch.ts'
 import type { KnownMembers } from '../members/known-members.ts'
-import { markRemoved, type NodeFolder, openNodeFolder } from './node-folder.ts'
+import type { NodeFolder } from './node-folder.ts'
 import { registerNodeCalls } from '../operating/node-calls.ts'
 import type { DoorAddress, GroupStatus, NodeStatus } from './node-status.ts'
 import { Operations } from '../operating/operations.ts'
 import { OperatorCalls } from '../operating/operator-calls.ts'
 import { type CalledNode, OperatorLinks } from '../operating/operator-links.ts'
-import { ConvergentHost } from '../../blocks/shards/server/convergent-host.ts'
-import { OrderedHost, type OrderedHostOptions } from '../../blocks/shards/server/ordered-host.ts'
-import { convergentModel, shardModel } from '../../blocks/shards/server/shard-copy.ts'
-import { decodeWelcome, encodeHello } from '../client/protocol.ts'
+import { encodeHello } from '../client/protocol.ts'
+import type { BlobGauges } from '../../core/contracts/block-admin.ts'
+import type { CreateNodePlugin, NodePlugin } from './node-plugin.ts'
+import { OwnMembership } from './own-membership.ts'
+import type { GroupObserver } from '../replication/group-shell-options.ts'
 
 /** Entries that a ready node may be behind what it knows to be committed. */
 const readyLagMax = 1_000
 const catchUpRetryMs = 100
 const diskLow =
   'the disk of the node that leads is all but full: delete keys, compact, or make room on the disk'
-/** For the answers that are on their way when a node learns that it belongs to the cluster no more. */
-const farewellMs = 500
 
-/**
- * One member of a cluster: its share of the log on its disk, its copies of groups, and the socket that peers and clients come to. Rejects with
- * `corrupt`, `conflict`, `disk-failed`, `invalid-argument`, `missing-guarantee`, `not-member` (it was removed), or `unavailable` (address taken) before it has taken any part.
- */
-export async function openClusterNode(options: ClusterNodeOptions): Promise<ClusterNode> {
-  validateMembers(options)
-  checkLocation(options)
-  checkProtocol('protocol', options.protocol)
-  const { world, id, clusterId, directory = `node-${id}`, files } = options
-  const folder = await openNodeFolder({ world, directory, clusterId, nodeId: id, files })
-  const { storage } = folder
-  try {
-    const kept = storage.groups.get(ownGroup)
-    const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
-    const protocol = clusterProtocolOf(options, beginning)
-    const own = kept ?? (await storage.createGroup(ownGroup, beginning))
-    const node = new ClusterNode({ ...options, directory }, folder, beginning, protocol)
-    await node.start(own)
-    return node
-  } catch (error) {
-    await storage.close()
-    throw error
-  }
-}
-
+/** One member of a cluster. `openClusterNode` makes and starts it. */
 export class ClusterNode {
   readonly id: NodeId
   readonly location: NodeLocation
@@ -108,21 +67,18 @@ export class ClusterNode {
   readonly #startedMs: number
   readonly #book: AddressBook
   readonly #models: Readonly<Record<string, OpenCopy>>
+  readonly #plugins: readonly NodePlugin[]
   readonly #groupHost: GroupHost
   readonly #links: OperatorLinks
   readonly #eligibility: Eligibility
   readonly #operations: Operations
   readonly #watch: MemberWatch
   readonly #advertised: string
-  /** Members that have said that this node is none. */
-  readonly #refusers = new Set<NodeId>()
+  readonly #own: OwnMembership
   #duties: ClusterDuties | undefined
   #server: ClusterServer | undefined
   #address = ''
   #isCaughtUp = false
-  /** This node stood in a configuration of group 1 that it used. */
-  #wasMember = false
-  #isLeaving = false
   #catchUpTimer: Timer | undefined
   #closing: Promise<void> | undefined
 
@@ -131,6 +87,7 @@ export class ClusterNode {
     folder: NodeFolder,
     initial: Configuration,
     protocol: ClusterProtocol = clusterProtocolOf(options, initial),
+    plugins: readonly CreateNodePlugin[] = [],
   ) {
     const { world, id, members } = options
     this.#options = options
@@ -154,26 +111,24 @@ export class ClusterNode {
       get hello() {
         return hello()
       },
-      answered: (peer, frame) => this.#refusedBy(peer, frame),
+      answered: (peer, frame) => this.#own.refusedBy(peer, frame),
       gossiped: (peer, message) => this.#watch.receive(peer, message),
     })
-    const pacer = new ReadPacer(world)
+    const node = {
+      options,
+      address: this.#advertised,
+      home: () => this.host,
+      callsOf: this.callsOf.bind(this),
+    }
+    this.#plugins = plugins.map((create) => create(node))
     this.#models = {
       [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
-      [logModel]: (start, group) => this.#openPartition(start, group, pacer),
-      [shardModel]: (start, group) => OrderedHost.open(start, this.#shardOptions(group)),
-      [convergentModel]: (start, group) => ConvergentHost.open(start, this.#shardOptions(group)),
+      ...Object.fromEntries(this.#plugins.flatMap(({ models = {} }) => Object.entries(models))),
       ...options.models,
     }
     this.#groupHost = this.#makeGroupHost()
-    this.#eligibility = new Eligibility({
-      world,
-      self: id,
-      copies: () => this.copies.values(),
-      isConnected: (peer) => this.transport.isConnected(peer),
-      electionTimeoutMs: options.raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
-      lookAtSpace: () => void this.#storage.lookAtSpace(),
-    })
+    this.#eligibility = this.#makeEligibility()
+    this.#own = new OwnMembership(this, options, (reason) => this.#close(reason))
     this.#links = this.#makeLinks()
     this.#operations = this.#makeOperations()
     this.#watch = this.#makeWatch()
@@ -207,8 +162,8 @@ export class ClusterNode {
     return this.#storage
   }
 
-  get blobGauges(): ClusterDuties['blocks']['gauges'] | undefined {
-    return this.#duties?.blocks.gauges
+  get blobGauges(): BlobGauges | undefined {
+    return this.#duties?.plugged.find((duty) => 'gauges' in duty)?.gauges
   }
 
   /** Who may do what at this node. */
@@ -268,54 +223,42 @@ export class ClusterNode {
     this.#groupHost.add(ownGroup, await this.#openCopy(ownGroup, own))
     await this.#groupHost.openAll()
     const { host } = this
-    const { clusterId, listen = this.#advertised, raft, leaderStableMs } = this.#options
-    const shared = { world: this.#world, clusterId, operators: this.operators, transport: this.transport }
-    this.#duties = new ClusterDuties({
-      ...shared,
-      self: this.id,
-      protocol: this.#protocol,
-      address: this.#advertised,
-      directory: this.#options.directory,
-      storage: this.#storage,
-      spaceLowBytes: spaceLowBytesOf(this.#options.files),
-      storageId: this.#storageId,
-      location: this.location,
-      electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
-      host,
-      groupHost: this.#groupHost,
-      links: this.#links,
-      book: this.#book,
-      known: this.#known,
-      access: this.#options.access ?? {},
-      ownDoors: this.#options.doors ?? (() => []),
-      groupsChanged: () => this.#reconcileGroups(),
-      sightOf: (member) => this.#watch.sightOf(member),
-      knowsModel: (name) => this.#models[name] !== undefined,
-      leaderStableMs,
-    })
-    const { routes, admission, access, topics } = this.#duties
-    this.#server = new ClusterServer({
-      ...shared,
-      routes,
-      topics,
-      shards: this.#duties.shards.server,
-      blocks: this.#duties.blocks.server,
-      access: access.control,
-      limits: access.limits,
-      nodeId: this.id,
-      protocol: this.protocol,
-      region: this.location.region,
-      status: () => this.status(),
-      roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
-      assertServing: () => this.assertServing(),
-      admitPeer: (hello) => admission.admit(hello),
-      catchUp: (done) => host.group.readBarrier(done),
-    })
+    const { listen = this.#advertised, raft, leaderStableMs } = this.#options
+    this.#duties = new ClusterDuties(
+      {
+        world: this.#world,
+        clusterId: this.#options.clusterId,
+        operators: this.operators,
+        transport: this.transport,
+        self: this.id,
+        protocol: this.#protocol,
+        address: this.#advertised,
+        directory: this.#options.directory,
+        storage: this.#storage,
+        spaceLowBytes: spaceLowBytesOf(this.#options.files),
+        storageId: this.#storageId,
+        location: this.location,
+        electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
+        host,
+        groupHost: this.#groupHost,
+        links: this.#links,
+        book: this.#book,
+        known: this.#known,
+        access: this.#options.access ?? {},
+        ownDoors: this.#options.doors ?? (() => []),
+        groupsChanged: () => this.#reconcileGroups(),
+        sightOf: (member) => this.#watch.sightOf(member),
+        knowsModel: (name) => this.#models[name] !== undefined,
+        leaderStableMs,
+      },
+      this.#plugins,
+    )
+    this.#server = this.#makeServer(this.#duties)
     registerNodeCalls(this.operators, this)
     this.#storage.onSpace(() => this.#followSpace())
     this.#followSpace()
     this.#configurationChanged(host.group.configuration)
-    this.#compareWithFlags(host.group.configuration)
+    this.#own.compareWithFlags(host.group.configuration)
     this.#address = await this.#server.listen(listen)
     for (const { group } of this.copies.values()) group.start()
     this.#duties.start()
@@ -323,7 +266,7 @@ export class ClusterNode {
     this.#operations.start()
     this.#watch.start()
     this.#catchUp()
-    this.#joinWhenNew()
+    this.#own.joinWhenNew(this.#storageId, this.#advertised)
   }
 
   status(): NodeStatus {
@@ -432,6 +375,40 @@ export class ClusterNode {
     })
   }
 
+  #makeServer({ routes, admission, access, plugged }: ClusterDuties): ClusterServer {
+    const { host } = this
+    return new ClusterServer({
+      world: this.#world,
+      clusterId: this.#options.clusterId,
+      operators: this.operators,
+      transport: this.transport,
+      routes,
+      duties: plugged,
+      access: access.control,
+      limits: access.limits,
+      nodeId: this.id,
+      protocol: this.protocol,
+      region: this.location.region,
+      status: () => this.status(),
+      roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
+      assertServing: () => this.assertServing(),
+      admitPeer: (hello) => admission.admit(hello),
+      catchUp: (done) => host.group.readBarrier(done),
+    })
+  }
+
+  #makeEligibility(): Eligibility {
+    const { world, id, raft } = this.#options
+    return new Eligibility({
+      world,
+      self: id,
+      copies: () => this.copies.values(),
+      isConnected: (peer) => this.transport.isConnected(peer),
+      electionTimeoutMs: raft?.electionTimeoutMs ?? raftDefaults.electionTimeoutMs,
+      lookAtSpace: () => void this.#storage.lookAtSpace(),
+    })
+  }
+
   #makeWatch(): MemberWatch {
     return new MemberWatch({
       world: this.#world,
@@ -474,9 +451,9 @@ export class ClusterNode {
       access: () => this.#duties?.access,
       groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
       copyOf: (group) => this.copies.get(group),
-      blocks: () => this.#duties?.blocks.forBackup(),
+      blocks: () => this.#duties?.plugged.find((duty) => duty.forBackup)?.forBackup?.(),
       troubled: () => this.#duties?.troubled.all ?? [],
-      blockHealth: () => this.#duties?.blocks.keeper.lastHealth(),
+      duties: () => this.#duties?.plugged ?? [],
       fail: (error) => void this.#close(error),
       replicaCheckMs,
       closed: this.closed,
@@ -519,28 +496,6 @@ export class ClusterNode {
     return copy
   }
 
-  #shardOptions(shard: GroupId): OrderedHostOptions {
-    const map = (): ShardMap | undefined => this.#duties?.shards.catalog.withShard(shard)
-    return {
-      world: this.#world,
-      home: () => this.host,
-      settings: () => map()?.settings,
-      spans: () => map()?.shards.find(({ id }) => id === shard)?.spans,
-    }
-  }
-
-  #openPartition(start: CopyStart, group: GroupId, pacer: ReadPacer): Promise<PartitionHost> {
-    return PartitionHost.open(start, {
-      ...this.#options.log,
-      world: this.#world,
-      pacer,
-      address: this.#advertised,
-      settings: () => this.#duties?.catalog.settingsOf(group),
-      fetch: async (from, offset) =>
-        (await this.#links.to(from).operate('segments.read', { group, offset })) as Uint8Array,
-    })
-  }
-
   #observe(
     group: GroupId,
     observer: GroupObserver = this.#options.groupObserver?.(group) ?? {},
@@ -578,10 +533,7 @@ export class ClusterNode {
         observer.configurationChanged?.(configuration, index)
       },
       configurationCommitted: (configuration, index) => {
-        // One that catches up commits configurations from before its time; the one in use tells.
-        const isNewest = index >= this.host.group.status().configurationIndex
-        if (isNewest && this.#wasMember && !membersOf(configuration).includes(this.id))
-          this.#leave(removedMember(this.id))
+        this.#own.committed(configuration, index)
         observer.configurationCommitted?.(configuration, index)
       },
     }
@@ -590,21 +542,8 @@ export class ClusterNode {
   #configurationChanged(configuration: Configuration): void {
     this.#book.configurationChanged(configuration)
     this.#server?.membersChanged()
-    if (membersOf(configuration).includes(this.id)) this.#wasMember = true
+    this.#own.changed(configuration)
     this.#duties?.membership.wake()
-  }
-
-  /** The flags are those of the cluster's beginning: what the log says since is what holds. */
-  #compareWithFlags({ voters, addresses = {} }: Configuration): void {
-    const flags = this.#options.members
-    const isSame =
-      flags.length === voters.length &&
-      flags.every(({ id, address }) => voters.includes(id) && (addresses[id] ?? address) === address)
-    if (isSame || flags.length === 0 || voters.length === 0) return
-    this.#world.logger.log('info', 'the members given at the start are not those of the log, which holds', {
-      given: flags,
-      members: this.members,
-    })
   }
 
   #reconcileGroups(): void {
@@ -645,54 +584,6 @@ export class ClusterNode {
     })
   }
 
-  #joinWhenNew(): void {
-    const { host } = this
-    if (host.group.configuration.voters.length > 0) return
-    const { join, members, clusterId } = this.#options
-    if (join === undefined) {
-      const problem = 'this node was never admitted to its cluster: start it with its token (althing join)'
-      void this.#close(refusal('not-member', problem))
-      return
-    }
-    joinCluster({
-      world: this.#world,
-      clusterId,
-      id: this.id,
-      secret: join.secret,
-      storageId: this.#storageId,
-      address: this.#advertised,
-      members,
-      isOver: () => this.#closing !== undefined || host.group.configuration.voters.length > 0,
-    }).catch((error: unknown) => this.#close(asAlthingError(error)))
-  }
-
-  /** A peer that this node has called will not have it. */
-  #refusedBy(peer: NodeId, frame: Uint8Array): void {
-    try {
-      decodeWelcome(frame)
-    } catch (error) {
-      if (!isAlthingError(error, 'not-member')) return
-      this.#world.logger.log('warn', 'refused by a member', { peer, reason: error.message })
-      this.#refusers.add(peer)
-      // Where members may lie, the word of a few must not end this node.
-      const liars = liarsTolerated(this.protocol, this.host.group.configuration.voters.length)
-      if (this.#refusers.size > liars) this.#leave(error)
-    }
-  }
-
-  /** The folder is marked, so that the node does not come back under its number. */
-  #leave(reason: AlthingError): void {
-    if (this.#closing !== undefined || this.#isLeaving) return
-    this.#isLeaving = true
-    this.#world.logger.log('error', 'this node belongs to the cluster no more', { reason: reason.message })
-    markRemoved(this.#world.disk, this.#options.directory, reason)
-      .catch((error: unknown) => {
-        const problem = asAlthingError(error).message
-        this.#world.logger.log('warn', 'the folder could not be marked as removed', { reason: problem })
-      })
-      .finally(() => this.#world.timers.after(farewellMs, () => void this.#close(reason)))
-  }
-
   #close(reason: AlthingError | undefined): Promise<void> {
     this.#closing ??= this.#shutDown(reason)
     return this.#closing
@@ -707,7 +598,7 @@ export class ClusterNode {
     this.#links.close()
     this.transport.close()
     await this.#server?.close()
-    await this.#duties?.blocks.close()
+    for (const duty of this.#duties?.plugged ?? []) if (duty.close) await duty.close()
     await this.#duties?.access.close()
     try {
       await this.#storage.close()

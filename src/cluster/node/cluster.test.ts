@@ -8,9 +8,11 @@ import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { raftDefaults } from '../../protocols/raft/types.ts'
 import { peerVersion } from '../transport/message-codec.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { type ClusterNode, openClusterNode } from './cluster-node.ts'
-import { type ClusterStore, openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from './cluster-node.ts'
+import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { encodeHello } from '../client/protocol.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const put = (key: string, value: string, lease = 0) =>
   ({ op: 'put', key: byteStringFromText(key), value: bytesFromText(value), lease }) as const

@@ -5,11 +5,13 @@ import type { World } from '../../core/contracts/world.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { ClusterNodeOptions } from './cluster-node-options.ts'
-import { type ClusterNode, openClusterNode } from './cluster-node.ts'
-import { type ClusterStore, openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from './cluster-node.ts'
+import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { decodeJoinToken } from '../members/join-token.ts'
 import { NodeClient } from '../client/node-client.ts'
 import type { Plain } from '../operating/operator-calls.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 export type Answer = Readonly<Record<string, Plain>>
 

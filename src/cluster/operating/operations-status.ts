@@ -1,9 +1,9 @@
 import type { IncompleteBackup, LastBackup } from '../backup/last-backup.ts'
-import type { BlockHealth } from '../../blocks/files/server/block-keeper.ts'
 import type { Hindrance } from './drain.ts'
 import type { LeadershipStatus } from './leadership-log.ts'
 import type { ReplicaCheckStatus } from '../replicas/replica-checker.ts'
 import type { TroubledGroup } from './troubled-groups.ts'
+import type { BlockHealth } from '../../core/contracts/block-admin.ts'
 
 /** What the one who runs a node watches besides the log: room, load, backups, copies that differ. Plain data. */
 export interface OperationsStatus {

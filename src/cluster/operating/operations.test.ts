@@ -9,11 +9,12 @@ import { fileBytes, writeBackupFile } from '../backup/backup-file.ts'
 import { planRestore, restoreNode } from '../backup/restore-backup.ts'
 import { type TakenBackup, takeBackup } from '../backup/take-backup.ts'
 import { verifyBackup } from '../backup/verify-backup.ts'
-import { type ClusterNode, openClusterNode } from '../node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from '../node/cluster-node.ts'
 import { NodeClient } from '../client/node-client.ts'
 import { checkGroup } from '../replicas/check-group.ts'
 import { type ReplicaComparison } from '../replicas/compare-replicas.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const members = [1, 2, 3].map((id) => ({ id, address: `node${id}:7400` }))
 const sleep = (world: World, ms: number) => new Promise<void>((resolve) => world.timers.after(ms, resolve))

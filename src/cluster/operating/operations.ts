@@ -19,6 +19,7 @@ import { type CheckedGroup, registerReplicaCalls } from '../replicas/replica-cal
 import { ReplicaChecker } from '../replicas/replica-checker.ts'
 import { registerStoreCalls } from './store-calls.ts'
 import type { TroubledGroup } from './troubled-groups.ts'
+import type { NodeDuty } from '../node/node-plugin.ts'
 
 /** The node, as far as its operation needs it. */
 export interface OperationsOptions {
@@ -40,7 +41,7 @@ export interface OperationsOptions {
   blocks(): HeldBlocks | undefined
   /** See {@link TroubledGroups}. */
   troubled(): readonly TroubledGroup[]
-  blockHealth(): OperationsStatus['blocks']
+  duties(): readonly NodeDuty[]
   /** Stops the node for good. */
   fail(error: AlthingError): void
   /** See {@link ReplicaChecker}; 0: only when asked. */
@@ -111,13 +112,14 @@ export class Operations {
     const own = hosts.find(({ group }) => group === 1)?.host
     const lastBackup = own === undefined ? undefined : readLastBackup(own)
     const auditProblem = access()?.audit?.failure?.message
-    const blocks = this.#options.blockHealth()
+    const ofDuties: Partial<OperationsStatus> = {}
+    for (const duty of this.#options.duties()) Object.assign(ofDuties, duty.status?.())
     return {
       store: storeOf(own),
       crowded: crowdedOf(hosts),
       leaderless: leaderlessOf(hosts),
       troubled: this.#options.troubled(),
-      ...(blocks && { blocks }),
+      ...ofDuties,
       activity: activityOf(hosts),
       leadership: this.#leadership.status(),
       disk: space(),

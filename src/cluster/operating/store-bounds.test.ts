@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { WatchBatch } from '../../core/contracts/store.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { eventually, GrowingCluster, sleep } from '../node/growing-cluster.test-support.ts'
 import { decodeReply, encodeReply, encodeReplyAround } from '../client/protocol.ts'
 import { encodedPartsOf, partsOf } from '../serving/watch-parts.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const put = (key: string, bytes: number, lease = 0) =>
   ({ op: 'put', key: byteStringFromText(key), value: new Uint8Array(bytes), lease }) as const

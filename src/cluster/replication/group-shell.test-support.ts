@@ -6,9 +6,10 @@ import type { Entry, Message } from '../../protocols/raft/types.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { GroupTransport } from '../transport/group-transport.ts'
 import type { ProposalResult } from './proposals.ts'
-import { GroupShell, type GroupShellOptions } from './group-shell.ts'
+import { GroupShell } from './group-shell.ts'
 import { MemoryStorage } from '../storage/memory-storage.ts'
 import type { RaftStorage } from '../storage/storage.ts'
+import type { GroupShellOptions } from './group-shell-options.ts'
 
 /** A storage whose writes end when the test says so. */
 export class GatedStorage implements RaftStorage {

@@ -1,15 +1,12 @@
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
-import type { Timer, World } from '../../core/contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type {
   GroupMachine,
   GroupView,
   MachineEffect,
   MachineEvent,
-  MachineOptions,
-  MakeMachine,
   Standing,
-  SyncSet,
 } from '../../protocols/machine.ts'
 import { makeRaft } from '../../protocols/raft/make-raft.ts'
 import { decodeConfiguration } from '../../protocols/raft/configuration.ts'
@@ -21,7 +18,6 @@ import {
   type Message,
   type NodeId,
   type RaftStatus,
-  type RestoredState,
   type Role,
   raftDefaults,
   type SnapshotMeta,
@@ -38,72 +34,14 @@ import { SlowDisk } from './slow-disk.ts'
 import { SnapshotInbox } from './snapshot-inbox.ts'
 import { SnapshotOutbox } from './snapshot-outbox.ts'
 import type { RaftStorage } from '../storage/storage.ts'
-
-export interface GroupObserver {
-  /** The copy starts from this, as its disk holds it. Comes before all else. */
-  opened?(restored: Omit<RestoredState, 'initialConfiguration'>): void
-  /** Role, term or leader changed. */
-  stateChanged?(status: RaftStatus): void
-  /** This node leads and has applied every entry of earlier terms: its state is the newest (thesis section 6.4). */
-  leaderReady?(): void
-  /** Entries up to `index` are applied. */
-  applied?(index: number): void
-  /** The model was replaced by a snapshot from the leader. */
-  restored?(snapshot: SnapshotMeta): void
-  /** The configuration in use is another one. It is not committed yet, and may be taken back. `index` is of its entry. */
-  configurationChanged?(configuration: Configuration, index: number): void
-  /** The configuration of the entry at `index` is committed: it will not be taken back. Not called for one that came with a snapshot. */
-  configurationCommitted?(configuration: Configuration, index: number): void
-  /** This node leads; `peer` has lost what it had acknowledged up to `matchIndex`, and never catches up: it must be replaced. Told once a reign. */
-  lostData?(peer: NodeId, matchIndex: number): void
-  /** The node cannot go on (disk failed, corrupt state). Nothing is served afterwards. */
-  failed?(error: AlthingError): void
-  /** This copy is closed and will be removed, while the group lives on. */
-  givenUp?(): void
-  /** After every step of the machine: for traces and for the invariants of the simulator. */
-  stepped?(event: MachineEvent, effects: readonly MachineEffect[], raft: GroupShell): void
-}
-
-export interface GroupShellOptions {
-  readonly world: World
-  readonly raft: MachineOptions
-  /** Default: raft. */
-  readonly machine?: MakeMachine
-  /** Carries the effect of that name to group 1. */
-  changeView?(revision: number, sync: SyncSet): void
-  /** The first one, where neither the log nor a snapshot has a later one. */
-  readonly configuration: Configuration
-  readonly storage: RaftStorage
-  readonly restored: Omit<RestoredState, 'initialConfiguration'>
-  readonly model: GroupModel
-  /** Absent in a group of one. */
-  readonly transport?: GroupTransport
-  readonly observer?: GroupObserver
-  /** A snapshot is taken once this many entries, or bytes of entries, are applied since the last (defaults 100 000 and 64 MiB, and up to four times as many for a large state) ... */
-  readonly snapshotEntries?: number
-  readonly snapshotBytes?: number
-  /** ... or so long after the first entry that the last one has not (default 24 hours): what was deleted does not stay on the disk, and a start has little to do. */
-  readonly snapshotAgeMs?: number
-  /** Entries kept before a snapshot for followers that are a little behind (default 10 000). */
-  readonly keepEntries?: number
-  /** Proposals waiting to enter the log past which more are refused (default 50 000). */
-  readonly waitingProposalsMax?: number
-  /** Bytes waiting to enter the log, or to be written by this node's disk, past which proposals are refused (default 64 MiB). */
-  readonly unwrittenBytesMax?: number
-  /** Readers waiting past which more are refused (default 100 000). */
-  readonly readersMax?: number
-  /** Replays the restored log in slices, so the node answers peers and probes meanwhile. Not for a machine that expects its entries applied at once. */
-  readonly slicesReplay?: boolean
-}
+import type { GroupObserver, GroupShellOptions } from './group-shell-options.ts'
+import { TickTimer } from './tick-timer.ts'
 
 /** Called once, with one of the two. */
 export type AnswerCallback = (error: AlthingError | undefined, answer: unknown) => void
 
 /** In place of the machine's own default: the next write of a client that waits for each tells the followers what is committed. */
 const announceDelayMs = 1
-
-/** A timer that fires this much too late tells of a stall. */
-const lateTickMs = 20
 
 /**
  * Runs the machine of a protocol, raft or another, over a model, a disk and a transport: the only place that performs the machine's effects. See `RaftEffect` for the
@@ -136,8 +74,7 @@ export class GroupShell {
   readonly #events: MachineEvent[] = []
   #isStepping = false
   #isTicking = false
-  #tickTimer: Timer | undefined
-  #tickAtMs = Number.POSITIVE_INFINITY
+  readonly #tickTimer: TickTimer
   #flushArmed = false
   #nextId = 1
 
@@ -151,6 +88,7 @@ export class GroupShell {
   constructor(options: GroupShellOptions) {
     const { world, storage, restored } = options
     this.#world = world
+    this.#tickTimer = new TickTimer(world, () => this.#tick())
     this.#model = options.model
     this.#storage = storage
     this.#transport = options.transport
@@ -461,7 +399,7 @@ export class GroupShell {
     } finally {
       this.#isStepping = false
     }
-    this.#armTick()
+    if (this.#isServing) this.#tickTimer.arm(this.#machine.nextDeadlineMs)
   }
 
   #stepOne(event: MachineEvent): void {
@@ -615,23 +553,6 @@ export class GroupShell {
     this.#readers.serve(this.#applier.index)
   }
 
-  #armTick(): void {
-    if (!this.#isServing) return
-    const dueMs = this.#machine.nextDeadlineMs
-    if (dueMs >= this.#tickAtMs) return
-    this.#tickTimer?.cancel()
-    this.#tickAtMs = dueMs
-    // One ms more: a timer may fire a fraction early, and a tick before its deadline does nothing.
-    const delayMs = Math.max(0, dueMs - this.#world.clock.monotonicMs()) + 1
-    this.#tickTimer = this.#world.timers.after(delayMs, () => {
-      this.#tickAtMs = Number.POSITIVE_INFINITY
-      // The loop stood still, or the process did: the heartbeats of that time wait in the sockets, and are read before this node may doubt its leader.
-      if (this.#world.clock.monotonicMs() - dueMs > lateTickMs)
-        this.#world.timers.immediate(() => this.#tick())
-      else this.#tick()
-    })
-  }
-
   #tick(): void {
     if (!this.#isServing) return
     this.#readers.dropOld(this.#world.clock.monotonicMs())
@@ -655,7 +576,7 @@ export class GroupShell {
   }
 
   #stopServing(error: AlthingError): void {
-    this.#tickTimer?.cancel()
+    this.#tickTimer.cancel()
     this.#slowDisk.close()
     this.#snapshots.close()
     this.#outbox.close()

@@ -10,8 +10,9 @@ import { ContentDigest } from '../snapshots/content-digest.ts'
 import type { GroupFiles } from '../storage/group-files.ts'
 import type { OpenedGroup } from '../storage/node-storage.ts'
 import type { ProposalCallback } from './proposals.ts'
-import { type AnswerCallback, type GroupObserver, GroupShell, type GroupShellOptions } from './group-shell.ts'
+import { type AnswerCallback, GroupShell } from './group-shell.ts'
 import type { ReadCallback } from './readers.ts'
+import type { GroupObserver, GroupShellOptions } from './group-shell-options.ts'
 
 export type { Configuration, LogPosition, NodeId }
 

@@ -5,8 +5,6 @@ import type { Connection, World } from '../../core/contracts/world.ts'
 import { encodeCommand } from '../../core/model/codec.ts'
 import { encodeRangeRequest } from '../../core/model/wire.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { openClusterNode } from '../node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import {
   decodeError,
   decodeReply,
@@ -17,6 +15,8 @@ import {
   replyStatus,
 } from '../client/protocol.ts'
 import { encodeWatchRequest } from '../client/watch-request.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 /** A client that says what it likes. */
 class RawClient {

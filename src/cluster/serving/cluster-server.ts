@@ -7,9 +7,6 @@ import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import { peerVersionMin } from '../transport/message-codec.ts'
 import type { PeerTransport } from '../transport/peer-transport.ts'
-import type { BlockServer } from '../../blocks/files/server/block-server.ts'
-import type { ShardServer } from '../../blocks/shards/server/shard-server.ts'
-import type { TopicServer } from '../../blocks/topics/server/topic-server.ts'
 import { ClientSession } from './client-session.ts'
 import { DelayedConnection } from './delayed-connection.ts'
 import type { GroupRoute, GroupRoutes } from '../groups/group-routes.ts'
@@ -18,13 +15,12 @@ import type { OperatorCalls } from '../operating/operator-calls.ts'
 import { decodeHello, encodeRefusal, type Hello } from '../client/protocol.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import { refOf, SessionAccess } from './session-access.ts'
+import type { NodeDuty } from '../node/node-plugin.ts'
 
 export interface ClusterServerOptions {
   readonly world: World
   readonly routes: GroupRoutes
-  readonly topics: TopicServer
-  readonly shards: ShardServer
-  readonly blocks: BlockServer
+  readonly duties: readonly NodeDuty[]
   readonly transport: PeerTransport
   readonly clusterId: string
   readonly nodeId: NodeId
@@ -219,7 +215,7 @@ export class ClusterServer {
   }
 
   #startSession(connection: Connection, route: GroupRoute, hello: Hello, ref: PrincipalRef): void {
-    const { clusterId, nodeId, transport, world, operators, status, routes, topics } = this.#options
+    const { clusterId, nodeId, transport, world, operators, status, routes, duties } = this.#options
     const { access: control, limits } = this.#options
     const named = hello.group === undefined || route === routes.own ? {} : { group: hello.group }
     const isCountedElsewhere = hello.as !== undefined && control.isNode(hello.credentials ?? {}, connection)
@@ -229,9 +225,7 @@ export class ClusterServer {
       logger: world.logger,
       route,
       routes,
-      topics,
-      shards: this.#options.shards,
-      blocks: this.#options.blocks,
+      duties,
       assertServing: this.#options.assertServing,
       isTooLate: this.#isDraining,
       protocol: route === routes.own ? this.#options.protocol : undefined,

@@ -9,15 +9,12 @@ import {
   needRange,
   readableLeases,
 } from '../access/requirements.ts'
-import { prefixRange } from '../../core/base/bytes.ts'
 import { hostOf } from '../../core/contracts/address.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyRange, LeaseStatus } from '../../core/contracts/store.ts'
 import { clientLeases, clientMutation, clientRange } from '../../core/model/system-keys.ts'
-import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
-import { blobKeys } from '../../blocks/files/server/block-record.ts'
 import { isByInvitation } from '../operating/operator-calls.ts'
 import { forwardedFlag, malformed, type Request, speaksForFlag } from '../client/protocol.ts'
 
@@ -147,40 +144,19 @@ export class SessionAccess {
     })
   }
 
+  /** `need` throws unless the caller has the permission. `what` names a refusal in the audit log. */
+  authorize(ref: PrincipalRef, what: string, need: (principal: Principal) => void): void {
+    if (ref[0] === 'node') return
+    this.#audited(ref, what, (principal) => {
+      if (this.control.isEnabled) need(principal)
+    })
+  }
+
   /** For a group that holds no store: the right on all of it. */
   authorizeGroup(ref: PrincipalRef, group: string, right: 'read' | 'write'): void {
-    if (ref[0] === 'node') return
-    this.#audited(ref, `group.${right}`, (principal) => {
-      if (this.control.isEnabled) needRange(principal.rightsIn(group), right, { key: '', end: null })
-    })
-  }
-
-  /** The rights on a topic are those on one key of the default store, beside the keys of its groups. */
-  authorizeTopic(ref: PrincipalRef, topic: string, right: 'read' | 'write'): void {
-    if (ref[0] === 'node') return
-    this.#audited(ref, `topic.${right}`, (principal) => {
-      if (this.control.isEnabled)
-        needRange(principal.rightsIn(undefined), right, { key: `/althing/topics/${topic}/messages` })
-    })
-  }
-
-  /** The rights in a sharded store are those that are granted for a group of its name. */
-  authorizeShards(ref: PrincipalRef, store: string, txn: TxnMutation): void {
-    if (ref[0] === 'node' || !this.control.isEnabled) return
-    const command = { session: 0, sequence: 0, acknowledged: 0, ...txn }
-    this.#audited(ref, 'shards.txn', (principal) =>
-      authorizeCommand(principal.rightsIn(store), command, () => []),
+    this.authorize(ref, `group.${right}`, (principal) =>
+      needRange(principal.rightsIn(group), right, { key: '', end: null }),
     )
-  }
-
-  /** The rights on all blocks are those on the keys that list them. */
-  authorizeBlocks(ref: PrincipalRef, right: 'read' | 'write' | 'admin'): void {
-    if (ref[0] === 'node') return
-    if (right === 'admin') return void this.authorizeOperator(ref, 'blocks')
-    this.#audited(ref, `blocks.${right}`, (principal) => {
-      if (this.control.isEnabled)
-        needRange(principal.rightsIn(undefined), right, prefixRange(blobKeys.block('')))
-    })
   }
 
   /** For the audit log. */

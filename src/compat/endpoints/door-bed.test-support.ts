@@ -5,12 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import type { Grant } from '../../cluster/access/grants.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
 import type { DoorName } from './front-doors.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 export interface DoorBedOptions {
   /** Default 1. */

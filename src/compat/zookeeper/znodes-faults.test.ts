@@ -10,13 +10,14 @@ import type { World } from '../../core/contracts/world.ts'
 import { overriding, sleep } from '../../core/block/test-bed.test-support.ts'
 import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
-import { type ClusterNode, openClusterNode } from '../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { errorNumbers } from './records.ts'
 import { openAcl } from './znodes-acl.ts'
 import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
 import { changesOf, znodeKeys, Znodes } from './znodes.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const members = [1, 2, 3].map((id) => ({ id, address: `n${id}:7400` }))
 const endpoints = members.map(({ address }) => address)

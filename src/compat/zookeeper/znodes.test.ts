@@ -6,8 +6,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { keysUnder, sleep } from '../../core/block/test-bed.test-support.ts'
 import { commitSteps } from '../../blocks/tree/tree-commit.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
-import { type ClusterNode, openClusterNode } from '../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { DoorBed } from '../endpoints/door-bed.test-support.ts'
@@ -16,6 +15,8 @@ import { admits, openAcl, storedAcl } from './znodes-acl.ts'
 import type { ReadName, WriteRequest, ZnodeCaller } from './znodes-types.ts'
 import { Znodes } from './znodes.ts'
 import { ZooKeeperClient } from './zookeeper-client.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const { ok, noNode, noAuth, nodeExists, badArguments } = errorNumbers
 const some = bytesFromText('some')

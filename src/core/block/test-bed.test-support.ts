@@ -1,11 +1,12 @@
 import { test } from 'vitest'
 import type { Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
-import { openClusterNode } from '../../cluster/node/cluster-node.ts'
-import { type ClusterStoreOptions, openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterStoreOptions } from '../../engines/cluster/cluster-store.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { Guarantee } from './guarantees.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 /** One process of the test, with a client of the store of its own. */
 export interface App {

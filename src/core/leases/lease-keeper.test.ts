@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { LeaseKeeper } from './lease-keeper.ts'
 import { LockService } from '../../blocks/locks/lock.ts'
 import type { Lock } from '../../blocks/locks/lock-types.ts'
@@ -14,6 +13,7 @@ import {
   testInSimulator,
   withBed,
 } from '../block/test-bed.test-support.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 const blocked = 'it blocks the event loop of one process alone'
 const stopped = 'it stops one process alone'

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { plainCodec } from './codecs.ts'
 import { TypedStore } from './typed-store.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 type Scenario = (store: TypedStore, pass: (ms: number) => Promise<void>) => Promise<void>
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import { type Codec, jsonCodec, textCodec } from './codecs.ts'
 import { TypedStore } from './typed-store.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 async function withStore(body: (store: TypedStore) => Promise<void>): Promise<void> {
   const simulation = new Simulation({ seed: 1 })

@@ -3,7 +3,7 @@ import { byteStringFromText, bytesFromText, textFromBytes } from '../../core/bas
 import type { Store, WatchBatch } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { openLocalStore } from './local-store.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 const put = (key: string, value: string, lease = 0) =>
   ({ op: 'put', key: byteStringFromText(key), value: bytesFromText(value), lease }) as const

@@ -1,9 +1,8 @@
 import { localCapabilities } from './local-capabilities.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
-import { lateModule } from '../../core/base/late-module.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Log } from '../../core/contracts/log.ts'
+import type { Log, PartitionOptions } from '../../core/contracts/log.ts'
 import type {
   CallOptions,
   LeaseGrant,
@@ -31,10 +30,8 @@ import {
   validateRenewals,
 } from '../../core/model/validate.ts'
 import { createMemoryNodeStorage, openNodeStorage } from '../../cluster/storage/node-storage.ts'
-import type { GroupObserver } from '../../cluster/replication/group-shell.ts'
 import { openCopy } from '../../cluster/replication/replicated-group.ts'
 import type { DiskStorageOptions } from '../../cluster/storage/storage.ts'
-import type { BlobFolder } from '../../blocks/files/adapters/folder/blob-folder.ts'
 import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
 import { defaultTimeoutMs, withDeadline } from '../../cluster/store/deadline.ts'
 import { allLeases } from '../../cluster/store/lease-pages.ts'
@@ -43,10 +40,10 @@ import type { StoreBounds } from '../../cluster/store/store-admission.ts'
 import type { Callback } from '../../cluster/store/group-copy.ts'
 import { StoreHost } from '../../cluster/store/store-host.ts'
 import { LocalBroadcast } from './local-broadcast.ts'
-import type { LocalTopics } from '../../blocks/topics/adapters/local-topics.ts'
-import type { PartitionOptions } from '../../blocks/topics/server/log/partition-host.ts'
 import type { Watcher } from '../../cluster/store/watch-hub.ts'
 import { WatchStream } from '../../cluster/store/watch-stream.ts'
+import type { EngineAdapters, LocalBlobs, LocalLogs } from '../engine-adapters.ts'
+import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
 
 export interface LocalStoreOptions {
   readonly world: World
@@ -67,11 +64,11 @@ export interface LocalStoreOptions {
   readonly observer?: GroupObserver
 }
 
-/**
- * The embedded engine: a group of one member in this process. With a directory every acknowledged write is on the disk (fsync); without, it
- * lives as long as the process. Rejects with `corrupt` when the log or the snapshot is damaged, and with `conflict` when another process has the directory.
- */
-export async function openLocalStore(options: LocalStoreOptions): Promise<LocalStore> {
+/** `openLocalStore` with the given adapters. */
+export async function startLocalStore(
+  options: LocalStoreOptions,
+  { localLog, localBlobs }: EngineAdapters,
+): Promise<LocalStore> {
   const { world, directory } = options
   const node =
     directory === undefined
@@ -110,17 +107,13 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
     host.group.start()
     await ready.promise
     const durability = directory === undefined ? 'memory' : 'disk'
-    const loadTopics = async (): Promise<LocalTopics> => {
-      const { LocalTopics } = await lateModule(() => import('../../blocks/topics/adapters/local-topics.ts'))
-      return await LocalTopics.open({ ...options, node, durability, failed })
-    }
     store = new LocalStore(
       world,
       host,
       durability,
       () => node.close(),
-      loadTopics,
-      () => openBlobFolder(options),
+      localLog && (() => localLog({ ...options, node, durability, failed })),
+      localBlobs && (() => localBlobs(options)),
     )
     // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
@@ -131,12 +124,6 @@ export async function openLocalStore(options: LocalStoreOptions): Promise<LocalS
   }
 }
 
-async function openBlobFolder({ world, directory, files }: LocalStoreOptions): Promise<BlobFolder> {
-  const { BlobFolder } = await lateModule(() => import('../../blocks/files/adapters/folder/blob-folder.ts'))
-  const place = directory === undefined ? undefined : `${directory}/blobs`
-  return await BlobFolder.open(world, { directory: place, spaceLowBytes: files?.spaceLowBytes })
-}
-
 /** {@link Store} over a {@link StoreHost} in the same process. No call is ever repeated, so it needs no session. */
 export class LocalStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
@@ -144,11 +131,11 @@ export class LocalStore extends CommandStore implements Store {
   readonly host: StoreHost
   readonly #world: World
   readonly #release: () => Promise<void>
-  readonly #loadTopics: (() => Promise<LocalTopics>) | undefined
-  readonly #loadBlobs: (() => Promise<BlobFolder>) | undefined
+  readonly #loadTopics: (() => Promise<LocalLogs>) | undefined
+  readonly #loadBlobs: (() => Promise<LocalBlobs>) | undefined
   readonly #streams = new Set<WatchStream>()
-  #topics: Promise<LocalTopics> | undefined
-  #blobs: Promise<BlobFolder> | undefined
+  #topics: Promise<LocalLogs> | undefined
+  #blobs: Promise<LocalBlobs> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -156,8 +143,8 @@ export class LocalStore extends CommandStore implements Store {
     host: StoreHost,
     durability: StoreCapabilities['durability'],
     release: () => Promise<void>,
-    loadTopics?: () => Promise<LocalTopics>,
-    loadBlobs?: () => Promise<BlobFolder>,
+    loadTopics?: () => Promise<LocalLogs>,
+    loadBlobs?: () => Promise<LocalBlobs>,
   ) {
     super()
     this.#world = world

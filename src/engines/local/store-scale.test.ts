@@ -4,8 +4,8 @@ import type { WatchBatch } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { openLocalStore } from './local-store.ts'
 import { WatchHub } from '../../cluster/store/watch-hub.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 async function simulate(body: (world: World) => Promise<void>): Promise<void> {
   const simulation = new Simulation({ seed: 1 })

@@ -17,7 +17,7 @@ import {
 import { NatsLog } from './nats-log.ts'
 import type { CheckedNatsOptions } from './nats-options.ts'
 import { prepareStreams } from './nats-streams.ts'
-import type { NatsAccess } from '../../blocks/topics/adapters/nats/topic-streams.ts'
+import type { NatsAccess } from '../engine-adapters.ts'
 
 /** A log, with what its servers guarantee. */
 export interface OpenedNatsLog {

@@ -17,6 +17,8 @@ import { type ClientSecurity, credentialsOf, tlsOf } from './client-security.ts'
 import { endpointsIn, parseClusterUrl } from './cluster-url.ts'
 import { etcdSecurityOf } from './etcd-security.ts'
 import { natsSecurityOf } from './nats-security.ts'
+import { noAdapter } from '../../cluster/client/client-adapters.ts'
+import type { EngineAdapters } from '../engine-adapters.ts'
 
 export interface EngineOptions extends ClientSecurity {
   /** Where it runs. Default: this machine. It also says how connections are secured: `secret` and `tls` are for the default world. */
@@ -41,7 +43,7 @@ interface Engine {
 interface EngineKind {
   /** The first is its name in OpenTelemetry's conventions. */
   readonly schemes: readonly [string, ...string[]]
-  open(url: string, options: EngineOptions): Promise<Engine>
+  open(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine>
 }
 
 /** An engine's module is loaded when it is first opened: a program uses one of them. */
@@ -60,13 +62,13 @@ const kinds: readonly EngineKind[] = [
     warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
     return await (await import('../postgres/open-postgres-store.ts')).openPostgresStore(world, server)
   }),
-  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options) => {
+  outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options, adapters) => {
     warnOfUnusedLogin(world, options, 'rediss://USER:PASSWORD@HOST:PORT')
-    return await (await import('../redis/open-redis-store.ts')).openRedisStore(world, server)
+    return await (await import('../redis/open-redis-store.ts')).connectRedis(world, server, adapters)
   }),
-  outside(['nats'], async (world, server, options) => {
-    const { openNatsStore } = await import('../nats/open-nats-store.ts')
-    return await openNatsStore(world, { ...server, connect: natsSecurityOf(server.url, options) })
+  outside(['nats'], async (world, server, options, adapters) => {
+    const { connectNats } = await import('../nats/open-nats-store.ts')
+    return await connectNats(world, { ...server, connect: natsSecurityOf(server.url, options) }, adapters)
   }),
 ]
 
@@ -75,7 +77,7 @@ export function engineKindOf(url: string): EngineKind {
   const kind = kinds.find(
     ({ schemes }) => typeof url === 'string' && schemes.some((scheme) => url.startsWith(`${scheme}:`)),
   )
-  if (kind !== undefined) return { ...kind, open: (url, options) => openKind(kind, url, options) }
+  if (kind !== undefined) return { ...kind, open: (...given) => openKind(kind, ...given) }
   if (typeof url === 'string' && isZooKeeperUrl(url))
     throw invalidArgument(
       'url',
@@ -95,14 +97,20 @@ export function simulatedPlaceOf({ world }: EngineOptions): SimulatedPlace | und
   return world === undefined ? simulatedPlace() : undefined
 }
 
-async function openKind(kind: EngineKind, url: string, options: EngineOptions): Promise<Engine> {
+async function openKind(
+  kind: EngineKind,
+  url: string,
+  options: EngineOptions,
+  adapters: EngineAdapters,
+): Promise<Engine> {
   const place = simulatedPlaceOf(options)
-  if (place === undefined) return await kind.open(url, options)
+  if (place === undefined) return await kind.open(url, options, adapters)
   const { world } = place
   if (kind.schemes[0] === 'althing') parseClusterUrl(url)
   // Simulated servers ask for no login.
   const { secret: _secret, tls: _tls, token: _token, user: _user, password: _password, ...rest } = options
-  const openOwn = async (own: string): Promise<Store> => (await kind.open(own, { ...rest, world })).store
+  const openOwn = async (own: string): Promise<Store> =>
+    (await kind.open(own, { ...rest, world }, adapters)).store
   const settings = { clusterId: options.clusterId, timeoutMs: timeoutMsOf(options) }
   return { world, store: await place.openStore(url, settings, openOwn) }
 }
@@ -121,13 +129,17 @@ function outside(
     world: World,
     server: { url: string; timeoutMs?: number },
     options: EngineOptions,
+    adapters: EngineAdapters,
   ) => Promise<Store>,
 ): EngineKind {
   return {
     schemes,
-    async open(url, options) {
+    async open(url, options, adapters) {
       const world = options.world ?? quietWorld('.')
-      return { world, store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options) }
+      return {
+        world,
+        store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options, adapters),
+      }
     },
   }
 }
@@ -156,13 +168,13 @@ export function localPlaceOf(
   return { world, directory: join(isOutside ? `_${encodeURIComponent(folder)}` : folder, 'store') }
 }
 
-async function openLocal(url: string, options: EngineOptions): Promise<Engine> {
+async function openLocal(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {
   const place = localPlaceOf(url, options)
-  const { openLocalStore } = await lateModule(() => import('../local/local-store.ts'))
-  return { store: await openLocalStore(place), world: place.world }
+  const { startLocalStore } = await lateModule(() => import('../local/local-store.ts'))
+  return { store: await startLocalStore(place, adapters), world: place.world }
 }
 
-async function openCluster(url: string, options: EngineOptions): Promise<Engine> {
+async function openCluster(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {
   const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
   const world = worldOf(options)
   const credentials = credentialsOf(options)
@@ -175,16 +187,15 @@ async function openCluster(url: string, options: EngineOptions): Promise<Engine>
   }
   if (shards !== undefined) {
     if (options.awaitStore === false) throw invalidArgument('awaitStore', false, 'true for a sharded store')
-    const { openShardedStore } = await lateModule(
-      () => import('../../blocks/shards/adapters/open-sharded-store.ts'),
-    )
-    return {
-      store: await openShardedStore(world, { ...cluster, shards, mustExist: options.mustExist }),
+    const opening = adapters.shardedStore?.(
       world,
-    }
+      { ...cluster, shards, mustExist: options.mustExist },
+      adapters,
+    )
+    return { store: await (opening ?? noAdapter('shards')), world }
   }
-  const { openClusterStore } = await lateModule(() => import('../cluster/cluster-store.ts'))
-  const store = openClusterStore(world, { ...cluster, group })
+  const { connectCluster } = await lateModule(() => import('../cluster/cluster-store.ts'))
+  const store = connectCluster(world, { ...cluster, group }, adapters)
   try {
     if (options.awaitStore !== false) await store.connect()
   } catch (error) {

@@ -21,16 +21,19 @@ import {
   readSettings,
   type ServerSettings,
 } from './server-settings.ts'
+import { noAdapter } from '../../cluster/client/client-adapters.ts'
+import type { EngineAdapters } from '../engine-adapters.ts'
 
 export type { RedisStoreOptions }
 /** A store in Redis or Valkey; see `docs/engines/redis.md`. */
 export type RedisStore = RenewingStore
 
-/**
- * Opens a store in a database of Redis 7 or Valkey: makes it where there is none, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `ioredis`, the
- * database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or a store that it cannot work with.
- */
-export async function openRedisStore(world: World, options: RedisStoreOptions): Promise<RedisStore> {
+/** `openRedisStore` with the given adapters. */
+export async function connectRedis(
+  world: World,
+  options: RedisStoreOptions,
+  { redisLog }: EngineAdapters,
+): Promise<RedisStore> {
   const checked = checkOptions(options)
   const { place, timeoutMs, history, source } = checked
   const factory = await factoryOf(checked)
@@ -39,7 +42,7 @@ export async function openRedisStore(world: World, options: RedisStoreOptions): 
   const settings = await settingsOf(world, connect(false), timeoutMs)
   const capabilities = capabilitiesOf(settings, checked)
   const openLog = async (): Promise<Log> => {
-    const { redisLog } = await import('../../blocks/topics/adapters/redis/redis-topics.ts')
+    if (redisLog === undefined) return noAdapter('topics')
     const durability =
       capabilities.durability === 'memory' && settings.keepsLog ? 'buffered' : capabilities.durability
     return redisLog({ world, factory, connection: connect(false), timeoutMs, durability })

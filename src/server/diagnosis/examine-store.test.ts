@@ -3,10 +3,10 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { overriding } from '../../core/block/test-bed.test-support.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { Althing } from '../../blocks/althing.ts'
 import { examineStore } from './examine-store.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 async function inWorld(body: (store: Store, world: World) => Promise<void>): Promise<void> {
   const simulation = new Simulation({ seed: 1 })

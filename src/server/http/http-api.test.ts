@@ -4,7 +4,6 @@ import { LockService } from '../../blocks/locks/lock.ts'
 import { SemaphoreService } from '../../blocks/semaphores/semaphore.ts'
 import { Discovery } from '../../blocks/discovery/discovery.ts'
 import { ElectionService } from '../../blocks/elections/election.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import * as answers from './answers.ts'
@@ -13,6 +12,7 @@ import { operations as lockOperations } from '../../blocks/locks/lock-operations
 import { operations as semaphoreOperations } from '../../blocks/semaphores/semaphore-operations.ts'
 import { service } from '../../blocks/discovery/server/service-answers.ts'
 import { type HttpTestBed, openHttpTestBed, serverEvents } from './http-test-bed.test-support.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 let bed: HttpTestBed
 beforeAll(async () => {

@@ -7,10 +7,10 @@ import { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { BlobFolder } from '../../blocks/files/adapters/folder/blob-folder.ts'
 import { BlockScene, withBlocks } from '../../blocks/files/server/block-cluster.test-support.ts'
 import { get, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { FileService, type FileServiceOptions } from '../../blocks/files/file-service.ts'
 import { replacing } from '../../blocks/files/files.test-support.ts'
 import { Migration } from './migration.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 function filesOf(world: World, store: Store, options: Partial<FileServiceOptions> = {}): FileService {
   const settings = { blockSize: 256, keepDeletedFor: 0, collectEvery: '1s' } as const

@@ -11,13 +11,13 @@ import { Tree } from '../../blocks/tree/tree.ts'
 import { nodeFrom, pathRead } from '../../blocks/tree/tree-node.ts'
 import { besideRange, counterKey, nodeKey, noteKey } from '../../blocks/tree/tree-path.ts'
 import { withShards } from '../../blocks/shards/sharded-cluster.test-support.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { fileKeys } from '../../blocks/files/file-keys.ts'
 import { QueueService } from '../../blocks/queues/queue-service.ts'
 import { TopicService } from '../../blocks/topics/topic-service.ts'
 import { TransactionService } from '../../blocks/transactions/transaction-service.ts'
 import { Migration, type MigrationOptions } from './migration.ts'
 import { writeDerivedData } from './same-meaning.test-support.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 const cutOver = async (options: MigrationOptions) => (await Migration.begin(options)).cutOver()
 const get = async (store: Store, key: string) => (await store.range({ key })).kvs[0]

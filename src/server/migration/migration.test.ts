@@ -3,9 +3,9 @@ import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store, TxnRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { Migration, type MigrationOptions } from './migration.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 async function inWorld(body: (world: World) => Promise<void>, seed = 1): Promise<void> {
   const simulation = new Simulation({ seed })

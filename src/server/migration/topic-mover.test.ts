@@ -4,10 +4,10 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { writerKeys } from '../../blocks/topics/topic-keys.ts'
 import { TopicService } from '../../blocks/topics/topic-service.ts'
 import { Migration } from './migration.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 interface Sides {
   readonly from: Store

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { mistakes, withMembers } from './broken-stores.test-support.ts'
 import { concurrentRun, type ConcurrentRunResult } from './concurrent-run.ts'
 import { simulate } from './simulated-bed.test-support.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 function run(broken: (store: Store) => Partial<Store> = () => ({})): Promise<ConcurrentRunResult> {
   return simulate(async (world) => {

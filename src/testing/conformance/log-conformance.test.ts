@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import type { Log } from '../../core/contracts/log.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { logConformance } from './log-conformance.ts'
 import { runLogConformance } from './run-conformance.ts'
 import { simulate } from './simulated-bed.test-support.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 /** Replaces members of a right log. */
 type Mistake = (log: Log) => Partial<Log>

@@ -1,8 +1,8 @@
 import type { Store, StoreCapabilities } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { openLocalStore } from '../../engines/local/local-store.ts'
 import { Simulation } from '../world/simulation.ts'
 import type { ConformanceBed } from './bed.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 /** What the embedded engine claims without a folder. */
 export const localCapabilities: StoreCapabilities = {

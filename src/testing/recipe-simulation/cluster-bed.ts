@@ -1,4 +1,3 @@
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { Administrator } from '../store-simulation/administrator.ts'
 import { ClientProcess } from '../store-simulation/client-process.ts'
@@ -7,6 +6,7 @@ import { FaultyCluster } from '../store-simulation/faulty-cluster.ts'
 import { clientCounts, sumOver } from '../store-simulation/reached.ts'
 import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 /** Three nodes, and each user on a machine of its own. */
 export class ClusterBed extends FaultyCluster implements RecipeBed {

@@ -1,6 +1,6 @@
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { type LocalStore, openLocalStore } from '../../engines/local/local-store.ts'
+import type { LocalStore } from '../../engines/local/local-store.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { GroupUnderTest } from '../store-simulation/group-under-test.ts'
 import { isDiskFailure } from '../store-simulation/store-cluster.ts'
@@ -9,6 +9,7 @@ import { FaultInjector } from '../world/fault-injector.ts'
 import type { SurvivabilityRule } from '../world/survivability.ts'
 import type { BedOptions, RecipeBed } from './recipe-bed.ts'
 import { type NamedProgram, UserProcess, type UserProcessOptions } from './user-process.ts'
+import { openLocalStore } from '../../blocks/open-stores.ts'
 
 /** It may stop at any moment, for it has what it had written. It has only one copy of that. */
 const rule: SurvivabilityRule = { mayStop: () => true, mayDamage: () => false }

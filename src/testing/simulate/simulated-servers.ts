@@ -1,7 +1,6 @@
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { openClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { SimulatedPlace } from '../../world/simulated-place.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
 import type { Simulation } from '../world/simulation.ts'
@@ -10,6 +9,7 @@ import type { Life } from './life.ts'
 import { LossyServer } from './lossy-server.ts'
 import { ModelledStore, modelOf } from './modelled-store.ts'
 import type { ServerSetUps } from './options.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
 
 interface Servers {
   readonly nodes: readonly SimulatedProcess[]

@@ -1,8 +1,6 @@
 import { pause } from '../../core/contracts/waiting.ts'
 import { isSystemKey } from '../../core/model/system-keys.ts'
-import { openClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { planRestore, type RestorePlan, restoreNode } from '../../cluster/backup/restore-backup.ts'
 import { takeBackup } from '../../cluster/backup/take-backup.ts'
 import { type VerifiedBackup, verifyBackup } from '../../cluster/backup/verify-backup.ts'
@@ -19,6 +17,8 @@ import { type MemberKeys, membersMin } from '../../cluster/node/cluster-protocol
 import { atNode, attempt, type ClientContext, type ClientProgram, think } from './client-process.ts'
 import type { StoreCluster } from './store-cluster.ts'
 import { simulatedKeys } from './simulated-keys.ts'
+import { openClusterNode } from '../../blocks/open-node.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 const callTimeoutMs = 5_000
 const restoredId = 'restored'

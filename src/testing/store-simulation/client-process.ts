@@ -2,7 +2,7 @@ import type { Credentials } from '../../cluster/access/access-control.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { type ClusterStore, openClusterStore } from '../../engines/cluster/cluster-store.ts'
+import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { NodeClient } from '../../cluster/client/node-client.ts'
 import { SeededRandom } from '../world/seeded-random.ts'
 import type { SimulatedProcess } from '../world/simulated-process.ts'
@@ -11,6 +11,7 @@ import type { StoreConfiguration } from './configuration.ts'
 import type { Observations } from './observations.ts'
 import type { Tokens } from './outsiders.ts'
 import type { ClientCounts } from './reached.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 /** What a client's program gets. */
 export interface ClientContext extends ClientOptions {

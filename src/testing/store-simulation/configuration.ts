@@ -1,10 +1,10 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import type { PartitionOptions } from '../../blocks/topics/server/log/partition-host.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
 import type { SyncProtocol } from '../../protocols/machine.ts'
 import { type FaultClass } from '../world/fault-classes.ts'
 import { drawFaultPlan, type FaultPlan, type FaultRate } from '../world/fault-plan.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
+import type { PartitionOptions } from '../../core/contracts/log.ts'
 
 type ClusterSize = 3 | 4 | 5 | 7
 

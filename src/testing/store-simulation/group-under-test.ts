@@ -4,7 +4,6 @@ import { decodeConfiguration, isJoint } from '../../protocols/raft/configuration
 import type { Configuration, NodeId, RaftStatus } from '../../protocols/raft/types.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
-import type { GroupObserver } from '../../cluster/replication/group-shell.ts'
 import {
   ClusterView,
   type MemberStep,
@@ -20,6 +19,7 @@ import {
 import { ReplicasEqual } from '../invariants/replicas-equal.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import { Observations } from './observations.ts'
+import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
 
 export interface GroupUnderTestOptions {
   readonly id: GroupId

@@ -3,11 +3,11 @@ import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyRange } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { openClusterStore } from '../../engines/cluster/cluster-store.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import type { Simulation } from '../world/simulation.ts'
 import { atNode, type ClientContext, type ClientProgram, think } from './client-process.ts'
 import { keyRange } from './key-client.ts'
+import { openClusterStore } from '../../blocks/open-stores.ts'
 
 /** What clients show of themselves once access control is on. */
 export interface Tokens {

@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { NewShards } from '../../../src/core/contracts/shards.ts'
 import type { World } from '../../../src/core/contracts/world.ts'
-import { openClusterStore } from '../../../src/engines/cluster/cluster-store.ts'
 import { reservePorts } from '../../engines/servers/reserve-ports.ts'
-import { openShardedStore } from '../../../src/blocks/shards/adapters/open-sharded-store.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { CuttableNetwork, RunningCluster } from '../../engines/servers/cluster-nodes.ts'
 import type { TestBed } from '../register.ts'
+import { openClusterStore } from '../../../src/blocks/open-stores.ts'
+import { openShardedStore } from '../../../src/blocks/open-sharded-store.ts'
 
 const size = 3
 

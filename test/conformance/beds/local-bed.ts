@@ -1,10 +1,10 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openLocalStore } from '../../../src/engines/local/local-store.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import type { TestBed } from '../register.ts'
+import { openLocalStore } from '../../../src/blocks/open-stores.ts'
 
 /** The embedded engine in this process: in memory, or in a folder of its own. */
 export async function openLocalBed(kind: 'memory' | 'file'): Promise<TestBed> {

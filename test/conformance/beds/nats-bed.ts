@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os'
-import { openNatsStore } from '../../../src/engines/nats/open-nats-store.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { NatsServers } from '../../engines/servers/nats-servers.ts'
 import { TcpProxy } from '../../engines/servers/tcp-proxy.ts'
 import type { TestBed } from '../register.ts'
+import { openNatsStore } from '../../../src/blocks/open-outside-stores.ts'
 
 /** One real NATS server, or three, each reached through a proxy that can break connections. */
 export async function openNatsBed(members: 1 | 3 = 1): Promise<TestBed> {

@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os'
-import { openRedisStore } from '../../../src/engines/redis/open-redis-store.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { RedisServer, urlAt } from '../../engines/servers/redis-server.ts'
 import { TcpProxy } from '../../engines/servers/tcp-proxy.ts'
 import type { TestBed } from '../register.ts'
+import { openRedisStore } from '../../../src/blocks/open-outside-stores.ts'
 
 /** A real Redis that syncs every write, reached through a proxy that can break connections. */
 export async function openRedisBed(): Promise<TestBed> {

@@ -1,7 +1,8 @@
 import { AlthingError } from '../../../src/core/contracts/errors.ts'
 import type { Connection, Network, World } from '../../../src/core/contracts/world.ts'
-import { type ClusterNode, openClusterNode } from '../../../src/cluster/node/cluster-node.ts'
+import type { ClusterNode } from '../../../src/cluster/node/cluster-node.ts'
 import { memberKeys } from '../../../src/cluster/members/member-record.ts'
+import { openClusterNode } from '../../../src/blocks/open-node.ts'
 
 export interface NodePlace {
   readonly id: number

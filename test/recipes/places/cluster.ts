@@ -2,13 +2,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { World } from '../../../src/core/contracts/world.ts'
-import { openClusterStore } from '../../../src/engines/cluster/cluster-store.ts'
 import { NodeClient } from '../../../src/cluster/client/node-client.ts'
 import { reservePorts } from '../../engines/servers/reserve-ports.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { CuttableNetwork, RunningCluster } from '../../engines/servers/cluster-nodes.ts'
 import type { Engine, Link } from '../place.ts'
+import { openClusterStore } from '../../../src/blocks/open-stores.ts'
 
 /** Each store is a group of one cluster of three nodes, over TCP. */
 export async function startCluster(clientWorld: World): Promise<Engine> {

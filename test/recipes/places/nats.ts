@@ -1,8 +1,8 @@
-import { openNatsStore } from '../../../src/engines/nats/open-nats-store.ts'
 import { NatsServers } from '../../engines/servers/nats-servers.ts'
 import type { Engine } from '../place.ts'
 import { slack } from '../../engines/slack.ts'
 import { proxiedLink } from '../proxied-link.ts'
+import { openNatsStore } from '../../../src/blocks/open-outside-stores.ts'
 
 /** Each store has streams of its own on one server, which does not sync always. */
 export async function startNats(): Promise<Engine> {

@@ -1,9 +1,9 @@
 import type { Guarantee } from '../../../src/core/block/guarantees.ts'
-import { openRedisStore } from '../../../src/engines/redis/open-redis-store.ts'
 import { RedisServer, urlAt } from '../../engines/servers/redis-server.ts'
 import type { Engine } from '../place.ts'
 import { slack } from '../../engines/slack.ts'
 import { proxiedLink } from '../proxied-link.ts'
+import { openRedisStore } from '../../../src/blocks/open-outside-stores.ts'
 
 export interface RedisSetUp {
   /** Default: each write is synced. */

@@ -1,11 +1,11 @@
 // Three regions, simulated or as processes on this machine.
 import { type Althing, open } from 'althing'
 import type { World } from '../../../src/core/contracts/world.ts'
-import { openClusterNode } from '../../../src/cluster/node/cluster-node.ts'
 import { LinkDelays } from '../../../src/cluster/serving/link-delays.ts'
 import { Simulation } from '../../../src/testing/world/simulation.ts'
 import { pause } from '../../processes/support/eventually.ts'
 import { NodeCluster, world } from '../../processes/support/node-cluster.ts'
+import { openClusterNode } from '../../../src/blocks/open-node.ts'
 
 export const regions = ['eu', 'uk', 'asia'] as const
 export type Region = (typeof regions)[number]

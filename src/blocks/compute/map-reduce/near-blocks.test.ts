@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import type { Network, World } from '../../../core/contracts/world.ts'
 import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { GrowingCluster, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { FileService } from '../../files/file-service.ts'
 import { ComputeService } from '../compute-service.ts'
 import type { SchedulerOptions } from '../scheduling/settings.ts'
 import type { MapReduceJob } from './job-definition.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const blockSize = 128 * 1024
 const blocks = 36

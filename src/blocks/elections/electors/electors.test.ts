@@ -1,14 +1,14 @@
 import { describe, expect, test, vi } from 'vitest'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { openClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import type { SimulatedProcess } from '../../../testing/world/simulated-process.ts'
 import { Simulation } from '../../../testing/world/simulation.ts'
 import { ElectionService } from '../election.ts'
 import { simulate } from '../../../core/block/test-bed.test-support.ts'
 import { type ElectedTerm, type Elector, type ElectorAlgorithm, electorGuarantees } from './elector-types.ts'
 import { openElector } from './open-elector.ts'
+import { openClusterNode } from '../../open-node.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const members = [1, 2, 3].map((id) => ({ id, address: `n${id}:7500` }))
 const store = { id: 9, address: 'store:7400' }

@@ -13,6 +13,8 @@ import {
   simulatedPlaceOf,
   timeoutMsOf,
 } from '../../../engines/open/open-engine.ts'
+import { blobAdapters } from './blob-adapters.ts'
+import { shardAdapters } from '../../shards/adapters/shard-adapters.ts'
 
 /** Where blobs are kept, with the login for that server. S3 takes the id of an access key as `user`, its secret as `password`, and a session's `token`. */
 export interface BlobPlace extends ClientSecurity {
@@ -70,7 +72,7 @@ async function blobsAt(field: string, url: unknown, options: EngineOptions): Pro
     return simulated === undefined ? await pairS3(url, options) : blobsOf(simulated)
   }
   if (!url.startsWith('althing:')) throw invalidArgument(field, withoutCredentials(url), form)
-  return blobsOf((await engineKindOf(url).open(url, options)).store)
+  return blobsOf((await engineKindOf(url).open(url, options, { ...blobAdapters, ...shardAdapters })).store)
 }
 
 function blobsOf(store: Store): PairedBlobs {

@@ -12,8 +12,7 @@ import { BlockCatalog } from './block-catalog.ts'
 import { blockBytes, BlockScene, withBlocks } from './block-cluster.test-support.ts'
 import type { BlockRecord } from './block-record.ts'
 import { PieceFiles } from './piece-files.ts'
-import { type ClusterNode, openClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
+import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import { get, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
@@ -22,6 +21,8 @@ import { planRestore, restoreNode, type RestorePlanOptions } from '../../../clus
 import { restoreBlocks } from './restore-blocks.ts'
 import { takeBackup, type TakeBackupOptions } from '../../../cluster/backup/take-backup.ts'
 import { verifyBackup } from '../../../cluster/backup/verify-backup.ts'
+import { openClusterNode } from '../../open-node.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 type Backup = () => AsyncIterable<Uint8Array>
 

@@ -1,46 +1,23 @@
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import type { World } from '../../../core/contracts/world.ts'
-import type { NodeStorage } from '../../../cluster/storage/node-storage.ts'
-import type { StoreHost } from '../../../cluster/store/store-host.ts'
+import { invalidArgument, refusal, asAlthingError } from '../../../core/contracts/errors.ts'
 import { HeldBlocks } from './held-blocks.ts'
-import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
-import type { AddressBook } from '../../../cluster/members/address-book.ts'
-import type { Membership } from '../../../cluster/members/membership.ts'
 import { fieldsOf } from '../../../cluster/operating/call-fields.ts'
-import {
-  itself,
-  type OperatorCall,
-  type OperatorCalls,
-  type Plain,
-} from '../../../cluster/operating/operator-calls.ts'
-import type { SystemStore } from '../../../cluster/node/system-store.ts'
+import { itself, type OperatorCall, type Plain } from '../../../cluster/operating/operator-calls.ts'
 import { BlockCatalog } from './block-catalog.ts'
 import { BlockKeeper } from './block-keeper.ts'
 import { BlockLink, type NodeSpace } from '../adapters/cluster/block-link.ts'
 import { blobKeys, contentIdForm, type Piece } from './block-record.ts'
-import { BlockServer } from './block-server.ts'
+import { BlockServer, rightFor } from './block-server.ts'
 import type { BlockMember } from './node-heartbeats.ts'
 import { PieceFiles } from './piece-files.ts'
 import { PieceUpkeep } from './piece-upkeep.ts'
-
-export interface BlockDutiesOptions {
-  readonly world: World
-  readonly self: number
-  /** The node's folder. */
-  readonly directory: string
-  readonly storage: Pick<NodeStorage, 'lookAtSpace'>
-  /** What its log wants free. */
-  readonly spaceLowBytes: number
-  /** Group 1 on this node. */
-  readonly host: StoreHost
-  readonly system: SystemStore
-  readonly book: AddressBook
-  readonly membership: Membership
-  readonly operators: OperatorCalls
-  isConnected(peer: number): boolean
-  /** Connections to the other nodes, in this node's name. */
-  openPool(): EndpointPool
-}
+import { prefixRange } from '../../../core/base/bytes.ts'
+import type { BlobGauges } from '../../../core/contracts/block-admin.ts'
+import { needRange } from '../../../cluster/access/requirements.ts'
+import { methods } from '../../../cluster/client/protocol.ts'
+import type { ClusterParts, NodeDuty } from '../../../cluster/node/node-plugin.ts'
+import type { OperationsStatus } from '../../../cluster/operating/operations-status.ts'
+import type { ServedSession } from '../../../cluster/serving/client-session.ts'
+import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 
 /** The first version of the messages between nodes whose speakers hold blocks. */
 const blocksVersion = 4
@@ -48,10 +25,11 @@ const blocksVersion = 4
 const blocksReserved = 4
 
 /** All that a node does for blobs: it holds and checks pieces, and repairs blocks while it leads group 1. */
-export class BlockDuties {
+export class BlockDuties implements NodeDuty {
+  readonly method = methods.blocks
   readonly server: BlockServer
   readonly keeper: BlockKeeper
-  readonly #options: BlockDutiesOptions
+  readonly #options: ClusterParts
   readonly #catalog: BlockCatalog
   readonly #files: PieceFiles
   readonly #upkeep: PieceUpkeep
@@ -59,7 +37,7 @@ export class BlockDuties {
   #isClosed = false
   #damaged = 0
 
-  constructor(options: BlockDutiesOptions) {
+  constructor(options: ClusterParts) {
     const { world, self, host, membership, operators, isConnected } = options
     this.#options = options
     const catalog = (this.#catalog = new BlockCatalog(host))
@@ -89,8 +67,33 @@ export class BlockDuties {
     })
   }
 
-  /** For the leader of group 1. */
-  get calls(): Readonly<Record<string, OperatorCall>> {
+  /** A node that is being drained still has its blocks, and gives them. */
+  serve({ id, body, ref }: OwnedRequest, { access, gate, replies, region }: ServedSession): void {
+    const check = (): void => {
+      const right = rightFor(body)
+      // The rights on all blocks are those on the keys that list them.
+      if (right !== 'admin')
+        access.authorize(ref, `blocks.${right}`, (principal) =>
+          needRange(principal.rightsIn(undefined), right, prefixRange(blobKeys.block(''))),
+        )
+      else if (ref[0] !== 'node') access.authorizeOperator(ref, 'blocks')
+    }
+    gate.whenAllowed(id, check, () => {
+      this.server.serve(body, { remoteAddress: access.remoteAddress, region }).then(
+        (answer) => replies.reply(id, undefined, () => answer),
+        (error: unknown) => replies.fail(id, asAlthingError(error)),
+      )
+    })
+  }
+
+  readonly needs: NodeDuty['needs'] = (member, answering) => this.keeper.needs(member, answering)
+
+  status(): Partial<OperationsStatus> | undefined {
+    const blocks = this.keeper.lastHealth()
+    return blocks && { blocks }
+  }
+
+  get leaderCalls(): Readonly<Record<string, OperatorCall>> {
     return {
       'blocks.status': async () => JSON.stringify(await this.keeper.status()),
       'blocks.configure': async (settings) => ({ ...(await this.keeper.configure(settings)) }),
@@ -110,7 +113,7 @@ export class BlockDuties {
   }
 
   /** For the node's metrics. */
-  get gauges() {
+  get gauges(): BlobGauges {
     return { ...this.#files.traffic, damaged: this.#damaged, status: this.keeper.lastStatus() }
   }
 

@@ -7,6 +7,7 @@ import type {
   BlockRepair,
   BlockSettings,
   BlocksStatus,
+  BlockHealth,
 } from '../../../core/contracts/block-admin.ts'
 import { bytesAttribute, traceOperation } from '../../../core/contracts/tracing.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -44,8 +45,6 @@ interface Planned {
   readonly task: BlockTask
   readonly bytes: number
 }
-
-export type BlockHealth = Pick<BlocksStatus, 'blocks' | 'degraded' | 'unreadable'>
 
 /** What a plan was made from. */
 interface Survey {

@@ -7,15 +7,9 @@ import type {
   TxnReply,
 } from '../../../core/contracts/store.ts'
 import { storeLimits } from '../../../core/contracts/store.ts'
-import type { MappedShard, ShardFinder } from '../model/shard-map.ts'
+import type { MappedShard, ShardFinder, TxnPart } from '../model/shard-map.ts'
 import { keyValueBytes } from '../../../core/model/key-space.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
-
-/** What one shard does of a transaction. */
-export interface TxnPart {
-  readonly shard: MappedShard
-  readonly txn: TxnMutation
-}
 
 type RangePart = Extract<OperationReply, { op: 'range' }>
 

@@ -2,7 +2,6 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { isConvergent, type NewShards } from '../../../core/contracts/shards.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { type ClusterStoreOptions, openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { ClusterShards } from './cluster-shards.ts'
 import type { ShardLink } from './shard-link.ts'
 import type { ShardMap } from '../model/shard-map.ts'
@@ -10,24 +9,18 @@ import { assertSameShards, checkShardsName } from '../model/shard-settings.ts'
 import { ConvergentStore } from './convergent/convergent-store.ts'
 import { ShardRouter } from './shard-router.ts'
 import { ShardedStore } from './sharded-store.ts'
+import { shardLink } from './shard-adapters.ts'
+import { connectCluster } from '../../../engines/cluster/cluster-store.ts'
+import type { EngineAdapters, ShardedStoreOptions } from '../../../engines/engine-adapters.ts'
 
-export interface ShardedStoreOptions extends Omit<ClusterStoreOptions, 'group'> {
-  /** Its name, and its settings for the case that it does not exist yet. */
-  readonly shards: NewShards
-  /** Where there is none of that name, it is not made: `not-found`. Default false. */
-  readonly mustExist?: boolean
-}
-
-/**
- * Opens a sharded store of a cluster, and makes it where there is none of that name; only an operator may do that. Rejects with `invalid-argument`, `unavailable`,
- * `permission-denied`, or `conflict` (it exists with other settings).
- */
-export async function openShardedStore(
+/** `openShardedStore` with the given adapters. */
+export async function connectShards(
   world: World,
   { shards, mustExist = false, ...options }: ShardedStoreOptions,
+  adapters: EngineAdapters,
 ): Promise<Store> {
   checkShardsName(shards.name)
-  const home = openClusterStore(world, options)
+  const home = connectCluster(world, options, { ...adapters, shardLink })
   try {
     const link = await home.openShardLink()
     const router = new ShardRouter(link, await mapOf(link, shards, mustExist))

@@ -4,13 +4,14 @@ import { hindranceOf } from '../model/hindrance.ts'
 import { type Freshness, stamped } from '../model/shard-requests.ts'
 import { futureRevision } from '../../../core/model/key-space.ts'
 import { isReadOnly, type TxnMutation } from '../../../core/model/txn.ts'
-import { divide, joinReplies, type TxnPart } from './divided-txn.ts'
+import { divide, joinReplies } from './divided-txn.ts'
 import { Session } from '../../../core/store/session.ts'
 import { SessionMarks } from '../session-marks.ts'
 import { type ShardCommands, txnReplyOf } from './shard-commands.ts'
 import type { ShardRouter } from './shard-router.ts'
 import type { TimedCall } from './timed-call.ts'
 import { TwoPhaseTxn } from './two-phase-txn.ts'
+import type { TxnPart } from '../model/shard-map.ts'
 
 /** A token comes from outside. One that is further ahead of this client is checked before it may move a clock. */
 const trustedLead = 65_536

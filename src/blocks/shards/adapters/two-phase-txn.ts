@@ -3,9 +3,9 @@ import type { TxnReply } from '../../../core/contracts/store.ts'
 import { hindered, hindranceOf } from '../model/hindrance.ts'
 import { txnId } from '../model/prepared-txns.ts'
 import { stamped } from '../model/shard-requests.ts'
-import type { TxnPart } from './divided-txn.ts'
 import type { ShardCommands } from './shard-commands.ts'
 import type { TimedCall } from './timed-call.ts'
+import type { TxnPart } from '../model/shard-map.ts'
 
 /**
  * One attempt at a transaction across shards: two-phase commit over two-phase locking, so the store stays strictly serializable.

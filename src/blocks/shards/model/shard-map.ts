@@ -3,6 +3,7 @@ import type { Replication, ShardSettings, ShardTransfer } from '../../../core/co
 import type { KeyRange } from '../../../core/contracts/store.ts'
 import { onePositionOf, positionOf } from './division.ts'
 import { intervalsOf, type Position, type Spans, union, without } from './spans.ts'
+import type { TxnMutation } from '../../../core/model/txn.ts'
 
 export interface MappedShard {
   /** Of its group. */
@@ -87,4 +88,10 @@ export class ShardFinder {
   #indexOf(position: Position): number {
     return firstWhere(this.#starts.length, (i) => (this.#starts[i] as Position) > position) - 1
   }
+}
+
+/** What one shard does of a transaction. */
+export interface TxnPart {
+  readonly shard: MappedShard
+  readonly txn: TxnMutation
 }

@@ -3,17 +3,17 @@ import { fileIdentityKey, fileUploadsPrefix } from '../../../core/contracts/file
 import type { ShardAdmin } from '../../../core/contracts/shards.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
-import { openShardedStore } from '../adapters/open-sharded-store.ts'
 import { putting, type ShardedScene, withShards } from '../sharded-cluster.test-support.ts'
 import { textCodec } from '../../../core/store/codecs.ts'
 import { TypedStore } from '../../../core/store/typed-store.ts'
-import { openClusterNode } from '../../../cluster/node/cluster-node.ts'
 import { get, put, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { readBackup } from '../../../cluster/backup/backup-reader.ts'
 import { planRestore, restoreNode } from '../../../cluster/backup/restore-backup.ts'
 import { takeBackup, type TakeBackupOptions } from '../../../cluster/backup/take-backup.ts'
 import { verifyBackup } from '../../../cluster/backup/verify-backup.ts'
+import { openShardedStore } from '../../open-sharded-store.ts'
+import { openClusterNode } from '../../open-node.ts'
 
 const everything = { key: '', end: null }
 

@@ -1,51 +1,81 @@
-import type { World } from '../../../core/contracts/world.ts'
 import { defaultTimeoutMs } from '../../../cluster/store/deadline.ts'
-import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
-import type { GroupRegistry } from '../../../cluster/groups/group-registry.ts'
-import type { OperatorCall } from '../../../cluster/operating/operator-calls.ts'
-import type { SystemStore } from '../../../cluster/node/system-store.ts'
 import { ShardCatalog } from './shard-catalog.ts'
 import { ShardKeeper } from './shard-keeper.ts'
 import { ShardLink } from '../adapters/shard-link.ts'
 import { ShardRegistry } from './shard-registry.ts'
-import { ShardServer, type ShardServerOptions } from './shard-server.ts'
+import { ShardServer } from './shard-server.ts'
+import { ConvergentHost } from './convergent-host.ts'
+import { OrderedHost, type OrderedHostOptions } from './ordered-host.ts'
+import { convergentModel, shardModel } from './shard-copy.ts'
+import { authorizeCommand } from '../../../cluster/access/requirements.ts'
+import { methods } from '../../../cluster/client/protocol.ts'
+import type { ClusterParts, NodeDuty, NodePlugin, PluginNode } from '../../../cluster/node/node-plugin.ts'
+import type { GroupId } from '../../../cluster/replication/group-id.ts'
+import type { ServedSession } from '../../../cluster/serving/client-session.ts'
+import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 
-export interface ShardDutiesOptions extends Omit<ShardServerOptions, 'catalog'> {
-  readonly world: World
-  readonly system: SystemStore
-  readonly registry: GroupRegistry
-  /** Connections to all nodes, in this node's name. */
-  openPool(): EndpointPool
+/** A node's part in sharded stores: it hosts shards, serves their clients, and rebalances while it leads group 1. */
+export function shardPlugin({ options: { world }, home }: PluginNode): NodePlugin {
+  let catalog: ShardCatalog | undefined
+  const optionsOf = (shard: GroupId): OrderedHostOptions => ({
+    world,
+    home,
+    settings: () => catalog?.withShard(shard)?.settings,
+    spans: () => catalog?.withShard(shard)?.shards.find(({ id }) => id === shard)?.spans,
+  })
+  return {
+    models: {
+      [shardModel]: (start, group) => OrderedHost.open(start, optionsOf(group)),
+      [convergentModel]: (start, group) => ConvergentHost.open(start, optionsOf(group)),
+    },
+    start: (cluster) => shardDuty(cluster, (catalog = new ShardCatalog(cluster.system))),
+  }
 }
 
-/** All that a node does for sharded stores besides holding copies. */
-export class ShardDuties {
-  readonly catalog: ShardCatalog
-  readonly server: ShardServer
-  readonly keeper: ShardKeeper
-  /** For the leader of group 1. */
-  readonly calls: Readonly<Record<string, OperatorCall>>
-
-  constructor(options: ShardDutiesOptions) {
-    const { world, group, registry: groups } = options
-    const catalog = (this.catalog = new ShardCatalog(options.system))
-    this.server = new ShardServer({ ...options, catalog })
-    const registry = new ShardRegistry({
-      ...options,
-      catalog,
-      middleOf: (map, shard) => this.keeper.middleOf(map, shard),
-      planned: () => this.keeper.tick(),
-    })
-    this.calls = registry.calls
-    this.keeper = new ShardKeeper({
-      world,
-      catalog,
-      registry,
-      isLeading: () => group.isLeaderReady,
-      openLink: () => new ShardLink(world, options.openPool(), defaultTimeoutMs),
-      placesOf: (store) => this.server.placed(store).places,
-      leadFrom: (shards, from) => groups.leadFrom(shards, from),
-      nodes: () => groups.places().length,
-    })
+function shardDuty(options: ClusterParts, catalog: ShardCatalog): NodeDuty {
+  const { world, group, registry: groups } = options
+  const server = new ShardServer({ ...options, catalog })
+  const registry = new ShardRegistry({
+    ...options,
+    catalog,
+    middleOf: (map, shard) => keeper.middleOf(map, shard),
+    planned: () => keeper.tick(),
+  })
+  const keeper: ShardKeeper = new ShardKeeper({
+    world,
+    catalog,
+    registry,
+    isLeading: () => group.isLeaderReady,
+    openLink: () => new ShardLink(world, options.openPool(), defaultTimeoutMs),
+    placesOf: (store) => server.placed(store).places,
+    leadFrom: (shards, from) => groups.leadFrom(shards, from),
+    nodes: () => groups.places().length,
+  })
+  return {
+    method: methods.shards,
+    serve: (request, session) => serve(server, request, session),
+    leaderCalls: registry.calls,
+    tick: () => keeper.tick(),
+    stop: () => keeper.close(),
   }
+}
+
+function serve(server: ShardServer, { id, body, ref }: OwnedRequest, session: ServedSession): void {
+  const { access, gate, replies, region } = session
+  gate.assertNotDraining()
+  access.authorizeStatus(ref)
+  server.serve(body, {
+    region,
+    // The rights in a sharded store are those that are granted for a group of its name.
+    authorize(store, txn) {
+      if (!access.control.isEnabled) return
+      const command = { session: 0, sequence: 0, acknowledged: 0, ...txn }
+      access.authorize(ref, 'shards.txn', (principal) =>
+        authorizeCommand(principal.rightsIn(store), command, () => []),
+      )
+    },
+    authorizeOperator: (what) => void access.authorizeOperator(ref, what),
+    rehearse: (work) => access.rehearse(work),
+    done: (error, answer) => replies.reply(id, error, () => answer),
+  })
 }

@@ -1,11 +1,11 @@
 import { grouped } from '../../../core/base/grouped.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { openClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { openShardedStore } from '../adapters/open-sharded-store.ts'
 import { insisted } from '../../../testing/recipe-simulation/user.ts'
 import type { ProcessorCosts } from '../../../testing/world/simulated-loop.ts'
 import { Simulation } from '../../../testing/world/simulation.ts'
+import { openClusterNode } from '../../open-node.ts'
+import { openShardedStore } from '../../open-sharded-store.ts'
 
 export interface ScalingOptions {
   readonly machines: number

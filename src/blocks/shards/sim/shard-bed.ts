@@ -4,7 +4,6 @@ import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { shardsPrefix } from '../server/shard-catalog.ts'
 import type { ShardMap } from '../model/shard-map.ts'
-import { openShardedStore } from '../adapters/open-sharded-store.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { attempt } from '../../../testing/store-simulation/client-process.ts'
 import { clientFaults } from '../../../testing/store-simulation/client-faults.ts'
@@ -14,6 +13,7 @@ import type { SimulatedProcess } from '../../../testing/world/simulated-process.
 import type { Simulation } from '../../../testing/world/simulation.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 import type { ShardUser } from './shard-user.ts'
+import { openShardedStore } from '../../open-sharded-store.ts'
 
 export interface Program {
   readonly process: SimulatedProcess

@@ -1,5 +1,4 @@
 import { isConvergent, type ShardAdmin } from '../../../core/contracts/shards.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { think } from '../../../testing/store-simulation/client-process.ts'
 import {
@@ -21,6 +20,7 @@ import { drawShardConfiguration, type ShardSimulationOptions } from './shard-con
 import { healingLimitMs, mustConverge, mustSettle } from './shard-healing.ts'
 import type { ShardUser } from './shard-user.ts'
 import { Tenants } from './tenants.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 /**
  * Runs one seed of a sharded store: users and an operator at work under faults, a phase without faults in which all must settle, and one partition that shows what the minority does.

@@ -6,11 +6,11 @@ import { buffer } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, expect, test, vi } from 'vitest'
 import { waitFor } from '../../../../test/levels/wait-for.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import type { Span } from '../tracing/span.ts'
 import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
 import { backEndOf } from './otlp-receiver.ts'
 import { SpanSink } from './span-sink.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const bed = await openHttpTestBed()
 const { world } = bed.server

@@ -3,29 +3,18 @@ import { createDeferred } from '../../../core/base/deferred.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
-import type { GroupShellOptions } from '../../../cluster/replication/group-shell.ts'
 import { type CopyStart, openCopy } from '../../../cluster/replication/replicated-group.ts'
-import type { NodeStorage } from '../../../cluster/storage/node-storage.ts'
 import { groupKeys, groupsMax } from '../../../cluster/groups/group-descriptor.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
 import { defaultTimeoutMs, type Settle, withDeadline } from '../../../cluster/store/deadline.ts'
 import type { GroupCopy } from '../../../cluster/store/group-copy.ts'
 import { StoreHost } from '../../../cluster/store/store-host.ts'
 import { BuiltInLog, type PartitionCall } from './built-in-log.ts'
-import { PartitionHost, type PartitionOptions } from '../server/log/partition-host.ts'
+import { PartitionHost } from '../server/log/partition-host.ts'
 import { ReadPacer } from '../server/log/read-pacer.ts'
 import { logModel, TopicCatalog } from '../server/log/topic-catalog.ts'
-
-export interface LocalTopicsOptions
-  extends Pick<GroupShellOptions, 'snapshotEntries' | 'snapshotBytes' | 'snapshotAgeMs'> {
-  readonly world: World
-  readonly node: NodeStorage
-  readonly durability: 'memory' | 'disk'
-  readonly log?: PartitionOptions | undefined
-  failed(error: AlthingError): void
-}
+import type { LocalTopicsOptions } from '../../../engines/engine-adapters.ts'
 
 /** A store of its own keeps the list of topics: a program may read and delete every key of group 1. */
 const listGroup: GroupId = 2

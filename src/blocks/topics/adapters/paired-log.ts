@@ -13,6 +13,8 @@ import {
   simulatedPlaceOf,
   timeoutMsOf,
 } from '../../../engines/open/open-engine.ts'
+import { shardAdapters } from '../../shards/adapters/shard-adapters.ts'
+import { topicAdapters } from './topic-adapters.ts'
 
 /** Where topics are kept, with the login for that server. Only a cluster is shown the login in the environment. */
 export interface LogPlace extends ClientSecurity {
@@ -54,11 +56,11 @@ async function storeAt(url: string, options: EngineOptions): Promise<Store> {
     return await simulated.openStore(url, { timeoutMs: timeoutMsOf(options) })
   if (url.startsWith('nats:')) {
     const settings = { url, timeoutMs: timeoutMsOf(options), connect: natsSecurityOf(url, options, {}) }
-    const { openNatsStore } = await import('../../../engines/nats/open-nats-store.ts')
-    return await openNatsStore(options.world ?? quietWorld('.'), settings)
+    const { connectNats } = await import('../../../engines/nats/open-nats-store.ts')
+    return await connectNats(options.world ?? quietWorld('.'), settings, topicAdapters)
   }
   if (!url.startsWith('althing:')) refuseFields(options, logins, 'Redis takes its login in the URL')
-  return (await engineKindOf(url).open(url, options)).store
+  return (await engineKindOf(url).open(url, options, { ...topicAdapters, ...shardAdapters })).store
 }
 
 function refuseFields(options: ClientSecurity, fields: readonly (keyof ClientSecurity)[], why: string): void {

@@ -6,14 +6,14 @@ import { keepNewest, keptFileIn } from '../../../cli/store/kept-backups.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { openNodeStorage } from '../../../cluster/storage/node-storage.ts'
-import { openClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { GrowingCluster, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { readBackup } from '../../../cluster/backup/backup-reader.ts'
 import { planRestore, restoreNode } from '../../../cluster/backup/restore-backup.ts'
 import { takeBackup, type TakeBackupOptions } from '../../../cluster/backup/take-backup.ts'
 import { verifyBackup } from '../../../cluster/backup/verify-backup.ts'
+import { openClusterNode } from '../../open-node.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const small = { log: { segmentBytes: 400, upkeepMs: 500 } }
 const at = (partition: number): Partition => ({ topic: 'orders', partition })

@@ -4,8 +4,8 @@ import { asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import { tombstoneMs } from './log/compaction.ts'
 import { PartitionHost } from './log/partition-host.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { eventually, GrowingCluster, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const small = { snapshotEntries: 10, keepEntries: 2, log: { segmentBytes: 400, upkeepMs: 500 } }
 const first = { topic: 'orders', partition: 0 }

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type App, simulate, sleep, type TestBed } from '../../../core/block/test-bed.test-support.ts'
-import { openClusterNode } from '../../../cluster/node/cluster-node.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { accountsIn, accountsPrefix, storeBank } from '../sim/bank.ts'
 import { TransactionService } from '../transaction-service.ts'
 import type { CommitProtocol } from './coordinator.ts'
+import { openClusterNode } from '../../open-node.ts'
+import { openClusterStore } from '../../open-stores.ts'
 
 const storeOf = (world: World, bank: string) => openClusterStore(world, { endpoints: [`${bank}:7400`] })
 const partyOf = (world: World, bank: string) =>

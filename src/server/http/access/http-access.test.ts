@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { hasOpenssl, TestAuthority } from '../../../world/certificates.test-support.ts'
@@ -18,6 +17,7 @@ import {
   type ServerEvent,
   serverEvents,
 } from '../http-test-bed.test-support.ts'
+import { openClusterStore } from '../../../blocks/open-stores.ts'
 
 /** A node with access control on: a user `root` that may do everything, and `app`, which may do everything with keys under `app/`. */
 interface Guarded extends AsyncDisposable {

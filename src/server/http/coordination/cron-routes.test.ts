@@ -2,11 +2,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { CronService } from '../../../blocks/cron/cron.ts'
 import { operations } from '../../../blocks/cron/cron-operations.ts'
-import { openClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { NodeLogger } from '../../../world/logger.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
 import { errorAnswer } from '../answers.ts'
 import { type HttpTestBed, openHttpTestBed } from '../http-test-bed.test-support.ts'
+import { openClusterStore } from '../../../blocks/open-stores.ts'
 
 let bed: HttpTestBed
 beforeAll(async () => {

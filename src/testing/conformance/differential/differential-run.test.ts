@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import type { Store, WatchBatch } from '../../../core/contracts/store.ts'
-import { openLocalStore } from '../../../engines/local/local-store.ts'
 import { mistakes, withMembers } from '../broken-stores.test-support.ts'
 import { simulate } from '../simulated-bed.test-support.ts'
 import { type DifferentialResult, differentialRun } from './differential-run.ts'
 import { drawCommands } from './draw-commands.ts'
 import { shrinkCommands } from './shrink-commands.ts'
+import { openLocalStore } from '../../../blocks/open-stores.ts'
 
 function run(
   seed: number,

@@ -16,7 +16,8 @@ import { WaitingReads } from '../server-log/waiting-reads.ts'
 import { natsError } from '../../../../engines/nats/nats-errors.ts'
 import type { StreamInfo } from '../../../../engines/nats/nats-library.ts'
 import { PartitionStream, type View } from './partition-stream.ts'
-import { type NatsAccess, TopicStreams } from './topic-streams.ts'
+import { TopicStreams } from './topic-streams.ts'
+import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
 /** A writer that has paused for longer looks at the stream first, so that the position in its message is a recent one. */
 const freshMs = 100

@@ -12,7 +12,8 @@ import {
   type Position,
   positionBefore,
 } from './batch-message.ts'
-import { digestOf, type NatsAccess } from './topic-streams.ts'
+import { digestOf } from './topic-streams.ts'
+import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
 const publishMs = 2_000
 /** Messages that are asked for at once. */

@@ -1,30 +1,10 @@
 import { createHash } from 'node:crypto'
 import { isAlthingError } from '../../../../core/contracts/errors.ts'
 import type { Partition, TopicSettings } from '../../../../core/contracts/log.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import type { LogCall } from '../server-log/log-calls.ts'
 import { noTopic, otherPartitions } from '../server-log/log-server.ts'
-import type {
-  JetStreamClient,
-  JetStreamManager,
-  NatsConnection,
-  StreamInfo,
-} from '../../../../engines/nats/nats-library.ts'
-
-/** What the topics share with their store. */
-export interface NatsAccess {
-  readonly world: World
-  readonly connection: NatsConnection
-  readonly client: JetStreamClient
-  readonly manager: JetStreamManager
-  /** The store's name. */
-  readonly store: string
-  readonly replicas: number
-  /** Fires when the present connection is lost. */
-  lost(): AbortSignal
-  /** Makes one request, which ends when the connection does. Rejects with an `AlthingError`. */
-  attempt<T>(request: () => Promise<T>): Promise<T>
-}
+import type { JetStreamManager, StreamInfo } from '../../../../engines/nats/nats-library.ts'
+import type { NatsAccess } from '../../../../engines/engine-adapters.ts'
 
 /** For so long a stream knows the stamp of an append. */
 const duplicateWindowNs = 120e9

@@ -12,7 +12,6 @@ import {
   type ReadRequest,
   type TopicSettings,
 } from '../../../../core/contracts/log.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import { readBatch, writeBatch } from '../../model/batch.ts'
 import { type LogCall, LogCalls } from '../server-log/log-calls.ts'
 import {
@@ -27,21 +26,13 @@ import {
 } from '../server-log/log-server.ts'
 import { ServerLog } from '../server-log/server-log.ts'
 import { WaitingReads } from '../server-log/waiting-reads.ts'
-import type { ClientFactory, RedisArgument } from '../../../../engines/redis/library.ts'
+import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { RedisConnection } from '../../../../engines/redis/redis-connection.ts'
 import { hasDoneNothing, redisError } from '../../../../engines/redis/redis-errors.ts'
 import type { Script } from '../../../../engines/redis/script.ts'
 import { AppendChannels } from './append-channels.ts'
 import { topicScripts } from './topic-scripts.ts'
-
-export interface RedisTopicsOptions {
-  readonly world: World
-  readonly factory: ClientFactory
-  /** Closed with the log. */
-  readonly connection: RedisConnection
-  readonly timeoutMs: number
-  readonly durability: LogCapabilities['durability']
-}
+import type { RedisTopicsOptions } from '../../../../engines/engine-adapters.ts'
 
 /** The topics beside a store in Redis. */
 export function redisLog(options: RedisTopicsOptions): Log {

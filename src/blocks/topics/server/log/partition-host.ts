@@ -5,7 +5,7 @@ import {
   invalidArgument,
   refusal,
 } from '../../../../core/contracts/errors.ts'
-import { logLimits, type TopicSettings } from '../../../../core/contracts/log.ts'
+import { logLimits, type TopicSettings, type PartitionOptions } from '../../../../core/contracts/log.ts'
 import { checkMarker, checkRead, checkStamp } from '../../../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../../../core/contracts/whole-number.ts'
 import type { World } from '../../../../core/contracts/world.ts'
@@ -30,14 +30,6 @@ import { PartitionUpkeep } from './partition-upkeep.ts'
 import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
 import type { ReadPacer } from './read-pacer.ts'
 import { Segments } from './segments.ts'
-
-/** How a node keeps its partitions. */
-export interface PartitionOptions {
-  /** Size of a segment file (default 32 MiB). Space is given back a file at a time. */
-  readonly segmentBytes?: number
-  /** How often retention and compaction are looked after (default 10 s). */
-  readonly upkeepMs?: number
-}
 
 export interface PartitionHostOptions extends PartitionOptions {
   readonly world: World

@@ -1,0 +1,20 @@
+import { lateModule } from '../../../core/base/late-module.ts'
+import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
+
+/** The blobs of each engine. */
+export const blobAdapters: EngineAdapters = {
+  async clusterBlobs({ world, openPool, openDefaultStore }) {
+    const [{ ClusterBlobs }, { BlockLink }] = await lateModule(() =>
+      Promise.all([import('./cluster/cluster-blobs.ts'), import('./cluster/block-link.ts')]),
+    )
+    const pool = openPool()
+    const store = openDefaultStore()
+    pool.onClose(() => void store.close())
+    return new ClusterBlobs(world, store, new BlockLink(world, pool))
+  },
+  async localBlobs({ world, directory, files }) {
+    const { BlobFolder } = await lateModule(() => import('./folder/blob-folder.ts'))
+    const place = directory === undefined ? undefined : `${directory}/blobs`
+    return await BlobFolder.open(world, { directory: place, spaceLowBytes: files?.spaceLowBytes })
+  },
+}

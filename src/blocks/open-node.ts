@@ -1,0 +1,42 @@
+import { checkLocation } from '../core/contracts/location.ts'
+import { declared } from './declared.ts'
+import { ownGroup } from '../cluster/groups/group-host.ts'
+import {
+  type ClusterNodeOptions,
+  firstConfiguration,
+  validateMembers,
+} from '../cluster/node/cluster-node-options.ts'
+import { ClusterNode } from '../cluster/node/cluster-node.ts'
+import { checkProtocol, clusterProtocolOf } from '../cluster/node/cluster-protocol.ts'
+import { openNodeFolder } from '../cluster/node/node-folder.ts'
+
+/**
+ * One member of a cluster: its share of the log on its disk, its copies of groups, and the socket that peers and clients come to. Rejects with
+ * `corrupt`, `conflict`, `disk-failed`, `invalid-argument`, `missing-guarantee`, `not-member` (it was removed), or `unavailable` (address taken) before it has taken any part.
+ */
+export async function openClusterNode(options: ClusterNodeOptions): Promise<ClusterNode> {
+  validateMembers(options)
+  checkLocation(options)
+  checkProtocol('protocol', options.protocol)
+  const { world, id, clusterId, directory = `node-${id}`, files } = options
+  const folder = await openNodeFolder({ world, directory, clusterId, nodeId: id, files })
+  const { storage } = folder
+  try {
+    const kept = storage.groups.get(ownGroup)
+    const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
+    const protocol = clusterProtocolOf(options, beginning)
+    const own = kept ?? (await storage.createGroup(ownGroup, beginning))
+    const node = new ClusterNode(
+      { ...options, directory },
+      folder,
+      beginning,
+      protocol,
+      Object.values(declared('node')),
+    )
+    await node.start(own)
+    return node
+  } catch (error) {
+    await storage.close()
+    throw error
+  }
+}

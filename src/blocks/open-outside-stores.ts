@@ -1,0 +1,24 @@
+import type { World } from '../core/contracts/world.ts'
+import { declaredAdapters } from './declared-adapters.ts'
+import type { NatsStoreOptions } from '../engines/nats/nats-options.ts'
+import type { NatsStore } from '../engines/nats/nats-store.ts'
+import { connectNats } from '../engines/nats/open-nats-store.ts'
+import { type RedisStore, connectRedis } from '../engines/redis/open-redis-store.ts'
+import type { RedisStoreOptions } from '../engines/redis/options.ts'
+
+/**
+ * Opens a store in a database of Redis 7 or Valkey: makes it where there is none, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `ioredis`, the
+ * database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or a store that it cannot work with.
+ */
+export function openRedisStore(world: World, options: RedisStoreOptions): Promise<RedisStore> {
+  return connectRedis(world, options, declaredAdapters())
+}
+
+/**
+ * Opens a store on NATS JetStream, 2.9 or later: makes its streams where they are missing, and reads them into this process. Rejects with `invalid-argument`, `not-found` (a package that is not
+ * installed, a stream that may not be made), `unavailable`, `unauthenticated`, `permission-denied`, `no-space`, `corrupt`, and `incompatible-peer` for servers or streams that cannot carry a
+ * store.
+ */
+export function openNatsStore(world: World, options: NatsStoreOptions): Promise<NatsStore> {
+  return connectNats(world, options, declaredAdapters())
+}

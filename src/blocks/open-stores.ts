@@ -1,0 +1,25 @@
+import type { ClusterStore as ClusterClient, ClusterStoreOptions } from '../cluster/client/cluster-client.ts'
+import type { ShardLink } from './shards/adapters/shard-link.ts'
+import type { World } from '../core/contracts/world.ts'
+import { declaredAdapters } from './declared-adapters.ts'
+import { connectCluster } from '../engines/cluster/cluster-store.ts'
+import type { EngineAdapters } from '../engines/engine-adapters.ts'
+import { type LocalStore, type LocalStoreOptions, startLocalStore } from '../engines/local/local-store.ts'
+
+export type ClusterStore = ClusterClient<ShardLink>
+
+/**
+ * The embedded engine: a group of one member in this process. With a directory every acknowledged write is on the disk (fsync); without, it
+ * lives as long as the process. Rejects with `corrupt` when the log or the snapshot is damaged, and with `conflict` when another process has the directory.
+ */
+export function openLocalStore(options: LocalStoreOptions): Promise<LocalStore> {
+  return startLocalStore(options, declaredAdapters())
+}
+
+/**
+ * Opens a client of a cluster, whose leases can be renewed by a thread. Connects when first used; see {@link ClusterStore.connect}. Throws
+ * `invalid-argument`.
+ */
+export function openClusterStore(world: World, options: ClusterStoreOptions): ClusterStore {
+  return connectCluster(world, options, declaredAdapters() as EngineAdapters<ShardLink>)
+}

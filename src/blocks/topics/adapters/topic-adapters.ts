@@ -1,0 +1,18 @@
+import { lateModule } from '../../../core/base/late-module.ts'
+import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
+
+/** The log of each engine. */
+export const topicAdapters: EngineAdapters = {
+  async clusterLog({ world, openPool, timeoutMs }) {
+    const [{ BuiltInLog }, { ClusterTopics }] = await lateModule(() =>
+      Promise.all([import('./built-in-log.ts'), import('./cluster-topics.ts')]),
+    )
+    return new BuiltInLog(world, new ClusterTopics(world, openPool(), timeoutMs), 'quorum-disk')
+  },
+  async localLog(options) {
+    const { LocalTopics } = await lateModule(() => import('./local-topics.ts'))
+    return await LocalTopics.open(options)
+  },
+  redisLog: async (options) => (await import('./redis/redis-topics.ts')).redisLog(options),
+  natsLog: async (...settings) => (await import('./nats/nats-topics.ts')).natsLog(...settings),
+}

@@ -1,0 +1,69 @@
+import { PartitionHost } from './log/partition-host.ts'
+import { ReadPacer } from './log/read-pacer.ts'
+import { TopicCatalog, logModel } from './log/topic-catalog.ts'
+import { TopicRegistry } from './topic-registry.ts'
+import { type TopicCaller, TopicServer } from './topic-server.ts'
+import { needRange } from '../../../cluster/access/requirements.ts'
+import { methods } from '../../../cluster/client/protocol.ts'
+import type { NodePlugin, PluginNode } from '../../../cluster/node/node-plugin.ts'
+import { auditedOperation } from '../../../cluster/operating/audited-operation.ts'
+import type { OperatorCalls } from '../../../cluster/operating/operator-calls.ts'
+import type { ServedSession } from '../../../cluster/serving/client-session.ts'
+import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
+
+/** A node's part in topics: it hosts partitions and serves their clients. */
+export function topicPlugin({ options: { world, log }, address, callsOf }: PluginNode): NodePlugin {
+  const pacer = new ReadPacer(world)
+  let catalog: TopicCatalog | undefined
+  return {
+    models: {
+      [logModel]: (start, group) =>
+        PartitionHost.open(start, {
+          ...log,
+          world,
+          pacer,
+          address,
+          settings: () => catalog?.settingsOf(group),
+          fetch: async (from, offset) =>
+            (await callsOf(from).operate('segments.read', { group, offset })) as Uint8Array,
+        }),
+    },
+    start(cluster) {
+      catalog = new TopicCatalog(cluster.system)
+      const server = new TopicServer({ ...cluster, catalog })
+      const { leaderCalls, ownCalls } = new TopicRegistry({ ...cluster, catalog })
+      return {
+        leaderCalls,
+        ownCalls,
+        method: methods.topics,
+        serve(request, session) {
+          session.gate.assertNotDraining()
+          server.serve(request.body, callerOf(request, session, cluster.operators))
+        },
+      }
+    },
+  }
+}
+
+function callerOf(
+  { id, ref }: OwnedRequest,
+  { access, gate, replies }: ServedSession,
+  operators: OperatorCalls,
+): TopicCaller {
+  // The rights on a topic are those on one key of the default store, beside the keys of its groups.
+  const check = (topic: string, right: 'read' | 'write') => () =>
+    access.authorize(ref, `topic.${right}`, (principal) =>
+      needRange(principal.rightsIn(undefined), right, { key: `/althing/topics/${topic}/messages` }),
+    )
+  return {
+    whenAllowed: (topic, right, work) => gate.whenAllowed(id, check(topic, right), work),
+    may: (topic, right) => access.rehearse(check(topic, right)) === undefined,
+    operate: (name, argument) => {
+      const caller = { name: access.nameOf(ref), remoteAddress: access.remoteAddress }
+      return auditedOperation(access.control.audit, { name, argument, caller }, () =>
+        operators.call([name, argument], caller),
+      )
+    },
+    done: (error, answer) => replies.reply(id, error, () => answer),
+  }
+}

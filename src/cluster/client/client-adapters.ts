@@ -1,0 +1,29 @@
+import type { Blobs } from '../../core/contracts/blobs.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { Log } from '../../core/contracts/log.ts'
+import type { ShardAdmin } from '../../core/contracts/shards.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { ClusterStore } from './cluster-client.ts'
+import type { EndpointPool } from './endpoint-pool.ts'
+
+/** The parts of a cluster's client that an adapter may use. */
+export interface ClientParts {
+  readonly world: World
+  readonly timeoutMs: number
+  /** New connections, which close with the store. Throws `closed`. */
+  openPool(): EndpointPool
+  /** A new client of the default store. The caller closes it. */
+  openDefaultStore(): ClusterStore
+}
+
+/** Blocks implement the optional contracts of a cluster's store through these. */
+export interface ClientAdapters<Link = unknown> {
+  clusterLog?(client: ClientParts): Promise<Log>
+  clusterBlobs?(client: ClientParts): Promise<Blobs>
+  clusterShards?(client: ClientParts): Promise<ShardAdmin>
+  shardLink?(client: ClientParts): Promise<Link>
+}
+
+export function noAdapter(contract: string): Promise<never> {
+  return Promise.reject(refusal('missing-guarantee', `this store was made without ${contract}`))
+}

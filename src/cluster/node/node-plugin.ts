@@ -1,0 +1,78 @@
+import type { BlobGauges } from '../../core/contracts/block-admin.ts'
+import type { NodeLocation } from '../../core/contracts/location.ts'
+import type { EndpointPool } from '../client/endpoint-pool.ts'
+import type { Method } from '../client/protocol.ts'
+import type { GroupRegistry } from '../groups/group-registry.ts'
+import type { KnownGroups } from '../groups/known-groups.ts'
+import type { Membership, MembershipOptions } from '../members/membership.ts'
+import type { ClusterDutiesOptions } from './cluster-duties.ts'
+import type { ClusterNodeOptions } from './cluster-node-options.ts'
+import type { SystemStore } from './system-store.ts'
+import type { OperationsStatus } from '../operating/operations-status.ts'
+import type { OperationsOptions } from '../operating/operations.ts'
+import type { OperatorCall } from '../operating/operator-calls.ts'
+import type { CalledNode } from '../operating/operator-links.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { ReplicatedGroup } from '../replication/replicated-group.ts'
+import type { ServedSession } from '../serving/client-session.ts'
+import type { OwnedRequest } from '../serving/session-access.ts'
+import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+
+/** Makes a block's part of one node, before any of its groups is open. */
+export type CreateNodePlugin = (node: PluginNode) => NodePlugin
+
+export interface PluginNode {
+  readonly options: ClusterNodeOptions
+  /** Where the other members reach this node. */
+  readonly address: string
+  /** This node's replica of group 1. It is opened before all others. */
+  home(): StoreHost
+  callsOf(member: NodeId): CalledNode
+}
+
+export interface NodePlugin {
+  /** The kinds of groups that it hosts, by the model's name in their descriptors. */
+  readonly models?: Readonly<Record<string, OpenCopy>>
+  /** Called once, after the stored groups are open and before the node serves. */
+  start(cluster: ClusterParts): NodeDuty
+}
+
+/** The parts of a running node that a plug-in may use. */
+export interface ClusterParts extends ClusterDutiesOptions {
+  /** This node's replica of group 1. */
+  readonly group: ReplicatedGroup
+  readonly copies: ReadonlyMap<GroupId, GroupCopy>
+  readonly system: SystemStore
+  readonly groups: KnownGroups
+  readonly registry: GroupRegistry
+  readonly membership: Membership
+  placeOf(member: NodeId): NodeLocation
+  isConnected(peer: NodeId): boolean
+  /** Connections to all nodes, in this node's name. */
+  openPool(): EndpointPool
+}
+
+/** A block's work on a running node, besides hosting groups. */
+export interface NodeDuty {
+  /** The method of the client protocol that it serves. */
+  readonly method: Method
+  /** Throws, or answers through the session. */
+  serve(request: OwnedRequest, session: ServedSession): void
+  /** Operator calls that are forwarded to the leader of group 1. */
+  readonly leaderCalls: Readonly<Record<string, OperatorCall>>
+  /** Operator calls that each node answers itself. */
+  readonly ownCalls?: Readonly<Record<string, OperatorCall>>
+  readonly gauges?: BlobGauges
+  /** Called twice in each election timeout. */
+  tick?(): void
+  /** Whether the member holds data that must move before it is removed. */
+  needs?: MembershipOptions['isNeeded']
+  status?(): Partial<OperationsStatus> | undefined
+  forBackup?: OperationsOptions['blocks']
+  /** Ends background work when the node begins to close. */
+  stop?(): void
+  /** Called after the last client has gone. */
+  close?(): Promise<void>
+}

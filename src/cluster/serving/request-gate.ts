@@ -1,0 +1,104 @@
+import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import { type Method, forwardedFlag } from '../client/protocol.ts'
+import type { GroupRoute } from '../groups/group-routes.ts'
+import type { ClientSessionOptions } from './client-session.ts'
+import type { ReplyChannel, StartFeed } from './reply-channel.ts'
+import type { OwnedRequest } from './session-access.ts'
+import type { GroupCopy } from '../store/group-copy.ts'
+import { type StoreHost, storeOf } from '../store/store-host.ts'
+
+type Options = Pick<ClientSessionOptions, 'access' | 'route' | 'isTooLate'>
+
+/** Decides when and where a request runs: once it is authorized, and here or at the leader. */
+export class RequestGate {
+  readonly #options: Options
+  readonly #replies: ReplyChannel
+
+  constructor(options: Options, replies: ReplyChannel) {
+    this.#options = options
+    this.#replies = replies
+  }
+
+  /** A client that comes now would have to go again at once; status and operators' calls are answered all the same. */
+  assertNotDraining(): void {
+    if (this.#options.isTooLate) throw refusal('unavailable', 'this node is being drained: use another')
+  }
+
+  follow(id: number, check: () => void, start: StartFeed): void {
+    this.#replies.assertCanFollow(id)
+    this.whenAllowed(id, check, () => this.#replies.follow(id, check, start))
+  }
+
+  /** This node's copy of the connection's group. Throws where there is none, and where it holds no store. */
+  get host(): StoreHost {
+    return storeOf(this.copyOf(this.#options.route))
+  }
+
+  copyOf(route: GroupRoute): GroupCopy {
+    this.assertNotDraining()
+    return route.copy()
+  }
+
+  /**
+   * Does the work in the turn in which the check has passed. Where it does not, this node may only not have heard yet of a right that was granted: the check counts
+   * once its users and rights are as new as the request.
+   */
+  whenAllowed(id: number, check: () => void, work: () => void): void {
+    const refusal = this.#options.access.rehearse(check)
+    if (refusal === undefined) {
+      work()
+      return
+    }
+    this.#options.access.control
+      .caughtUp()
+      .catch(() => {
+        throw refusal
+      })
+      .then(() => {
+        check()
+        work()
+      })
+      .catch((error: unknown) => this.#replies.fail(id, asAlthingError(error)))
+  }
+
+  /**
+   * Has the request done by the leader: here, once this node has applied all that was acknowledged before it led. Until then its users and roles may be older
+   * than those by which the leader before it answered.
+   */
+  atLeader(route: GroupRoute, request: OwnedRequest, work: () => void): void {
+    if (this.#forwards(route, request)) return
+    const { group } = this.copyOf(route)
+    if (group.isLeaderReady) {
+      work()
+      return
+    }
+    group.readBarrier((error) => {
+      try {
+        if (error !== undefined) throw withOutcome(error, 'none')
+        if (!this.#forwards(route, request)) work()
+      } catch (cause) {
+        this.#replies.fail(request.id, asAlthingError(cause))
+      }
+    })
+  }
+
+  /** Hands the request to the leader when that is another node, or refuses it when none is known. */
+  #forwards(route: GroupRoute, request: OwnedRequest): boolean {
+    const { role, leader, failure } = this.copyOf(route).group
+    if (role === 'leader') return false
+    const isForwarded = (request.flags & forwardedFlag) !== 0
+    if (leader === 0 || isForwarded) {
+      const problem = isForwarded
+        ? 'this node leads no more'
+        : 'no leader is known: a quorum of the members is needed'
+      throw failure ?? refusal('unavailable', problem, { leader })
+    }
+    const handler = {
+      done: (error: AlthingError | undefined, body: unknown) =>
+        this.#replies.reply(request.id, error, () => body),
+    }
+    const { method, timeoutMs, body, ref } = request
+    route.link.forward(leader, method as Method, timeoutMs, body, handler, ref)
+    return true
+  }
+}

@@ -1,0 +1,151 @@
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { WatchBatch } from '../../core/contracts/store.ts'
+import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
+import { isReadOnly } from '../../core/model/txn.ts'
+import type { StoreCommand, StoreMutation } from '../../core/model/types.ts'
+import { validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
+import {
+  decodeRangeRequest,
+  encodeLeaseStatuses,
+  encodeRangeReply,
+  encodeStoreReply,
+} from '../../core/model/wire.ts'
+import { encodeRenewal, malformed } from '../client/protocol.ts'
+import { decodeWatchRequest } from '../client/watch-request.ts'
+import type { GroupRoute } from '../groups/group-routes.ts'
+import type { ServedSession } from './client-session.ts'
+import type { ReplyChannel } from './reply-channel.ts'
+import type { RequestGate } from './request-gate.ts'
+import type { OwnedRequest, SessionAccess } from './session-access.ts'
+import { encodedPartsOf } from './watch-parts.ts'
+import type { Consistency } from '../store/store-host.ts'
+
+/** Serves one client's reads, writes, leases and watches. */
+export class StoreRequests {
+  readonly #access: SessionAccess
+  readonly #gate: RequestGate
+  readonly #replies: ReplyChannel
+  readonly #route: GroupRoute
+
+  constructor({ access, gate, replies }: ServedSession, route: GroupRoute) {
+    this.#access = access
+    this.#gate = gate
+    this.#replies = replies
+    this.#route = route
+  }
+
+  mutate(request: OwnedRequest): void {
+    const { body, ref } = request
+    if (!(body instanceof Uint8Array)) throw malformed('command')
+    const asked = decodeCommand(body)
+    const command = this.#access.clientCommand(asked, ref)
+    if (isMutation(command)) validateMutation(command)
+    const data = command === asked ? body : encodeCommand(command)
+    const run = (): void => {
+      const host = this.#gate.host
+      const check = (): void => this.#access.authorizeCommand(command, ref, host.model)
+      this.#gate.whenAllowed(request.id, check, () =>
+        host.mutate(data, command, (error, reply) => {
+          this.#replies.reply(request.id, error, () => {
+            // It is read after this: see `range`.
+            if (command.type === 'txn' && isReadOnly(command)) check()
+            return reply === undefined ? null : encodeStoreReply(reply)
+          })
+        }),
+      )
+    }
+    // What only reads is a read of any node.
+    if (command.type === 'txn' && isReadOnly(command)) run()
+    else this.#gate.atLeader(this.#route, { ...request, body: data }, run)
+  }
+
+  /** As `mutate` for a transaction that only reads, but from this node's own copy where that is asked for. */
+  readTxn(request: OwnedRequest): void {
+    const { ref } = request
+    const [bytes, consistency] = Array.isArray(request.body) ? (request.body as unknown[]) : []
+    if (!(bytes instanceof Uint8Array)) throw malformed('command')
+    const command = this.#access.clientCommand(decodeCommand(bytes), ref)
+    if (command.type !== 'txn') throw malformed('transaction')
+    validateMutation(command)
+    const host = this.#gate.host
+    host.readTxn(command, consistencyFrom(consistency), (error, reply) =>
+      this.#replies.reply(request.id, error, () => {
+        this.#access.authorizeCommand(command, ref, host.model)
+        return reply === undefined ? null : encodeStoreReply({ ok: true, type: 'txn', reply })
+      }),
+    )
+  }
+
+  range(request: OwnedRequest): void {
+    const { ref } = request
+    const [wire, consistency] = Array.isArray(request.body) ? (request.body as unknown[]) : []
+    const asked = decodeRangeRequest(wire)
+    validateRange(asked)
+    const range = this.#access.clientRange(asked, ref)
+    const check = (): void => this.#access.authorizeRead(range, ref, 'range')
+    this.#gate.whenAllowed(request.id, check, () =>
+      this.#gate.host.range(range, consistencyFrom(consistency), (error, reply) =>
+        this.#replies.reply(request.id, error, () => {
+          // Once more by the state that was read: a right that was taken away before the read began is gone by then.
+          check()
+          return reply === undefined ? null : encodeRangeReply(reply)
+        }),
+      ),
+    )
+  }
+
+  leases(request: OwnedRequest): void {
+    const { id, ref, body } = request
+    const [wire, after, limit] = Array.isArray(body) ? (body as unknown[]) : []
+    if (typeof after !== 'number' || typeof limit !== 'number') throw malformed('page of leases')
+    const consistency = consistencyFrom(wire)
+    this.#gate.whenAllowed(
+      id,
+      () => this.#access.authorizeLease(ref),
+      () =>
+        this.#gate.host.leases({ after, limit }, consistency, (error, page) =>
+          this.#replies.reply(id, error, () =>
+            page === undefined
+              ? null
+              : [encodeLeaseStatuses(this.#access.readableLeases(page.leases, ref)), page.more],
+          ),
+        ),
+    )
+  }
+
+  /** One lease, or a list of them with a result each. */
+  keepLeaseAlive(request: OwnedRequest): void {
+    const { body } = request
+    if (!Array.isArray(body) && typeof body !== 'number') throw malformed('lease')
+    const leases = Array.isArray(body) ? (body as number[]) : [body]
+    validateRenewals(leases)
+    const check = (): void => this.#access.authorizeLease(request.ref)
+    const renew = (): void =>
+      this.#gate.host.keepLeasesAlive(leases, (error, results = []) => {
+        const single = results[0]
+        if (Array.isArray(body)) this.#replies.reply(request.id, error, () => results.map(encodeRenewal))
+        else if (single instanceof AlthingError) this.#replies.fail(request.id, single)
+        else
+          this.#replies.reply(request.id, error, () => (single === undefined ? null : encodeRenewal(single)))
+      })
+    this.#gate.atLeader(this.#route, request, () => this.#gate.whenAllowed(request.id, check, renew))
+  }
+
+  watch({ id, body, ref }: OwnedRequest): void {
+    const range = this.#access.clientRange(decodeWatchRequest(body), ref)
+    const check = (): void => this.#access.authorizeRead(range, ref, 'watch')
+    this.#gate.follow(id, check, (isCancelled, started) => {
+      const sink = { push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(batch)) }
+      this.#gate.host.watch(range, sink, isCancelled, started)
+    })
+  }
+}
+
+function isMutation(command: StoreCommand): command is Extract<StoreCommand, StoreMutation> {
+  return 'sequence' in command
+}
+
+function consistencyFrom(value: unknown): Consistency {
+  if (value !== 'linearizable' && value !== 'serializable') throw malformed('consistency')
+  return value
+}
