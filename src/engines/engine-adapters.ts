@@ -1,6 +1,6 @@
 import type { Blobs } from '../core/contracts/blobs.ts'
 import type { AlthingError } from '../core/contracts/errors.ts'
-import type { Log, LogCapabilities, PartitionOptions } from '../core/contracts/log.ts'
+import type { Log, LogCapabilities } from '../core/contracts/log.ts'
 import type { NewShards } from '../core/contracts/shards.ts'
 import type { Store } from '../core/contracts/store.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -12,6 +12,7 @@ import type { LocalStoreOptions } from './local/local-store.ts'
 import type { JetStreamClient, JetStreamManager, NatsConnection } from './nats/nats-library.ts'
 import type { ClientFactory } from './redis/library.ts'
 import type { RedisConnection } from './redis/redis-connection.ts'
+import type { PartitionOptions } from '../cluster/storage/storage.ts'
 
 /** Blocks implement an engine's optional contracts through these. Each loads its code when it is called. */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
@@ -22,15 +23,16 @@ export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   shardedStore?(world: World, options: ShardedStoreOptions, adapters: EngineAdapters): Promise<Store>
 }
 
-export interface LocalLogs {
-  start(): Promise<void>
-  openLog(): Log
-  close(): Promise<void>
+/** A class, like the next: only this package makes one, so its members are no part of the public types. */
+export declare abstract class LocalLogs {
+  abstract start(): Promise<void>
+  abstract openLog(): Log
+  abstract close(): Promise<void>
 }
 
-export interface LocalBlobs {
-  openBlobs(): Promise<Blobs>
-  close(): Promise<void>
+export declare abstract class LocalBlobs {
+  abstract openBlobs(): Promise<Blobs>
+  abstract close(): Promise<void>
 }
 
 export interface LocalTopicsOptions

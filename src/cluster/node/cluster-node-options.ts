@@ -12,7 +12,7 @@ import type { Configuration, NodeId, RaftOptions } from '../../protocols/raft/ty
 import type { GroupId } from '../replication/group-id.ts'
 import type { Member } from '../transport/peer-transport.ts'
 import type { GroupBeginning } from '../storage/group-beginning.ts'
-import type { DiskStorageOptions } from '../storage/storage.ts'
+import type { DiskStorageOptions, PartitionOptions } from '../storage/storage.ts'
 import type { OpenCopy } from '../store/group-copy.ts'
 import type { StoreBounds } from '../store/store-admission.ts'
 import type { StoreHostOptions } from '../store/store-host.ts'
@@ -22,7 +22,6 @@ import type { NodeAccessOptions } from './node-access.ts'
 import type { DoorStatus, NodeVitals } from './node-status.ts'
 import type { LinkDelays } from '../serving/link-delays.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
-import type { PartitionOptions } from '../../core/contracts/log.ts'
 
 export interface ClusterNodeOptions extends NodeLocation {
   readonly world: World

@@ -37,10 +37,10 @@ import { Operations } from '../operating/operations.ts'
 import { OperatorCalls } from '../operating/operator-calls.ts'
 import { type CalledNode, OperatorLinks } from '../operating/operator-links.ts'
 import { encodeHello } from '../client/protocol.ts'
-import type { BlobGauges } from '../../core/contracts/block-admin.ts'
 import type { CreateNodePlugin, NodePlugin } from './node-plugin.ts'
 import { OwnMembership } from './own-membership.ts'
 import type { GroupObserver } from '../replication/group-shell-options.ts'
+import type { BlobGauges } from '../operating/operations-status.ts'
 
 /** Entries that a ready node may be behind what it knows to be committed. */
 const readyLagMax = 1_000

@@ -3,7 +3,7 @@ import type { Hindrance } from './drain.ts'
 import type { LeadershipStatus } from './leadership-log.ts'
 import type { ReplicaCheckStatus } from '../replicas/replica-checker.ts'
 import type { TroubledGroup } from './troubled-groups.ts'
-import type { BlockHealth } from '../../core/contracts/block-admin.ts'
+import type { BlocksStatus } from '../../core/contracts/block-admin.ts'
 
 /** What the one who runs a node watches besides the log: room, load, backups, copies that differ. Plain data. */
 export interface OperationsStatus {
@@ -61,4 +61,14 @@ export interface CrowdedStore {
   readonly bytes: number
   readonly quotaBytes: number
   readonly state: 'nearly-full' | 'full'
+}
+
+export type BlockHealth = Pick<BlocksStatus, 'blocks' | 'degraded' | 'unreadable'>
+
+/** Of one node, since it started. */
+export interface BlobGauges {
+  writtenBytes: number
+  readBytes: number
+  damaged: number
+  status: BlocksStatus | undefined
 }

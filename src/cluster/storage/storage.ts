@@ -50,3 +50,11 @@ export interface DiskStorageOptions extends Partial<WalOptions> {
   /** With less free than so many bytes the space is low (default: four segments). */
   readonly spaceLowBytes?: number
 }
+
+/** How a node keeps its partitions. */
+export interface PartitionOptions {
+  /** Size of a segment file (default 32 MiB). Space is given back a file at a time. */
+  readonly segmentBytes?: number
+  /** How often retention and compaction are looked after (default 10 s). */
+  readonly upkeepMs?: number
+}

@@ -83,13 +83,3 @@ export interface BlockAdmin {
   /** Every node checks all its blocks now, at full speed. What it finds is repaired afterwards. It takes as long as it takes. */
   scrub(options?: CallOptions): Promise<readonly ScrubReport[]>
 }
-
-export type BlockHealth = Pick<BlocksStatus, 'blocks' | 'degraded' | 'unreadable'>
-
-/** Of one node, since it started. */
-export interface BlobGauges {
-  writtenBytes: number
-  readBytes: number
-  damaged: number
-  status: BlocksStatus | undefined
-}

@@ -203,11 +203,3 @@ export const logLimits = {
   readBytesDefault: 1024 * 1024,
   readBytesMax: 8 * 1024 * 1024,
 } as const
-
-/** How a node keeps its partitions. */
-export interface PartitionOptions {
-  /** Size of a segment file (default 32 MiB). Space is given back a file at a time. */
-  readonly segmentBytes?: number
-  /** How often retention and compaction are looked after (default 10 s). */
-  readonly upkeepMs?: number
-}

@@ -2,7 +2,7 @@ import { localCapabilities } from './local-capabilities.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Log, PartitionOptions } from '../../core/contracts/log.ts'
+import type { Log } from '../../core/contracts/log.ts'
 import type {
   CallOptions,
   LeaseGrant,
@@ -31,7 +31,7 @@ import {
 } from '../../core/model/validate.ts'
 import { createMemoryNodeStorage, openNodeStorage } from '../../cluster/storage/node-storage.ts'
 import { openCopy } from '../../cluster/replication/replicated-group.ts'
-import type { DiskStorageOptions } from '../../cluster/storage/storage.ts'
+import type { DiskStorageOptions, PartitionOptions } from '../../cluster/storage/storage.ts'
 import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
 import { defaultTimeoutMs, withDeadline } from '../../cluster/store/deadline.ts'
 import { allLeases } from '../../cluster/store/lease-pages.ts'

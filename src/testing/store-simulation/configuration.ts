@@ -4,7 +4,7 @@ import type { SyncProtocol } from '../../protocols/machine.ts'
 import { type FaultClass } from '../world/fault-classes.ts'
 import { drawFaultPlan, type FaultPlan, type FaultRate } from '../world/fault-plan.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import type { PartitionOptions } from '../../core/contracts/log.ts'
+import type { PartitionOptions } from '../../cluster/storage/storage.ts'
 
 type ClusterSize = 3 | 4 | 5 | 7
 

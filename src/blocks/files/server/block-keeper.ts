@@ -7,7 +7,6 @@ import type {
   BlockRepair,
   BlockSettings,
   BlocksStatus,
-  BlockHealth,
 } from '../../../core/contracts/block-admin.ts'
 import { bytesAttribute, traceOperation } from '../../../core/contracts/tracing.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -29,6 +28,7 @@ import {
 import { checkBlockSettings } from './block-settings.ts'
 import { type BlockMember, type HeardNode, NodeHeartbeats } from './node-heartbeats.ts'
 import { BlockPlanner, type BlockTask } from './place-blocks.ts'
+import type { BlockHealth } from '../../../cluster/operating/operations-status.ts'
 
 export interface BlockKeeperOptions {
   readonly world: World

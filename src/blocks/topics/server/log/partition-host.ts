@@ -5,7 +5,7 @@ import {
   invalidArgument,
   refusal,
 } from '../../../../core/contracts/errors.ts'
-import { logLimits, type TopicSettings, type PartitionOptions } from '../../../../core/contracts/log.ts'
+import { logLimits, type TopicSettings } from '../../../../core/contracts/log.ts'
 import { checkMarker, checkRead, checkStamp } from '../../../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../../../core/contracts/whole-number.ts'
 import type { World } from '../../../../core/contracts/world.ts'
@@ -30,6 +30,7 @@ import { PartitionUpkeep } from './partition-upkeep.ts'
 import { decodeFrames, decodeQuery, encodeFrames, encodeOffset, encodeState, type Query } from './queries.ts'
 import type { ReadPacer } from './read-pacer.ts'
 import { Segments } from './segments.ts'
+import type { PartitionOptions } from '../../../../cluster/storage/storage.ts'
 
 export interface PartitionHostOptions extends PartitionOptions {
   readonly world: World
