@@ -1,12 +1,16 @@
 import { describe, expect, test } from 'vitest'
 import { declared } from '../src/blocks/declared.ts'
-import { blockMetrics } from '../src/server/metrics/block-metrics.ts'
+import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 import { memberMetrics, processMetrics, upkeepMetrics } from '../src/server/metrics/cluster-metrics.ts'
 import { serviceMetrics } from '../src/blocks/gateway/server/gateway-metrics.ts'
 import { filesBelow, isTest, readText } from './architecture/source-tree.ts'
 
 const found = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, name = '']) => name)
+
+const blockMetrics = Object.fromEntries(
+  (await loadBlockMetrics()).flatMap(({ table }) => Object.entries(table)),
+)
 
 describe('metrics', () => {
   // `src/server/metrics/node-metrics.test.ts` shows that the page lists every metric.

@@ -1,12 +1,27 @@
 import type { Requirements } from '../core/block/guarantees.ts'
 import type { BlockOperations } from '../core/block/operation.ts'
 import type { BlockData } from '../core/contracts/block-data.ts'
+import type { SecretKeys } from '../core/contracts/secret-keys.ts'
+import type { World } from '../core/contracts/world.ts'
+import type { Finding } from '../server/diagnosis/finding.ts'
+import type { MemberAnswer } from '../server/diagnosis/member-answer.ts'
 import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
 import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
 import type { EngineAdapters } from '../engines/engine-adapters.ts'
 
 type ByName<Value> = Readonly<Record<string, Value>>
+
+/** The type of `plugin` is left open, which keeps the server's libraries out of the published types. */
+export type ServerModule = Promise<{ readonly plugin: object }>
+
+/** Consensus groups that belong together. */
+export interface GroupFamily {
+  /** As in "partitions of topic orders". */
+  readonly name: string
+  /** A sentence of advice for a group that has lost its majority. */
+  readonly hint?: string
+}
 
 interface ServiceDeclaration {
   needs(): Requirements
@@ -29,6 +44,22 @@ export interface Block {
   readonly data: ByName<() => BlockData>
   /** HTTP routes, commands and the console's client follow from these. */
   readonly operations?: ByName<() => Promise<BlockOperations>>
+  /** Parts of the `Desk` on which operations run. One block supplies each. */
+  readonly desk?: {
+    secrets?(file?: string): SecretKeys
+    pairedLog?(url: string, world: World): Promise<object>
+    pairedBlobs?(url: string): Promise<object>
+  }
+  /** Each exports `BlockMetrics`. */
+  readonly metrics?: ByName<() => ServerModule>
+  /** Each exports an `HttpPlugin`: more routes, and parts of the console's live snapshot. */
+  readonly http?: ByName<() => ServerModule>
+  /** Each exports a `BackgroundPlugin`, which runs on every node. */
+  readonly background?: ByName<() => ServerModule>
+  /** For `doctor` and the health page. */
+  readonly findings?: ByName<(members: readonly MemberAnswer[]) => Finding[]>
+  /** Recognises the block's consensus groups by their names. */
+  readonly groupFamilies?: ByName<(group: string) => GroupFamily | undefined>
   /** For `althing sim NAME`. */
   readonly workloads?: ByName<() => Promise<{ readonly createWorkload: CreateWorkload }>>
 }

@@ -1,5 +1,6 @@
 // The list of blocks. A block is its folder and its line here.
 export { actors } from './actors/block.ts'
+export { alerts } from './alerts/block.ts'
 export { bus } from './bus/block.ts'
 export { cache } from './cache/block.ts'
 export { compute } from './compute/block.ts'

@@ -6,10 +6,10 @@ import type { Store } from '../core/contracts/store.ts'
 import type { Disk, World } from '../core/contracts/world.ts'
 import type { LeaseKeeper } from '../core/leases/lease-keeper.ts'
 import type { OpenMachine } from './compute/workers/machine.ts'
-import type { SecretKeys } from './config/secret-box.ts'
 import type { FileService } from './files/file-service.ts'
 import type { ResilienceService } from './resilience/resilience-service.ts'
 import type { TopicService } from './topics/topic-service.ts'
+import type { SecretKeys } from '../core/contracts/secret-keys.ts'
 
 /** What a service is made of. */
 export interface BlockParts {

@@ -1,17 +1,14 @@
 import type { z } from 'zod'
-import { NodeAesGcm } from '../core/base/aes-gcm.ts'
 import { visibleJson } from '../core/base/visible-text.ts'
 import type { World } from '../core/contracts/world.ts'
 import type { Desk, Fields, Given, Operation } from '../core/block/operation.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
-import { masterKeysOf } from '../blocks/config/adapters/config-keys.ts'
-import { openPairedBlobs, type PairedBlobs } from '../blocks/files/adapters/paired-blobs.ts'
-import { openPairedLog, type PairedLog } from '../blocks/topics/adapters/paired-log.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { openNode } from './open-node.ts'
 import { print } from './output.ts'
 import { addressesOf, type TargetOptions, withStore } from './target.ts'
 import { userName } from './user-name.ts'
+import { declared } from '../blocks/declared.ts'
 
 /** The node asks the others in its turn. */
 const askTimeoutMs = 10_000
@@ -42,23 +39,22 @@ export function withDesk<T>(options: DeskOptions, work: (desk: Desk) => Promise<
   return withStore(options, async ({ raw: store, world }, url) => {
     const logUrl = process.env['ALTHING_LOG_URL'] || undefined
     const blobsUrl = options.blobs || process.env['ALTHING_BLOBS_URL'] || undefined
-    let log: Promise<PairedLog> | undefined
-    let blobs: Promise<PairedBlobs> | undefined
+    const { secrets, pairedLog, pairedBlobs } = declared('desk')
+    let log: ReturnType<typeof pairedLog> | undefined
+    let blobs: ReturnType<typeof pairedBlobs> | undefined
     const desk: Desk = {
       store,
       world,
       allowsScripts: true,
       // Only when it is needed: the commands of other blocks work while that server is away.
       openLog:
-        logUrl === undefined
-          ? undefined
-          : async () => (await (log ??= openPairedLog(logUrl, { world }))).openLog(),
+        logUrl === undefined ? undefined : async () => (await (log ??= pairedLog(logUrl, world))).openLog(),
       openBlobs:
         blobsUrl === undefined
           ? undefined
-          : async () => (await (blobs ??= openPairedBlobs(blobsUrl, {}))).openBlobs(),
+          : async () => (await (blobs ??= pairedBlobs(blobsUrl))).openBlobs(),
       openDisk: (folder) => new NodeDisk(folder),
-      secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(options.configKeys) }),
+      secrets: () => secrets(options.configKeys),
       signer: (given) => given ?? userName(),
       ...(url.startsWith('althing:')
         ? { ask: (call, argument) => askAnyNode(world, url, call, argument) }

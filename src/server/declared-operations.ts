@@ -2,10 +2,7 @@ import { declared } from '../blocks/declared.ts'
 import type { BlockOperations } from '../core/block/operation.ts'
 
 /** From these follow HTTP routes, commands and the console's client. */
-export const operationLoaders = {
-  ...declared('operations'),
-  alerts: () => import('../blocks/alerts/server/alert-operations.ts'),
-} satisfies Readonly<Record<string, () => Promise<BlockOperations>>>
+export const operationLoaders = declared('operations')
 
 /** What the blocks declare, by their names; only that of block `called` where there is one of this name. */
 export async function declaredOperations(

@@ -10,13 +10,8 @@ import type { LinkDelays } from '../cluster/serving/link-delays.ts'
 import type { ConsensusProtocol } from '../protocols/consensus.ts'
 import type { RaftOptions } from '../protocols/raft/types.ts'
 import type { Member } from '../cluster/transport/peer-transport.ts'
-import { DiskStalls } from '../blocks/telemetry/analysis/disk-stalls.ts'
 import { measureDisk } from './metrics/measured-disk.ts'
-import { CollectedLogger } from '../blocks/telemetry/logs/collected-logger.ts'
-import { FigureTotals } from '../blocks/telemetry/figures/figure-totals.ts'
 import { NodeMetrics } from './metrics/node-metrics.ts'
-import type { Origin } from '../blocks/telemetry/otlp/otlp-resource.ts'
-import { sampledShare, Tracer } from '../blocks/telemetry/tracing/tracer.ts'
 import { heapUse } from '../world/heap-limit.ts'
 import { NodeLoopDelayMeter } from '../world/loop-delay.ts'
 import { NodeKeyDerivation } from '../world/key-derivation.ts'
@@ -31,17 +26,18 @@ import type { DoorAddresses, FrontDoors } from '../compat/endpoints/front-doors.
 import type { HttpTls } from './http-listener.ts'
 import type { HttpServer } from './http/http-server.ts'
 import { metricsObserver } from './metrics-observer.ts'
-import { LogStore } from '../blocks/telemetry/server/logs/log-store.ts'
-import { NodeTelemetry } from '../blocks/telemetry/server/node-telemetry.ts'
-import { type NodeChecks, NodeServices } from '../blocks/discovery/server/node-services.ts'
 import { answerProbes } from './recovery-probes.ts'
 import { Recovery, recoveringMessage } from './recovery.ts'
 import { Vitals } from './vitals.ts'
 import { version } from '../world/version.ts'
 import { openClusterNode } from '../blocks/open-node.ts'
+import { declared } from '../blocks/declared.ts'
+import type { BackgroundPlugin, BackgroundService, PreparedService } from './background-plugin.ts'
+import { loadPlugins } from './load-plugins.ts'
+import { loadBlockMetrics } from './metrics/block-metrics.ts'
 
-/** Figures of programs that are told apart, by their labels. */
-const figuresMax = 2_000
+/** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
+export type NodeChecks = 'off' | 'network' | 'all'
 
 export interface NodeServerOptions extends NodeLocation {
   readonly id: number
@@ -123,25 +119,25 @@ export interface NodeServer {
 /** Rejects before it has taken any part when an option, the folder or an address is not usable. */
 export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
   assertReach(options)
+  const plugins = await loadPlugins<BackgroundPlugin>(declared('background'))
   const { tls, clusterId } = options
   const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
   const vitals = new Vitals(given.timers, new NodeLoopDelayMeter(), certificatesOf(options, given))
   let http: HttpServer | undefined
   const found = (): readonly Finding[] => http?.findings ?? []
-  const figures = new FigureTotals(given.clock, figuresMax)
   const metrics: NodeMetrics = new NodeMetrics({
-    figures,
     labels: { cluster: clusterId, node: String(options.id) },
     version,
     gauges: () => node.status(),
     findings: found,
     loopDelay: () => vitals.loopDelay(),
   })
-  const { world, stalls, logs, recovery } = observe(options, given, vitals, metrics)
+  const prepared = plugins.map((prepare) => prepare(options, given, metrics))
+  const { world, recovery } = observe(options, given, vitals, metrics, prepared)
   const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
   const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
   // It loads while the disks work.
-  if (options.http !== undefined) void import('./http/http-server.ts')
+  if (options.http !== undefined) void Promise.all([import('./http/http-server.ts'), loadBlockMetrics()])
   let node: ClusterNode
   let doors: FrontDoors | undefined
   try {
@@ -155,30 +151,23 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   }
   recovery.opened(() => node.status())
   void node.closed.then(() => recovery.close())
-  let services: NodeServices | undefined
-  let telemetry: NodeTelemetry | undefined
-  let tracer: Tracer | undefined
+  const services: BackgroundService[] = []
   try {
-    const onChosen = (traceId: string): void => tracer?.choose(traceId)
-    telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
-    tracer = tracerOf(options, world, telemetry)
-    services = await serveServices(options, node, world)
+    for (const each of prepared) services.push(await each.start(node, world))
     doors = await openDoors(options, node, world, metrics)
     http = await serveHttp(options, node, world, metrics, services)
   } catch (error) {
     vitals.close()
     await doors?.close()
-    await telemetry?.close()
-    await services?.close()
+    for (const service of services.toReversed()) await service.close()
     await node.close()
     throw error
   }
   node.operators.register({ 'node.health': async () => found() as unknown as Plain })
-  // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
-  tracer?.start()
+  for (const service of services) service.started?.()
   metrics.operations.start(world.clock)
   vitals.started()
-  return new RunningNodeServer({ node, world, vitals, http, doors, services, telemetry, tracer, metrics })
+  return new RunningNodeServer({ node, world, vitals, http, doors, services, metrics })
 }
 
 /** The world with its disk, its log and its long work observed. */
@@ -187,21 +176,20 @@ function observe(
   given: World,
   vitals: Vitals,
   metrics: NodeMetrics,
-): { world: World; stalls: DiskStalls; logs: LogStore; recovery: Recovery } {
-  const stalls = new DiskStalls(given.clock, `node ${options.id}`)
-  const logs = new LogStore({ clock: given.clock })
-  const logger = new CollectedLogger(given, originOf(options), (line) => logs.add([line]))
+  prepared: readonly PreparedService[],
+): { world: World; recovery: Recovery } {
+  const logger = prepared.reduce((inner, each) => each.wrapLogger?.(inner) ?? inner, given.logger)
   const log = (progress: string): void => logger.log('info', recoveringMessage, { progress })
   const recovery = new Recovery(given, options.onRecovery ?? log)
   const disk = measureDisk(given, {
     synced: (seconds, waitMs) => {
-      stalls.add(seconds * 1_000)
+      for (const each of prepared) each.synced?.(seconds * 1_000)
       vitals.synced(seconds, waitMs)
       metrics.synced(seconds)
     },
     transferred: (bytes) => recovery.transferred(bytes),
   })
-  return { world: { ...given, disk, logger, onProgress: () => recovery.stepped() }, stalls, logs, recovery }
+  return { world: { ...given, disk, logger, onProgress: () => recovery.stepped() }, recovery }
 }
 
 function assertReach(options: NodeServerOptions): void {
@@ -220,27 +208,6 @@ function assertReach(options: NodeServerOptions): void {
     hasTls: doorTlsOf(options) !== undefined,
     isInsecure: options.isDoorInsecure ?? false,
   })
-}
-
-/** As traces and logs name the node. */
-function originOf({ id }: NodeServerOptions): Origin {
-  return { service: 'althing', instance: `node-${id}` }
-}
-
-/** Of the HTTP API: a node's part in the store costs too little time for spans. */
-function tracerOf(options: NodeServerOptions, world: World, telemetry: NodeTelemetry): Tracer {
-  return new Tracer({
-    world,
-    ...originOf(options),
-    share: sampledShare,
-    keep: (spans) => void telemetry.add(spans),
-    chosen: (traceId) => telemetry.choose(traceId),
-  })
-}
-
-function serveServices(options: NodeServerOptions, node: ClusterNode, world: World): Promise<NodeServices> {
-  const { clusterId, dns, checks = 'network' } = options
-  return NodeServices.start({ world, node, clusterId, checks, dns })
 }
 
 function hasDoors({ doors = {} }: NodeServerOptions): boolean {
@@ -309,12 +276,13 @@ async function serveHttp(
   node: ClusterNode,
   world: World,
   metrics: NodeMetrics,
-  services: NodeServices,
+  services: readonly BackgroundService[],
 ): Promise<HttpServer | undefined> {
   const { http, clusterId, control, consoleFolder, isHttpInsecure } = options
   const httpTls = httpTlsOf(options)
   if (http === undefined) return undefined
   const { HttpServer } = await import('./http/http-server.ts')
+  metrics.addBlocks(await loadBlockMetrics())
   return await HttpServer.start({
     world,
     node,
@@ -339,9 +307,7 @@ interface RunningParts {
   readonly vitals: Vitals
   readonly http: HttpServer | undefined
   readonly doors: FrontDoors | undefined
-  readonly services: NodeServices
-  readonly telemetry: NodeTelemetry
-  readonly tracer: Tracer
+  readonly services: readonly BackgroundService[]
   readonly metrics: NodeMetrics
 }
 
@@ -362,7 +328,7 @@ class RunningNodeServer implements NodeServer {
   }
 
   get dnsAddress(): string | undefined {
-    return this.#parts.services.dnsAddress
+    return this.#parts.services.find(({ dnsAddress }) => dnsAddress !== undefined)?.dnsAddress
   }
 
   get doorAddresses(): DoorAddresses {
@@ -375,13 +341,11 @@ class RunningNodeServer implements NodeServer {
   }
 
   async #close(): Promise<void> {
-    const { http, doors, services, vitals, telemetry, tracer, metrics } = this.#parts
+    const { http, doors, services, vitals, metrics } = this.#parts
     metrics.operations.stop()
     await doors?.close()
     await http?.close()
-    tracer.stop()
-    await telemetry.close()
-    await services.close()
+    for (const service of services.toReversed()) await service.close()
     await this.node.close()
     vitals.close()
   }

@@ -6,7 +6,7 @@ const blockRows = [
   ['locks', 'elections', 'primitives', 'cron', 'ids', 'membership', 'shards', 'telemetry'],
   ['semaphores', 'tree', 'discovery', 'files'],
   ['config', 'sessions'],
-  ['resilience'],
+  ['resilience', 'alerts'],
   ['gateway', 'queues', 'topics'],
   ['bus', 'cache', 'transactions', 'compute', 'actors', 'streams'],
 ]

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { actorInventory } from './actor-inventory.ts'
 import { actorRequirements, ActorService } from './actor-service.ts'
 
@@ -13,4 +13,5 @@ export const actors = {
   data: { actors: () => actorInventory },
   operations: { actors: () => import('./actor-operations.ts') },
   workloads: { actors: () => import('./sim/actors.ts') },
+  metrics: { actors: (): ServerModule => import('./server/actor-metrics.ts') },
 } satisfies Block

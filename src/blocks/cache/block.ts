@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { cacheInventory } from './cache-inventory.ts'
 import { cacheRequirements, CacheService } from './cache-service.ts'
 
@@ -12,4 +12,5 @@ export const cache = {
   data: { caches: () => cacheInventory },
   operations: { caches: () => import('./cache-operations.ts') },
   workloads: { cache: () => import('./sim/cache.ts') },
+  metrics: { cache: (): ServerModule => import('./server/cache-metrics.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { computeInventory } from './compute-inventory.ts'
 import { computeRequirements, ComputeService } from './compute-service.ts'
 
@@ -13,4 +13,5 @@ export const compute = {
   data: { compute: () => computeInventory },
   operations: { compute: () => import('./compute-operations.ts') },
   workloads: { compute: () => import('./sim/compute.ts'), 'map-reduce': () => import('./sim/map-reduce.ts') },
+  metrics: { compute: (): ServerModule => import('./server/compute-metrics.ts') },
 } satisfies Block

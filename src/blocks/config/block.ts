@@ -1,6 +1,7 @@
 import type { Block } from '../declaration.ts'
 import { configInventory } from './config-inventory.ts'
 import { configRequirements, ConfigService } from './config.ts'
+import { nodeSecrets } from './adapters/config-keys.ts'
 
 export const config = {
   services: {
@@ -13,4 +14,5 @@ export const config = {
   data: { config: () => configInventory },
   operations: { config: () => import('./config-operations.ts') },
   workloads: { config: () => import('./sim/config.ts') },
+  desk: { secrets: (file?: string) => nodeSecrets(file) },
 } satisfies Block

@@ -13,7 +13,7 @@ import {
 } from '../../core/block/test-bed.test-support.ts'
 import { ConfigService } from './config.ts'
 import type { ConfigReader } from './config-types.ts'
-import type { MasterKey } from './secret-box.ts'
+import type { MasterKey } from '../../core/contracts/secret-keys.ts'
 
 const by = { author: 'ada' }
 const poolSchema = z.object({ pool: z.number().int().min(1).max(100), region: z.string().default('north') })

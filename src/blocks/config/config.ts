@@ -56,7 +56,7 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import { jsonValue } from '../../core/schemas/json-value.ts'
 import { LocalCopyFile } from './local-copy.ts'
 import { type Rotation, rotateScope } from './rotate-keys.ts'
-import { SecretBox, type SecretKeys } from './secret-box.ts'
+import { SecretBox } from './secret-box.ts'
 import {
   historyItem,
   shownDifferences,
@@ -67,6 +67,7 @@ import {
 } from './shown-values.ts'
 import { checkedLabels } from './staged-release.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
+import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
 
 export const configRequirements: Requirements = {
   recipe: 'config',

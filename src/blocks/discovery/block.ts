@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { discoveryInventory } from './discovery-inventory.ts'
 import { Discovery, discoveryRequirements } from './discovery.ts'
 
@@ -12,4 +12,6 @@ export const discovery = {
   data: { discovery: () => discoveryInventory },
   operations: { service: () => import('./service-operations.ts') },
   workloads: { discovery: () => import('./sim/discovery.ts') },
+  background: { discovery: (): ServerModule => import('./server/node-services.ts') },
+  http: { discovery: (): ServerModule => import('./server/discovery-plugin.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { electionInventory } from './election-inventory.ts'
 import { electionRequirements, ElectionService } from './election.ts'
 
@@ -12,4 +12,5 @@ export const elections = {
   data: { elections: () => electionInventory },
   operations: { elections: () => import('./election-operations.ts') },
   workloads: { election: () => import('./sim/election.ts') },
+  http: { elections: (): ServerModule => import('./server/live-elections.ts') },
 } satisfies Block

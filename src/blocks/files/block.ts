@@ -1,9 +1,10 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { fileInventory } from './file-inventory.ts'
 import { fileRequirements, FileService } from './file-service.ts'
 import { blobAdapters } from './adapters/blob-adapters.ts'
 import { BlockDuties } from './server/block-duties.ts'
 import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
+import { blockFindings } from './server/block-findings.ts'
 
 export const files = {
   services: {
@@ -18,4 +19,8 @@ export const files = {
   data: { files: () => fileInventory },
   operations: { files: () => import('./file-operations.ts') },
   workloads: { files: () => import('./sim/files.ts') },
+  metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },
+  http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
+  desk: { pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}) },
+  findings: { files: (members) => blockFindings(members) },
 } satisfies Block

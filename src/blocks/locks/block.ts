@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { lockInventory } from './lock-inventory.ts'
 import { lockRequirements, LockService } from './lock.ts'
 
@@ -17,4 +17,6 @@ export const locks = {
     'read-write-lock': () => import('./sim/read-write-lock.ts'),
     'multi-lock': () => import('./sim/multi-lock.ts'),
   },
+  metrics: { locks: (): ServerModule => import('./server/lock-metrics.ts') },
+  http: { locks: (): ServerModule => import('./server/live-locks.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 
@@ -12,4 +12,5 @@ export const queues = {
   data: { queues: () => queueInventory },
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },
+  metrics: { queues: (): ServerModule => import('./server/queue-metrics.ts') },
 } satisfies Block

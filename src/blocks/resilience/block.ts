@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { callRequirements, CallService } from './calls/call-service.ts'
 import { resilienceInventory } from './resilience-inventory.ts'
 import { resilienceRequirements, ResilienceService } from './resilience-service.ts'
@@ -20,4 +20,5 @@ export const resilience = {
   data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
   operations: { resilience: () => import('./resilience-operations.ts') },
   workloads: { resilience: () => import('./sim/resilience.ts') },
+  metrics: { resilience: (): ServerModule => import('./server/policy-metrics.ts') },
 } satisfies Block

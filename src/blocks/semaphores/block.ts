@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { semaphoreInventory } from './semaphore-inventory.ts'
 import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
 
@@ -12,4 +12,5 @@ export const semaphores = {
   data: { semaphores: () => semaphoreInventory },
   operations: { semaphores: () => import('./semaphore-operations.ts') },
   workloads: { semaphore: () => import('./sim/semaphore.ts') },
+  http: { semaphores: (): ServerModule => import('./server/live-semaphores.ts') },
 } satisfies Block

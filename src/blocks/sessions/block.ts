@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { sessionInventory } from './session-inventory.ts'
 import { sessionRequirements, SessionService } from './session-service.ts'
 
@@ -13,4 +13,5 @@ export const sessions = {
   data: { sessions: () => sessionInventory },
   operations: { sessions: () => import('./session-operations.ts') },
   workloads: { sessions: () => import('./sim/sessions.ts') },
+  metrics: { sessions: (): ServerModule => import('./server/session-metrics.ts') },
 } satisfies Block

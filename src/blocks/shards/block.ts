@@ -1,7 +1,8 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { shardRequirements, ShardService } from './shard-service.ts'
 import { shardAdapters } from './adapters/shard-adapters.ts'
 import { shardPlugin } from './server/shard-duties.ts'
+import { storeOfGroup } from './server/shard-calls.ts'
 
 export const shards = {
   services: {
@@ -18,4 +19,13 @@ export const shards = {
     shards: () => ({ keys: [] }),
   },
   operations: { shards: () => import('./shard-operations.ts') },
+  metrics: { shards: (): ServerModule => import('./server/shard-metrics.ts') },
+  groupFamilies: {
+    shards: (group) => {
+      const store = storeOfGroup(group)
+      if (store === undefined) return undefined
+      const hint = `\`althing shards show ${store}\` says what the other copies still serve.`
+      return { name: `shards of store ${store}`, hint }
+    },
+  },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { streamInventory } from './stream-inventory.ts'
 import { streamRequirements, StreamService } from './stream-service.ts'
 
@@ -13,4 +13,5 @@ export const streams = {
   data: { streams: () => streamInventory },
   operations: { streams: () => import('./stream-operations.ts') },
   workloads: { streams: () => import('./sim/streams.ts') },
+  metrics: { streams: (): ServerModule => import('./server/stream-metrics.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 
 export const telemetry = {
   data: {},
@@ -7,4 +7,6 @@ export const telemetry = {
     figures: () => import('./server/figures/figure-operations.ts'),
     logs: () => import('./server/logs/log-operations.ts'),
   },
+  background: { telemetry: (): ServerModule => import('./server/telemetry-plugin.ts') },
+  http: { telemetry: (): ServerModule => import('./server/otlp-routes.ts') },
 } satisfies Block

@@ -1,8 +1,9 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { topicInventory } from './topic-inventory.ts'
 import { topicRequirements, TopicService } from './topic-service.ts'
 import { topicAdapters } from './adapters/topic-adapters.ts'
 import { topicPlugin } from './server/topic-plugin.ts'
+import { topicOfGroup } from './server/topic-calls.ts'
 
 export const topics = {
   services: {
@@ -21,5 +22,15 @@ export const topics = {
     topics: () => import('./sim/topics.ts'),
     events: () => import('./sim/events.ts'),
     feeds: () => import('./sim/feeds.ts'),
+  },
+  metrics: { topics: (): ServerModule => import('./server/topic-metrics.ts') },
+  desk: {
+    pairedLog: async (url, world) => (await import('./adapters/paired-log.ts')).openPairedLog(url, { world }),
+  },
+  groupFamilies: {
+    topics: (group) => {
+      const topic = topicOfGroup(group)
+      return topic === undefined ? undefined : { name: `partitions of topic ${topic}` }
+    },
   },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, ServerModule } from '../declaration.ts'
 import { transactionInventory } from './transaction-inventory.ts'
 import { transactionRequirements, TransactionService } from './transaction-service.ts'
 
@@ -13,4 +13,5 @@ export const transactions = {
   data: { transactions: () => transactionInventory },
   operations: { transactions: () => import('./transaction-operations.ts') },
   workloads: { transactions: () => import('./sim/transactions.ts') },
+  metrics: { transactions: (): ServerModule => import('./server/transaction-metrics.ts') },
 } satisfies Block

@@ -5,8 +5,6 @@ import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { checkGroup } from '../../cluster/replicas/check-group.ts'
 import { isSound, type ReplicaComparison } from '../../cluster/replicas/compare-replicas.ts'
-import { storeOfGroup } from '../../blocks/shards/server/shard-calls.ts'
-import { topicOfGroup } from '../../blocks/topics/server/topic-calls.ts'
 import { durationMs } from '../arguments.ts'
 import { type MemberAnswer, protocolAmong } from '../../server/diagnosis/member-answer.ts'
 import { askMembers } from './ask-members.ts'
@@ -14,6 +12,7 @@ import { formatComparison } from './format-comparison.ts'
 import { openNodes } from './open-nodes.ts'
 import { print } from '../output.ts'
 import { type TargetOptions, withCluster } from '../target.ts'
+import { familyOf } from '../../server/diagnosis/group-findings.ts'
 
 interface CheckReplicasOptions extends TargetOptions {
   readonly group?: string
@@ -86,10 +85,8 @@ async function leadersOf(nodes: ReadonlyMap<number, CalledNode>): Promise<GroupS
   const lists = await Promise.all([...nodes.values()].map((node) => node.operate('node.groups')))
   const groups = new Map<number, GroupStatus | undefined>()
   for (const group of lists.flat() as unknown as GroupStatus[]) {
-    // The copies of a partition differ by design: each compacts when it likes.
-    if (topicOfGroup(group.name) !== undefined) continue
-    // Only stores keep the digests that are compared.
-    if (storeOfGroup(group.name) !== undefined) continue
+    // Only plain stores keep the digests that are compared.
+    if (familyOf(group.name) !== undefined) continue
     const known = groups.get(group.id)
     const isNewer = group.role === 'leader' && group.term > (known?.term ?? 0)
     groups.set(group.id, isNewer ? group : known)

@@ -3,7 +3,7 @@ import type { Blobs } from '../contracts/blobs.ts'
 import type { Log } from '../contracts/log.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import type { Disk, World } from '../contracts/world.ts'
-import type { SecretKeys } from '../../blocks/config/secret-box.ts'
+import type { SecretKeys } from '../contracts/secret-keys.ts'
 
 /** What an operation takes, by name. */
 export type Fields = Readonly<Record<string, z.ZodType>>

@@ -11,6 +11,13 @@ export interface MetricValue {
   readonly exemplar?: Exemplar | null | undefined
 }
 
+/** One value of a metric, as a node has it now. */
+export interface Sample {
+  readonly name: string
+  readonly labels: Labels
+  readonly value: number
+}
+
 export interface Exemplar {
   readonly labelSet: Labels
   readonly value: number
@@ -99,4 +106,18 @@ export function histogramValues(name: string, labels: Labels, durations: Duratio
 
 export function seconds(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : ms / 1_000
+}
+
+type Named<Field extends string> = { readonly name: string } & { readonly [Key in Field]?: number | boolean }
+
+export function byName<Field extends string>(all: readonly Named<NoInfer<Field>>[], field: Field): Series[] {
+  return all.map((each) => [each.name, each[field]])
+}
+
+/** The name of each field is the value of the second label. */
+export function byField<Field extends string>(
+  all: readonly Named<NoInfer<Field>>[],
+  fields: readonly Field[],
+): Series[] {
+  return all.flatMap((each) => fields.map((field): Series => [each.name, field, each[field]]))
 }

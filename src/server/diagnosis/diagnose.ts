@@ -1,6 +1,5 @@
 import { clusterCapabilities } from '../../cluster/client/cluster-capabilities.ts'
 import { type ConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
-import { blockFindings } from '../../blocks/files/server/block-findings.ts'
 import { clusterFindings } from './cluster-findings.ts'
 import type { Examination, Finding, Severity } from './finding.ts'
 import { guaranteeFindings } from './guarantee-findings.ts'
@@ -8,6 +7,7 @@ import { machineFindings } from './machine-findings.ts'
 import { protocolAmong } from './member-answer.ts'
 import { safetyFindings } from './safety-findings.ts'
 import { storeFindings } from './store-findings.ts'
+import { declared } from '../../blocks/declared.ts'
 
 const order: readonly Severity[] = ['problem', 'warning', 'ok']
 
@@ -17,7 +17,7 @@ export function diagnose(examination: Examination): Finding[] {
   const findings = [
     ...clusterFindings(members),
     ...storeFindings(members),
-    ...blockFindings(members),
+    ...Object.values(declared('findings')).flatMap((find) => find(members)),
     ...(accepted === undefined ? [] : guaranteeFindings(clusterCapabilities, accepted, nowMs)),
     ...safetyFindings(examination),
     ...machineFindings(examination),

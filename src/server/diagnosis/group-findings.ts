@@ -1,9 +1,9 @@
 import { grouped } from '../../core/base/grouped.ts'
 import type { TroubledGroup } from '../../cluster/operating/troubled-groups.ts'
-import { storeOfGroup } from '../../blocks/shards/server/shard-calls.ts'
-import { topicOfGroup } from '../../blocks/topics/server/topic-calls.ts'
 import { type Finding, problem, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
+import type { GroupFamily } from '../../blocks/declaration.ts'
+import { declared } from '../../blocks/declared.ts'
 
 const command = 'althing group list'
 
@@ -16,19 +16,18 @@ export function groupFindings(members: readonly MemberAnswer[]): Finding[] {
 
 /** One lost node troubles many partitions and shards alike, so the first of a topic or store speaks for the others. */
 function troubledFindings(troubled: readonly TroubledGroup[]): Finding[] {
-  const alike = grouped(troubled, ({ name, trouble }) => `${trouble} ${familyOf(name) ?? `:${name}`}`)
+  const alike = grouped(troubled, ({ name, trouble }) => `${trouble} ${familyOf(name)?.name ?? `:${name}`}`)
   return [...alike.values()].map(([first, ...others]) => {
     const finding = troubledFinding(first as TroubledGroup)
     if (others.length === 0) return finding
-    const more = `more ${familyOf(first?.name ?? '')} with this trouble: ${others.length}`
+    const more = `more ${familyOf(first?.name ?? '')?.name} with this trouble: ${others.length}`
     return { ...finding, message: `${finding.message}; ${more}` }
   })
 }
 
-function familyOf(group: string): string | undefined {
-  const [topic, store] = [topicOfGroup(group), storeOfGroup(group)]
-  if (topic !== undefined) return `partitions of topic ${topic}`
-  return store === undefined ? undefined : `shards of store ${store}`
+/** `undefined`: the group is a plain store. */
+export function familyOf(group: string): GroupFamily | undefined {
+  return Object.values(declared('groupFamilies')).flatMap((of) => of(group) ?? [])[0]
 }
 
 function troubledFinding(group: TroubledGroup): Finding {
@@ -45,10 +44,10 @@ function noMajority({ name, forMs, voters, silent, inSync }: TroubledGroup): Fin
       ? `group ${name} has no majority: ${answering} of its ${voters.length} voters answer`
       : `group ${name} has too few copies in sync that answer`
   const some = inSync === undefined && missing < silentVoters.length ? `${missing} of ` : ''
-  const store = storeOfGroup(name)
+  const hint = familyOf(name)?.hint
   const advice =
     `start ${some}${nodes(silentVoters)}, with the data it had. ` +
-    (store === undefined ? '' : `\`althing shards show ${store}\` says what the other copies still serve. `) +
+    (hint === undefined ? '' : `${hint} `) +
     'If they are lost for good, save what is left and restore it as a new cluster (docs/operations/backup-and-recovery.md)'
   const about = { subject: name, forMs, command: 'althing backup FILE --all --serializable' }
   return problem('groups', message, advice, about)

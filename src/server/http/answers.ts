@@ -337,15 +337,6 @@ export const item = z
   })
   .meta({ id: 'Item' })
 
-export const gateway = z
-  .object({
-    id: z.string(),
-    address: z.string(),
-    stats: z.unknown().describe('as the gateway gives it; null when it does not answer'),
-    problem: z.string().optional(),
-  })
-  .meta({ id: 'Gateway' })
-
 const figure = z.number().optional()
 export const figures = z
   .object({

@@ -1,5 +1,4 @@
 // The headers by which a request asks for a version or a part of a file: RFC 9110, sections 13 and 14.
-import type { Span } from '../../blocks/files/records.ts'
 
 export interface ConditionHeaders {
   readonly 'if-match'?: string
@@ -25,7 +24,7 @@ export function failedCondition(
 export function wantedSpan(
   { range = '', 'if-range': ifRange }: ConditionHeaders,
   { size, etag }: { readonly size: number; readonly etag: string },
-): Span | 'unsatisfiable' | undefined {
+): { readonly start: number; readonly end: number } | 'unsatisfiable' | undefined {
   if (ifRange !== undefined && ifRange.trim() !== `"${etag}"`) return undefined
   const [, first = '', last = ''] = /^bytes=(\d*)-(\d*)$/i.exec(range.trim()) ?? []
   if (first === '') {

@@ -13,6 +13,7 @@ import { operations as semaphoreOperations } from '../../blocks/semaphores/semap
 import { service } from '../../blocks/discovery/server/service-answers.ts'
 import { type HttpTestBed, openHttpTestBed, serverEvents } from './http-test-bed.test-support.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
+import { gatewayAnswer } from '../../blocks/gateway/server/gateway-stats.ts'
 
 let bed: HttpTestBed
 beforeAll(async () => {
@@ -401,7 +402,7 @@ describe('coordination over HTTP', () => {
       address: '127.0.0.1:2',
       metadata: { admin: '192.0.2.1:80' },
     })
-    const [gateway] = answers.gateway.array().parse(await bed.json('/api/v1/gateway'))
+    const [gateway] = gatewayAnswer.array().parse(await bed.json('/api/v1/gateway'))
     expect(gateway).toMatchObject({
       id: 'g',
       stats: null,

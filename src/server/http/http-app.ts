@@ -8,8 +8,6 @@ import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
 import { auditedOperation } from '../../cluster/operating/audited-operation.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { declaredOperations } from '../declared-operations.ts'
-import type { FileDesk } from '../../blocks/files/operating/file-desk.ts'
-import { nodeSecrets } from '../../blocks/config/adapters/config-keys.ts'
 import { currentCaller, runFor } from './access/caller-context.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
@@ -18,22 +16,22 @@ import { type ErrorStatus, httpStatusOf } from './http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
 import { assertOwnPage } from './access/origin-guard.ts'
 import { operationRoutes } from './operation-routes.ts'
-import { otlpRoutes } from '../../blocks/telemetry/server/otlp-routes.ts'
 import { readInput } from './route-input.ts'
 import { limitBodyTime } from './request-body.ts'
 import { type Route, takesStream } from './route.ts'
-import { contentRoutes } from '../../blocks/files/server/http/content-routes.ts'
 import { clusterRoutes } from './cluster/cluster-routes.ts'
 import { kvRoutes } from './store/kv-routes.ts'
 import { leaseRoutes } from './store/lease-routes.ts'
 import { liveRoutes } from './live/live-routes.ts'
 import { loginRoutes } from './access/login-routes.ts'
 import { localRoutes } from './cluster/local-routes.ts'
-import { serviceRoutes } from '../../blocks/discovery/server/service-routes.ts'
 import { statusRoutes } from './cluster/status-routes.ts'
 import { systemRoutes } from './cluster/system-routes.ts'
 import { txnRoutes } from './store/txn-routes.ts'
 import { watchRoutes } from './store/watch-routes.ts'
+import { declared } from '../../blocks/declared.ts'
+import type { Desk } from '../../core/block/operation.ts'
+import { type HttpPlugin, loadHttpPlugins } from './http-plugin.ts'
 
 export interface HttpAppOptions {
   readonly version: string
@@ -46,6 +44,7 @@ export type App = Hono<{ Variables: { route?: Route } }>
 
 /** Every operation of the API. */
 export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
+  const plugins = await loadHttpPlugins()
   return [
     ...statusRoutes(http),
     ...clusterRoutes(http),
@@ -53,25 +52,21 @@ export async function apiRoutes(http: HttpContext): Promise<readonly Route[]> {
     ...txnRoutes(http),
     ...leaseRoutes(http),
     ...watchRoutes(http),
-    ...serviceRoutes(http),
     ...liveRoutes(http),
     ...localRoutes(http),
     ...systemRoutes(http),
     ...loginRoutes(http),
-    ...otlpRoutes(http),
-    ...contentRoutes(http),
-    ...(await blockRoutes(http)),
+    ...plugins.flatMap((each) => each.routes?.(http) ?? []),
+    ...(await blockRoutes(http, plugins)),
   ]
 }
 
-async function blockRoutes(http: HttpContext): Promise<readonly Route[]> {
+async function blockRoutes(http: HttpContext, plugins: readonly HttpPlugin[]): Promise<readonly Route[]> {
   const { store, world, access } = http
-  const desk: FileDesk = {
+  const desk: Desk = {
     store,
     world,
-    files: () => currentCaller().files(),
-    secrets: nodeSecrets,
-    allowsScripts: http.services?.allowsScripts,
+    secrets: declared('desk').secrets,
     // Nobody can write in another's name: who has signed in is named too.
     signer: (given) => {
       const { name } = access.control.principal(currentCaller().principal)
@@ -80,8 +75,9 @@ async function blockRoutes(http: HttpContext): Promise<readonly Route[]> {
     },
     ask: (call, argument) => http.node.operate(call, argument as Plain),
   }
-  const declared = await declaredOperations()
-  return declared.flatMap(([block, operations]) => operationRoutes(block, operations, desk))
+  for (const each of plugins) Object.assign(desk, each.desk?.(http))
+  const blocks = await declaredOperations()
+  return blocks.flatMap(([block, operations]) => operationRoutes(block, operations, desk))
 }
 
 /** The HTTP face of a node: the API, its description, and the console. */

@@ -3,15 +3,14 @@ import type { ReadOptions, RangeReply, RangeRequest, Store } from '../../core/co
 import type { World } from '../../core/contracts/world.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
-import type { NodeServices } from '../../blocks/discovery/server/node-services.ts'
 import type { HealthWatch } from '../diagnosis/health-watch.ts'
-import type { AlertWatch } from '../../blocks/alerts/server/alert-watch.ts'
 import type { HttpAccess } from './access/http-access.ts'
 import type { ControlClient } from './cluster/control-client.ts'
 import type { FiguresHistory } from './live/figures-history.ts'
 import type { LiveFeed } from './live/live-feed.ts'
 import type { MemberClients } from './cluster/member-clients.ts'
 import type { StreamSlots } from './live/stream-slots.ts'
+import type { BackgroundService } from '../background-plugin.ts'
 
 /** The node behind the API, as far as the API needs it. */
 export interface ServedNode {
@@ -39,10 +38,10 @@ export interface HttpContext {
   readonly streams: StreamSlots
   /** Absent unless the node runs under the supervisor of a local cluster. */
   readonly control: ControlClient | undefined
-  /** How well the node knows the services; absent: it does not follow them. */
-  readonly services: NodeServices | undefined
-  /** Judges by the rules of alerts while this node leads. */
-  readonly alerts?: AlertWatch | undefined
+  /** The background services of the blocks. */
+  readonly services: readonly BackgroundService[] | undefined
+  /** See `HttpPlugin.watchMetrics`. */
+  readonly metricWatches: readonly { close(): Promise<void> }[]
   /** Closes what was opened for the callers, and for the node itself. */
   closeStores(): Promise<void>
   /** Metrics as text in a format that `accept` names, and its media type. */

@@ -1,37 +1,15 @@
 import { isLoopback } from '../../core/contracts/address.ts'
 import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
-import type { Sample } from '../../blocks/alerts/server/alert-readings.ts'
-import { nodeSecrets } from '../../blocks/config/adapters/config-keys.ts'
-import { AlertWatch } from '../../blocks/alerts/server/alert-watch.ts'
-import { sampleCalls, samplesOfAll } from '../../blocks/alerts/server/cluster-samples.ts'
-import { lastRefusedToken } from '../../core/block/refused-tokens.ts'
 import { node as nodeRef } from '../../cluster/access/principal.ts'
-import { sharedAbortController } from '../../core/base/shared-abort.ts'
-import type { RangeReply, RangeRequest, Store } from '../../core/contracts/store.ts'
+import type { RangeReply, RangeRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import type { Finding } from '../diagnosis/finding.ts'
 import { HealthWatch } from '../diagnosis/health-watch.ts'
-import { gatewayService } from '../../blocks/gateway/server/gateway-service.ts'
-import type { NodeServices } from '../../blocks/discovery/server/node-services.ts'
 import { NodeStores } from '../node-stores.ts'
 import { HttpListener, type HttpTls } from '../http-listener.ts'
 import { CurrentCallersStore, currentCaller } from './access/caller-context.ts'
-import { CacheOverview } from '../../blocks/cache/cache-overview.ts'
-import { PoolView } from '../../blocks/compute/pool-view.ts'
-import { readUnfinished } from '../../blocks/transactions/sagas/unfinished.ts'
-import { PolicyOverview } from '../../blocks/resilience/cluster/policy-overview.ts'
-import { prefixRange } from '../../core/base/bytes.ts'
-import { shardsPrefix } from '../../blocks/shards/server/shard-catalog.ts'
-import { describeStores } from '../../blocks/shards/operating/describe-stores.ts'
-import { topicsPrefix } from '../../blocks/topics/server/log/topic-catalog.ts'
-import { reportTopics } from '../../blocks/topics/operating/topic-report.ts'
-import { jobsPrefix } from '../../blocks/streams/jobs/job-records.ts'
-import { serveStreams } from '../../blocks/streams/operating/serve-streams.ts'
-import { QueueOverview } from '../../blocks/queues/queue-overview.ts'
-import { readOverview as readActors } from '../../blocks/actors/actor-overview.ts'
-import { SessionOverview } from '../../blocks/sessions/session-overview.ts'
-import type { BlockGauges } from '../metrics/block-metrics.ts'
+import { type BlockGauges, loadBlockMetrics, readGauges } from '../metrics/block-metrics.ts'
 import { answersOf, clusterView } from './cluster/cluster-view.ts'
 import { ConsoleFiles } from './console-files.ts'
 import { ControlClient } from './cluster/control-client.ts'
@@ -39,13 +17,15 @@ import { createHttpApp, type HttpAppOptions } from './http-app.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
 import { figuresOf } from './live/figures.ts'
 import { FiguresHistory } from './live/figures-history.ts'
-import { gatewayViews } from '../../blocks/gateway/server/gateway-stats.ts'
 import type { HttpContext, ServedNode } from './http-context.ts'
 import { LiveFeed } from './live/live-feed.ts'
 import { LiveSnapshots } from './live/live-snapshot.ts'
 import { LoginSessions } from './access/login-sessions.ts'
 import { MemberClients } from './cluster/member-clients.ts'
 import { StreamSlots } from './live/stream-slots.ts'
+import type { Sample } from '../../core/metrics/metric-table.ts'
+import type { BackgroundService } from '../background-plugin.ts'
+import { loadHttpPlugins, merged } from './http-plugin.ts'
 
 export interface HttpServerOptions {
   readonly world: World
@@ -62,7 +42,7 @@ export interface HttpServerOptions {
   readonly tls?: HttpTls
   /** Serves other machines although access control may be off, and without TLS where `tls` is absent. */
   readonly isHttpInsecure?: boolean
-  readonly services?: NodeServices
+  readonly services?: readonly BackgroundService[]
   metrics(blocks: BlockGauges, accept?: string): ReturnType<HttpContext['metrics']>
   /** Present values of metrics of this node; absent: it judges by no rules of alerts. */
   samples?(names: readonly string[], blocks: BlockGauges): Promise<readonly Sample[]>
@@ -87,7 +67,7 @@ export class HttpServer {
 
   /** Rejects with `unavailable` when the address is taken. */
   static async start(options: HttpServerOptions): Promise<HttpServer> {
-    const context = httpContext(options)
+    const context = await httpContext(options)
     const app = await createHttpApp(context, {
       version: options.version,
       console: new ConsoleFiles(options.consoleFolder),
@@ -131,8 +111,9 @@ export class HttpServer {
 }
 
 /** What the routes work with, for this node. The caller closes it ({@link closeContext}). */
-export function httpContext(options: HttpServerOptions): HttpContext {
-  const { world, node, clusterId, control } = options
+export async function httpContext(options: HttpServerOptions): Promise<HttpContext> {
+  const [plugins, blocks] = await Promise.all([loadHttpPlugins(), loadBlockMetrics()])
+  const { world, node, clusterId, control, services, samples } = options
   const nodeStores = new NodeStores(options)
   const { credentials } = nodeStores
   const own = nodeStores.openOwn()
@@ -147,150 +128,45 @@ export function httpContext(options: HttpServerOptions): HttpContext {
   const shared = {
     world,
     access,
+    services,
     members: new MemberClients({ world, clusterId, members, timeoutMs: memberTimeoutMs, credentials }),
     control: control === undefined ? undefined : new ControlClient(control),
   }
-  const asked = { ...shared, node: servedNode(node) }
+  const asked = { ...shared, node: servedNode(node), store: own }
   const history = new FiguresHistory()
   const health = new HealthWatch({
     world,
     ask: async () => {
-      const gateways = options.services?.instances(gatewayService) ?? []
-      const [cluster, views] = await Promise.all([clusterView(asked), gatewayViews(gateways)])
-      history.add(figuresOf(cluster, views))
+      const [cluster, ofBlocks] = await Promise.all([
+        clusterView(asked),
+        merged(plugins.map((each) => each.figures?.(asked))),
+      ])
+      history.add(figuresOf(cluster, ofBlocks))
       return answersOf(cluster)
     },
     accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
   })
-  const snapshots = new LiveSnapshots({ ...asked, store: own, health, history, services: options.services })
+  const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
+  const gauges = () => readGauges(blocks, { node, store: own, world, timeoutMs: blocksTimeoutMs })
+  const here = samples && (async (names: readonly string[]) => await samples(names, await gauges()))
   return {
     ...shared,
     health,
     history,
-    services: options.services,
     node: servedNode(node, access),
     store: new CurrentCallersStore(own.capabilities),
     closeStores: async () => void (await Promise.all([own.close(), stores.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(streamsMax),
-    metrics: async (accept) => options.metrics(await blocksAt(node, own, world), accept),
-    alerts: watchAlerts(options, own, shared.members),
+    metrics: async (accept) => options.metrics(await gauges(), accept),
+    metricWatches: plugins.flatMap((each) => (here && each.watchMetrics?.(here, asked, options)) ?? []),
   }
-}
-
-function watchAlerts(
-  { world, node, clusterId, samples, alertsEveryMs }: HttpServerOptions,
-  own: Store,
-  members: MemberClients,
-): AlertWatch | undefined {
-  if (samples === undefined) return undefined
-  const here = async (names: readonly string[]) => await samples(names, await blocksAt(node, own, world))
-  node.operators.register(sampleCalls(here))
-  return new AlertWatch({
-    store: own,
-    world,
-    clusterId,
-    secrets: nodeSecrets,
-    node: node.id,
-    leader: () => node.status().leader,
-    everyMs: alertsEveryMs,
-    samples: (names) => samplesOfAll({ ownId: node.id, members, here }, names),
-  })
-}
-
-/** Only the leader tells of them, so that sums over all nodes are right. A scrape does not wait for a store that cannot answer. */
-async function blocksAt(node: ClusterNode, own: Store, world: World): Promise<BlockGauges> {
-  const blobs = node.blobGauges
-  if (node.status().role !== 'leader') return { blobs, queues: [], caches: [], policies: [], sessions: [] }
-  const [
-    queues,
-    caches,
-    { policies },
-    sessions,
-    refused,
-    compute,
-    unfinished,
-    topics,
-    stages,
-    shards,
-    actors,
-  ] = await Promise.all([
-    new QueueOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    new CacheOverview(own, world).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    new PolicyOverview(own, world).read({ timeoutMs: blocksTimeoutMs }).catch(() => ({ policies: [] })),
-    new SessionOverview(own).list({ timeoutMs: blocksTimeoutMs }).catch(() => []),
-    lastRefusedToken(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-    PoolView.read(own, world, { timeoutMs: blocksTimeoutMs })
-      .then((view) => view.status(0))
-      .catch(() => undefined),
-    readUnfinished(own, 0, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-    topicsAt(node, own, world).catch(() => undefined),
-    stagesAt(node, own, world).catch(() => undefined),
-    shardsAt(node, own, world).catch(() => undefined),
-    readActors(own, { timeoutMs: blocksTimeoutMs }).catch(() => undefined),
-  ])
-  return {
-    transactions: unfinished?.counts,
-    compute,
-    queues,
-    topics,
-    stages,
-    shards,
-    blobs,
-    caches,
-    policies,
-    sessions,
-    actors,
-    tokenRefusedMs: refused?.atMs,
-  }
-}
-
-async function topicsAt(node: ClusterNode, store: Store, world: World): Promise<BlockGauges['topics']> {
-  if (node.host.model.range({ ...prefixRange(topicsPrefix), countOnly: true }).count === 0) return []
-  const log = await store.openLog?.()
-  if (log === undefined) return []
-  // A silent partition uses up a whole call, and the others are still worth telling.
-  const limit = sharedAbortController()
-  const timer = world.timers.after(2 * blocksTimeoutMs, () => limit.abort())
-  try {
-    return await reportTopics({ store, world, log }, { timeoutMs: blocksTimeoutMs / 2, signal: limit.signal })
-  } finally {
-    timer.cancel()
-    await log.close()
-  }
-}
-
-async function shardsAt(node: ClusterNode, store: Store, world: World): Promise<BlockGauges['shards']> {
-  if (node.host.model.range({ ...prefixRange(shardsPrefix), countOnly: true }).count === 0) return []
-  const admin = await store.openShards?.()
-  if (admin === undefined) return []
-  // Copies that have not answered by then are told as unknown.
-  const limit = sharedAbortController()
-  const timer = world.timers.after(blocksTimeoutMs, () => limit.abort())
-  try {
-    return await describeStores(admin, { signal: limit.signal })
-  } finally {
-    timer.cancel()
-    await admin.close()
-  }
-}
-
-async function stagesAt(node: ClusterNode, store: Store, world: World): Promise<BlockGauges['stages']> {
-  if (node.host.model.range({ ...prefixRange(jobsPrefix), countOnly: true }).count === 0) return []
-  const call = { timeoutMs: blocksTimeoutMs / 2 }
-  return await serveStreams({ store, world }, async (streams) => {
-    const jobs = (await streams.list(call)).map(async ({ name: job }) => {
-      const { stages = [] } = (await streams.describe(job, call).catch(() => undefined)) ?? {}
-      return stages.map((stage) => ({ job, stage: stage.name, ...stage.totals }))
-    })
-    return (await Promise.all(jobs)).flat()
-  })
 }
 
 export async function closeContext(context: HttpContext): Promise<void> {
   context.live.close()
   context.health.close()
-  await context.alerts?.close()
+  for (const watch of context.metricWatches) await watch.close()
   context.members.close()
   await context.closeStores()
 }

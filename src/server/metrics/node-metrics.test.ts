@@ -1,10 +1,10 @@
-import { FigureTotals } from '../../blocks/telemetry/figures/figure-totals.ts'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { gatewayMetrics } from '../../blocks/gateway/server/gateway-metrics.ts'
 import { NodeMetrics } from './node-metrics.ts'
 import type { NodeGauges, OperationGauges } from './cluster-metrics.ts'
+import { type BlockGauges, loadBlockMetrics } from './block-metrics.ts'
 
 const textOf = (path: string): string =>
   readFileSync(fileURLToPath(new URL(`../../../docs/${path}`, import.meta.url)), 'utf8')
@@ -50,6 +50,13 @@ const node: NodeGauges = {
   vitals: { certificates: [{ file: 'node.pem', endsWallMs: 90_000 }] },
 }
 
+const blocks = await loadBlockMetrics()
+
+/** Gives each table the source that is named like the first word of its metrics. */
+function gaugesOf(sources: Readonly<Record<string, unknown>>): BlockGauges {
+  return new Map(blocks.map(({ table }) => [table, sources[Object.keys(table)[0]?.split(/[_{]/)[0] ?? '']]))
+}
+
 interface Bed {
   readonly metrics: NodeMetrics
   now: NodeGauges
@@ -63,7 +70,6 @@ function bedOf(now: NodeGauges): Bed {
     metrics: new NodeMetrics({
       labels: {},
       version: '1.0.0',
-      figures: new FigureTotals({ monotonicMs: () => 0 }, 10),
       gauges: () => {
         bed.asked++
         return bed.now
@@ -76,6 +82,7 @@ function bedOf(now: NodeGauges): Bed {
       loopDelay: () => ({ meanMs: 1, p50Ms: 1, p99Ms: 2, maxMs: 3 }),
     }),
   }
+  bed.metrics.addBlocks(blocks)
   return bed
 }
 
@@ -136,18 +143,20 @@ describe('the metrics of a node', () => {
       ...{ name: 'orders', instances: 3, open: 2, alone: ['shop'], calls: 9, failures: 4 },
       ...{ timeouts: 1, retries: 2, fallbacks: 0, refused: 5 },
     }
-    const { text } = await metrics.text({
-      compute: {
-        tenants: [{ name: 'a', running: 1, waiting: 4 }],
-        workers: [{ id: 'w', alarms: ['disk'] }],
-        services: [{ name: 'web', running: 1, wanted: 3 }],
-      },
-      transactions: [{ name: 'order', open: 3, failing: 0, parked: 1 }],
-      queues: [queue],
-      caches: [cache],
-      policies: [policy],
-      sessions: [{ name: 'chat', sessions: 3 }],
-    })
+    const { text } = await metrics.text(
+      gaugesOf({
+        compute: {
+          tenants: [{ name: 'a', running: 1, waiting: 4 }],
+          workers: [{ id: 'w', alarms: ['disk'] }],
+          services: [{ name: 'web', running: 1, wanted: 3 }],
+        },
+        transactions: [{ name: 'order', open: 3, failing: 0, parked: 1 }],
+        queue: [queue],
+        cache: [cache],
+        policy: [policy],
+        sessions: [{ name: 'chat', sessions: 3 }],
+      }),
+    )
     for (const line of [
       'althing_queue_jobs{queue="mails",state="dead"} 2',
       'althing_cache_answers{cache="users",from="process"} 7',
@@ -261,5 +270,5 @@ describe('the metrics of a node', () => {
 })
 
 function metricPages(): string {
-  return textOf('blocks/metrics.md') + textOf('blocks/block-metrics.md')
+  return textOf('reference/metrics.md') + textOf('reference/block-metrics.md')
 }

@@ -1,6 +1,5 @@
 import { Counter, Histogram, Registry } from 'prom-client'
-import type { Sample } from '../../blocks/alerts/server/alert-readings.ts'
-import { type BlockGauges, blockMetrics } from './block-metrics.ts'
+import type { BlockGauges, BlockMetrics } from './block-metrics.ts'
 import {
   memberMetrics,
   type NodeGauges,
@@ -9,19 +8,21 @@ import {
   upkeepMetrics,
 } from './cluster-metrics.ts'
 import { DoorMeter } from './door-meter.ts'
-import { FigureMetrics } from '../../blocks/telemetry/figures/figure-metrics.ts'
-import type { FigureTotals } from '../../blocks/telemetry/figures/figure-totals.ts'
-import { type MetricValue, registerTable } from '../../core/metrics/metric-table.ts'
+import { type MetricValue, registerTable, type Sample } from '../../core/metrics/metric-table.ts'
 import { type MetricsText, metricsText } from '../../core/metrics/metrics-text.ts'
 import { OperationMeter } from './operation-meter.ts'
 
 export interface NodeMetricsOptions extends ProcessGauges {
   /** Labels on every metric. */
   readonly labels: Readonly<Record<string, string>>
-  /** What programs count. */
-  readonly figures: FigureTotals
   /** Asked for once for each scrape. */
   gauges(): NodeGauges
+}
+
+/** Registers metrics whose names are known only at run time. */
+interface Collector {
+  /** Called before each scrape. */
+  refresh(): void
 }
 
 /** From a fast disk or a busy memory to what a person would notice. */
@@ -45,14 +46,13 @@ export class NodeMetrics {
   readonly #requests: Counter<'route' | 'method' | 'status'>
   readonly #requestSeconds: Histogram<'route' | 'method'>
   readonly #options: NodeMetricsOptions
-  readonly #figures: FigureMetrics
+  readonly #collectors: Collector[] = []
   #now: NodeGauges | undefined
   #blocks: BlockGauges | undefined
 
   constructor(options: NodeMetricsOptions) {
     this.#options = options
     this.#registry.setDefaultLabels(options.labels)
-    this.#figures = new FigureMetrics(options.figures, this.#registry)
     this.#proposals = this.#counter(
       'raft_proposals_total',
       'Commands that this node put into the log as leader',
@@ -88,10 +88,17 @@ export class NodeMetrics {
     })
     registerTable(this.#registry, memberMetrics, () => this.#now)
     registerTable(this.#registry, upkeepMetrics(), () => this.#now?.operations)
-    registerTable(this.#registry, blockMetrics, () => this.#blocks)
     registerTable(this.#registry, processMetrics, () => options)
     this.operations.register(this.#registry)
     this.doors.register(this.#registry)
+  }
+
+  addBlocks(blocks: readonly BlockMetrics[]): void {
+    for (const { table } of blocks) registerTable(this.#registry, table, () => this.#blocks?.get(table))
+  }
+
+  addCollector(create: (registry: Registry) => Collector): void {
+    this.#collectors.push(create(this.#registry))
   }
 
   proposed(commands: number): void {
@@ -131,7 +138,7 @@ export class NodeMetrics {
   async text(blocks?: BlockGauges, accept?: string): Promise<MetricsText> {
     this.#now = this.#options.gauges()
     this.#blocks = blocks
-    this.#figures.refresh()
+    for (const collector of this.#collectors) collector.refresh()
     return await metricsText(this.#registry, accept)
   }
 
@@ -139,7 +146,7 @@ export class NodeMetrics {
   async samples(names: readonly string[], blocks?: BlockGauges): Promise<Sample[]> {
     this.#now = this.#options.gauges()
     this.#blocks = blocks
-    this.#figures.refresh()
+    for (const collector of this.#collectors) collector.refresh()
     const families = new Set(names.flatMap((name) => [name, name.replace(/_(bucket|sum|count)$/, '')]))
     const metrics = [...families].flatMap((name) => this.#registry.getSingleMetric(name) ?? [])
     const found = await Promise.all(metrics.map(async (metric) => await metric.get()))

@@ -60,7 +60,7 @@ async function api(): Promise<FuzzTarget> {
   const [port] = (await reservePorts(1)) as [number]
   const members = [{ id: 1, address: `127.0.0.1:${port}` }]
   const server = await startNodeServer({ id: 1, members, clusterId: 'fuzz', dataFolder: folder, world })
-  const context = httpContext({
+  const context = await httpContext({
     world,
     node: server.node,
     clusterId: 'fuzz',

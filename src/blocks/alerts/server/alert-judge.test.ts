@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { type Alert, AlertJudge } from './alert-judge.ts'
-import type { Sample } from './alert-readings.ts'
 import { type AlertRule, planRule } from './alert-rule.ts'
 import type { KnownHours } from './usual-hours.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 const minute = 60_000
 const hour = 60 * minute

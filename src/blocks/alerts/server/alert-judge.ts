@@ -1,6 +1,7 @@
-import { AlertReadings, groupOf, type Labels, type Reading, type Sample } from './alert-readings.ts'
+import { AlertReadings, groupOf, type Labels, type Reading } from './alert-readings.ts'
 import type { AlertSeverity, RulePlan } from './alert-rule.ts'
 import type { KnownHours } from './usual-hours.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 /** Something that a rule found, from its first sign until some days after its end. */
 export interface Alert {

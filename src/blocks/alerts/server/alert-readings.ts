@@ -2,15 +2,9 @@ import { grouped } from '../../../core/base/grouped.ts'
 import type { RulePlan } from './alert-rule.ts'
 import { CounterGrowth } from './counter-growth.ts'
 import { type KnownHours, UsualHours } from './usual-hours.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 export type Labels = Readonly<Record<string, string>>
-
-/** One value of a metric, as a node has it now. */
-export interface Sample {
-  readonly name: string
-  readonly labels: Labels
-  readonly value: number
-}
 
 /** What a rule says of one of its groups now. */
 export interface Reading {

@@ -4,10 +4,10 @@ import type { HttpProbe } from '../../../core/contracts/world.ts'
 import { ConfigService } from '../../config/config.ts'
 import type { Desk } from '../../../core/block/operation.ts'
 import { type App, eventually, keysUnder, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
-import type { Sample } from './alert-readings.ts'
 import { answerHttp } from '../../../testing/world/probe-port.ts'
 import { operations } from './alert-operations.ts'
 import { AlertWatch } from './alert-watch.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 const rule = {
   name: 'Heat',

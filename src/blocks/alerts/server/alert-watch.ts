@@ -5,12 +5,12 @@ import type { Store } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { ConfigReader } from '../../config/config-types.ts'
 import { ConfigService } from '../../config/config.ts'
-import type { SecretKeys } from '../../config/secret-box.ts'
 import { type Alert, AlertJudge } from './alert-judge.ts'
 import { AlertBook, isSilenced, type Silence, type StoredAlerts } from './alert-book.ts'
 import { alertsConfig, type AlertSettings, alertSettings, alertSettingsFrom } from './alert-settings.ts'
 import { type ClusterSight, LeaderlessNotice } from './leaderless-notice.ts'
 import { tellWebhook } from './alert-webhook.ts'
+import type { SecretKeys } from '../../../core/contracts/secret-keys.ts'
 
 export interface AlertWatchOptions extends ClusterSight {
   readonly store: Store

@@ -2,8 +2,8 @@ import { z } from 'zod'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import type { OperatorCall, Plain } from '../../../cluster/operating/operator-calls.ts'
-import type { Sample } from './alert-readings.ts'
 import type { MemberClients } from '../../../server/http/cluster/member-clients.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 type ReadSamples = (names: readonly string[]) => Promise<readonly Sample[]>
 

@@ -1,9 +1,9 @@
 import { errorText } from '../../../core/base/error-text.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Alert } from './alert-judge.ts'
-import type { Sample } from './alert-readings.ts'
 import type { AlertSettings } from './alert-settings.ts'
 import { tellWebhook } from './alert-webhook.ts'
+import type { Sample } from '../../../core/metrics/metric-table.ts'
 
 /** A node's view of the cluster. */
 export interface ClusterSight {

@@ -1,6 +1,7 @@
-import { type MasterKey, parseMasterKeys, type SecretKeys } from '../secret-box.ts'
+import { parseMasterKeys } from '../secret-box.ts'
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { readPlainFile } from '../../../world/input-file.ts'
+import type { MasterKey, SecretKeys } from '../../../core/contracts/secret-keys.ts'
 
 /** The master keys given, those of the environment, or none. Throws `invalid-argument` (their form) or `not-found` (the file). */
 export function masterKeysOf(given: string | readonly MasterKey[] | undefined): readonly MasterKey[] {
@@ -12,7 +13,7 @@ export function masterKeysOf(given: string | readonly MasterKey[] | undefined): 
   return file === undefined || file === '' ? [] : parseMasterKeys(readPlainFile(file))
 }
 
-/** What opens secrets on a node. Throws as {@link masterKeysOf}. */
-export function nodeSecrets(): SecretKeys {
-  return { cipher: new NodeAesGcm(), keys: masterKeysOf(undefined) }
+/** What opens secrets on a node, or in a command. Throws as {@link masterKeysOf}. */
+export function nodeSecrets(file?: string): SecretKeys {
+  return { cipher: new NodeAesGcm(), keys: masterKeysOf(file) }
 }

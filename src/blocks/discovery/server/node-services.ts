@@ -6,9 +6,8 @@ import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
 import { DnsServer } from './dns/dns-server.ts'
 import { NodeStores } from '../../../server/node-stores.ts'
-
-/** Which checks of instances a node may run for the cluster. `'all'`: programs too, which lets whoever may register a service run them on this machine. */
-export type NodeChecks = 'off' | 'network' | 'all'
+import type { BackgroundPlugin, BackgroundService } from '../../../server/background-plugin.ts'
+import type { NodeChecks } from '../../../server/node-server.ts'
 
 export interface NodeServicesOptions {
   readonly world: World
@@ -106,4 +105,17 @@ export class NodeServices {
       })
     }
   }
+}
+
+export const plugin: BackgroundPlugin = ({ clusterId, dns, checks = 'network' }) => ({
+  start: (node, world) => NodeServices.start({ world, node, clusterId, checks, dns }),
+})
+
+/** `undefined`: the node does not follow the services. */
+export function nodeServicesOf({
+  services,
+}: {
+  readonly services?: readonly BackgroundService[]
+}): NodeServices | undefined {
+  return services?.find((service) => service instanceof NodeServices)
 }

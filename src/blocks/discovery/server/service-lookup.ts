@@ -4,6 +4,7 @@ import { decodeInstance } from '../instance-entry.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { ServiceInstance } from '../discovery-types.ts'
 import type { HttpContext } from '../../../server/http/http-context.ts'
+import { nodeServicesOf } from './node-services.ts'
 
 export interface ServiceFilter {
   /** `healthy`, the default: only instances that may be given new work. */
@@ -54,7 +55,7 @@ export async function lookUp(
   }
   const { revision, kvs } = await readHere(http, range)
   const isCutOff = consistency === 'linearizable'
-  const { stale, ageMs } = http.services?.freshness ?? { stale: isCutOff, ageMs: 0 }
+  const { stale, ageMs } = nodeServicesOf(http)?.freshness ?? { stale: isCutOff, ageMs: 0 }
   return { ...decoded(kvs), revision, stale: stale || isCutOff, ageMs }
 }
 

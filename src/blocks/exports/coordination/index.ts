@@ -49,13 +49,8 @@ export type { ConfigWriteOptions } from '../../config/config-writer.ts'
 export type { JsonSchema } from '../../../core/schemas/json-schema.ts'
 export type { JsonValue } from '../../../core/base/json-value.ts'
 export type { Rotation } from '../../config/rotate-keys.ts'
-export {
-  type AuthenticatedCipher,
-  type MasterKey,
-  newMasterKey,
-  parseMasterKeys,
-  type SecretKeys,
-} from '../../config/secret-box.ts'
+export type { AuthenticatedCipher, MasterKey, SecretKeys } from '../../../core/contracts/secret-keys.ts'
+export { newMasterKey, parseMasterKeys } from '../../config/secret-box.ts'
 export { releasePlace } from '../../config/staged-release.ts'
 export type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 export {

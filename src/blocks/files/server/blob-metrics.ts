@@ -1,5 +1,6 @@
 import type { BlockNodeStatus, BlocksStatus } from '../../../core/contracts/block-admin.ts'
 import type { MetricTable, Series } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 
 /** What one node knows of the blocks of blobs. */
 export interface BlobGauges {
@@ -51,6 +52,12 @@ export const blobMetrics: MetricTable<Source> = {
     ]),
   ],
 }
+
+export const plugin = blockMetrics<Source>({
+  isOfEveryNode: true,
+  read: async ({ node }) => ({ blobs: node.blobGauges }),
+  table: blobMetrics,
+})
 
 function ofCluster(
   field: 'blocks' | 'coded' | 'degraded' | 'unreadable' | 'bytes' | 'pending' | 'pendingBytes',

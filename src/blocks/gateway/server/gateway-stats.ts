@@ -1,12 +1,22 @@
 import { errorText } from '../../../core/base/error-text.ts'
-import type { z } from 'zod'
+import { z } from 'zod'
 import type { Sent } from '../../../core/block/operation.ts'
-import type { gateway } from '../../../server/http/answers.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 import { askGateway } from './gateway-admin.ts'
+import { type Figures, sum } from '../../../server/http/live/figures.ts'
+import type { GatewayMetrics } from '../gateway-metrics.ts'
+
+export const gatewayAnswer = z
+  .object({
+    id: z.string(),
+    address: z.string(),
+    stats: z.unknown().describe('as the gateway gives it; null when it does not answer'),
+    problem: z.string().optional(),
+  })
+  .meta({ id: 'Gateway' })
 
 /** One gateway and what it says of itself. */
-export type GatewayView = Sent<z.output<typeof gateway>>
+export type GatewayView = Sent<z.output<typeof gatewayAnswer>>
 
 export function gatewayViews(instances: readonly ServiceInstance[]): Promise<readonly GatewayView[]> {
   return Promise.all(instances.map(gatewayView))
@@ -19,4 +29,21 @@ async function gatewayView(instance: ServiceInstance): Promise<GatewayView> {
   } catch (error) {
     return { id, address, stats: null, problem: errorText(error) }
   }
+}
+
+export function gatewayFigures(gateways: readonly GatewayView[]): Partial<Figures> {
+  const metrics = gateways.flatMap(({ stats }) => metricsIn(stats) ?? [])
+  return { requests: sum(metrics.map(({ requests }) => requests)), errors: sum(metrics.map(errorsIn)) }
+}
+
+/** Replies with 5xx, refusals of the gateway itself, and replies that broke off. */
+export function errorsIn({ replies, refusals, broken }: GatewayMetrics): number {
+  return Object.values(refusals).reduce((total, count) => total + count, replies['5xx'] + broken)
+}
+
+/** Whatever has registered as a gateway may have answered. */
+function metricsIn(stats: unknown): GatewayMetrics | undefined {
+  const metrics = (stats as { readonly metrics?: Partial<GatewayMetrics> } | null)?.metrics
+  const isWhole = metrics?.replies !== undefined && metrics.refusals !== undefined
+  return isWhole ? (metrics as GatewayMetrics) : undefined
 }

@@ -1,11 +1,11 @@
 import type { CopyReport, ShardsStatus, ShardStatus } from '../../../core/contracts/shards.ts'
 import { type MetricTable, seconds, type Series } from '../../../core/metrics/metric-table.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
+import { describeStores } from '../operating/describe-stores.ts'
+import { shardsPrefix } from './shard-catalog.ts'
 
-interface ShardGauges {
-  readonly shards?: readonly ShardsStatus[] | undefined
-}
-
-export const shardMetrics: MetricTable<ShardGauges> = {
+const table: MetricTable<readonly ShardsStatus[]> = {
   'shard_keys{shard,store}': ['Keys of a shard', byShard(({ keys }) => [[keys]])],
   'shard_bytes{shard,store}': ['Size of one copy of a shard', byShard(({ bytes }) => [[bytes]])],
   'shard_hot{shard,store}': ['1: the shard is hot', byShard(({ isHot }) => [[isHot]])],
@@ -24,7 +24,7 @@ export const shardMetrics: MetricTable<ShardGauges> = {
   ],
   'shard_transfer_timestamp_seconds{shard,store,to,reason}': [
     'Since when keys of a shard are on their way to another',
-    ({ shards = [] }) =>
+    (shards) =>
       shards.flatMap(({ settings: { name }, transfers }) =>
         transfers.map(
           ({ from, to, reason, sinceMs }): Series => [`${from}`, name, `${to}`, reason, seconds(sinceMs)],
@@ -58,8 +58,24 @@ export const shardMetrics: MetricTable<ShardGauges> = {
   ],
 }
 
+export const plugin = blockMetrics({ prefix: shardsPrefix, read: readStores, table })
+
+async function readStores({ store, world, timeoutMs }: Scrape): Promise<readonly ShardsStatus[]> {
+  const admin = await store.openShards?.()
+  if (admin === undefined) return []
+  // Copies that have not answered by then are told as unknown.
+  const limit = sharedAbortController()
+  const timer = world.timers.after(timeoutMs, () => limit.abort())
+  try {
+    return await describeStores(admin, { signal: limit.signal })
+  } finally {
+    timer.cancel()
+    await admin.close()
+  }
+}
+
 function byShard(seriesOf: (shard: ShardStatus) => readonly Series[]) {
-  return ({ shards: stores = [] }: ShardGauges): Series[] =>
+  return (stores: readonly ShardsStatus[]): Series[] =>
     stores.flatMap(({ settings: { name }, shards }) =>
       shards.flatMap((shard) => seriesOf(shard).map((series): Series => [`${shard.id}`, name, ...series])),
     )

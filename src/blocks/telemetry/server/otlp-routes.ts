@@ -7,6 +7,7 @@ import { rejectedSpans } from '../otlp/otlp-messages.ts'
 import type { OtlpFormat } from '../otlp/otlp-codec.ts'
 import type { HttpContext } from '../../../server/http/http-context.ts'
 import { bytesRoute, jsonRoute, type Route } from '../../../server/http/route.ts'
+import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
 
 /** Of a body, unpacked too: reading it takes the node some tenths of a second. */
 const bytesMax = 2 * 1_024 * 1_024
@@ -18,7 +19,7 @@ const formats: Readonly<Record<string, OtlpFormat>> = {
 }
 
 /** What programs send of themselves, by OpenTelemetry's protocol (OTLP/HTTP). */
-export function otlpRoutes({ node }: HttpContext): Route[] {
+function otlpRoutes({ node }: HttpContext): Route[] {
   return [
     otlpRoute(node, {
       at: 'POST /v1/traces',
@@ -123,3 +124,5 @@ async function sent<T>(work: () => Promise<T>): Promise<T> {
     throw isAlthingError(error, 'corrupt') ? refusal('invalid-argument', error.message) : error
   }
 }
+
+export const plugin: HttpPlugin = { routes: otlpRoutes }

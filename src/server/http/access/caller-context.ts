@@ -15,16 +15,15 @@ import type {
   TxnRequest,
   WatchRequest,
 } from '../../../core/contracts/store.ts'
-import type { FileService } from '../../../blocks/files/file-service.ts'
 import type { ShardedStores } from './sharded-stores.ts'
+import type { ServiceOfCaller } from './caller-stores.ts'
 
 /** Who makes the request that is being served. */
 export interface HttpCaller {
   readonly principal: PrincipalRef
   readonly store: Store
   readonly sharded: ShardedStores
-  /** The same for all of this caller's requests. */
-  files(): FileService
+  readonly service: ServiceOfCaller
   /** Fires, with the reason, when the caller may ask for this route no more. */
   readonly revoked: AbortSignal
   /** For an answer that goes on after the route has returned. Returns what lets go; it may be called more than once. */

@@ -3,7 +3,6 @@ import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { FileService } from '../../../blocks/files/file-service.ts'
 import { ShardedStores } from './sharded-stores.ts'
 
 /** Callers that may have requests or watches open at this node's HTTP face at a time. */
@@ -23,10 +22,19 @@ export interface CallerStoresOptions {
   credentials(): Credentials
 }
 
+interface Closable {
+  close(): Promise<void>
+}
+
+/** One instance of a block's service for all requests of a caller. It is closed with the caller's store. */
+export type ServiceOfCaller = <Service extends Closable>(
+  Kind: new (parts: { store: Store; world: World }) => Service,
+) => Service
+
 interface CallerStore {
   readonly store: Store
   readonly sharded: ShardedStores
-  files?: FileService
+  readonly services: Map<unknown, Closable>
   uses: number
 }
 
@@ -43,7 +51,7 @@ export class CallerStores {
   /** For one request; `release` when it has ended. Throws `overloaded` when too many callers have requests open. */
   take(
     principal: PrincipalRef,
-  ): Pick<CallerStore, 'store' | 'sharded'> & { files(): FileService; release(): void } {
+  ): Pick<CallerStore, 'store' | 'sharded'> & { service: ServiceOfCaller; release(): void } {
     const name = JSON.stringify(principal)
     const entry = this.#stores.get(name) ?? this.#open(principal)
     this.#stores.delete(name)
@@ -53,7 +61,13 @@ export class CallerStores {
     return {
       store: entry.store,
       sharded: entry.sharded,
-      files: () => (entry.files ??= new FileService({ store: entry.store, world: this.#options.world })),
+      service: (Kind) => {
+        const known = entry.services.get(Kind)
+        const service =
+          known instanceof Kind ? known : new Kind({ store: entry.store, world: this.#options.world })
+        entry.services.set(Kind, service)
+        return service
+      },
       release: () => {
         if (isReleased) return
         isReleased = true
@@ -72,7 +86,12 @@ export class CallerStores {
     if (this.#stores.size >= callersMax) this.#closeIdle()
     const { open, openSharded, credentials } = this.#options
     const speaker = { principal, credentials }
-    return { store: open(speaker), sharded: new ShardedStores((name) => openSharded(speaker, name)), uses: 0 }
+    return {
+      store: open(speaker),
+      sharded: new ShardedStores((name) => openSharded(speaker, name)),
+      services: new Map(),
+      uses: 0,
+    }
   }
 
   #closeIdle(): void {
@@ -86,7 +105,7 @@ export class CallerStores {
   }
 }
 
-async function closeAll({ store, sharded, files }: CallerStore): Promise<void> {
-  await files?.close()
+async function closeAll({ store, sharded, services }: CallerStore): Promise<void> {
+  for (const service of services.values()) await service.close()
   await Promise.all([store.close(), sharded.close()])
 }

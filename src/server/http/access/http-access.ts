@@ -68,7 +68,7 @@ export class HttpAccess {
     const access = asked.route.access ?? 'caller'
     const name = this.#authorize(principal, access, asked)
     this.#count(name, asked)
-    const { store, sharded, files, release } = this.#stores.take(principal)
+    const { store, sharded, service, release } = this.#stores.take(principal)
     const revoked = new AbortController()
     const stop = this.#whenRevoked(principal, access, isByCookie ? asked.request : undefined, (reason) =>
       revoked.abort(reason),
@@ -85,7 +85,7 @@ export class HttpAccess {
       return once(letGo)
     }
     return {
-      caller: { principal, store, sharded, files, revoked: revoked.signal, hold },
+      caller: { principal, store, sharded, service, revoked: revoked.signal, hold },
       name,
       release: once(letGo),
     }

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
 import type { GatewayMetrics } from '../../../blocks/gateway/gateway-metrics.ts'
 import type { ClusterView } from '../cluster/cluster-view.ts'
-import { errorsIn, figuresOf } from './figures.ts'
+import { figuresOf } from './figures.ts'
 import { FiguresHistory } from './figures-history.ts'
+import { gatewayFigures, errorsIn } from '../../../blocks/gateway/server/gateway-stats.ts'
 
 const member = (id: number, reads: number | undefined, diskSyncP99Ms: number) => ({
   id,
@@ -23,7 +24,7 @@ const clusterOf = (...members: readonly object[]) =>
 
 test('counters are added up, and of what is measured the worst counts', () => {
   const cluster = clusterOf(member(1, 3, 2), member(2, 4, 90), member(3, undefined, 0))
-  expect(figuresOf(cluster, [])).toEqual({
+  expect(figuresOf(cluster, {})).toEqual({
     atMs: 5_000,
     entries: 20,
     changes: 2,
@@ -48,7 +49,7 @@ test('errors are what the gateway could not serve, and an answer of something el
     address: '',
     stats,
   }))
-  expect(figuresOf(clusterOf(), gateways)).toEqual({ atMs: 5_000, requests: 9, errors: 6 })
+  expect(figuresOf(clusterOf(), gatewayFigures(gateways))).toEqual({ atMs: 5_000, requests: 9, errors: 6 })
 })
 
 test('the history keeps five minutes, one a second at most, and nothing from the future', () => {

@@ -1,26 +1,11 @@
 import { z } from 'zod'
-import { gatewayService } from '../../../blocks/gateway/server/gateway-service.ts'
 import * as answers from '../answers.ts'
-import { gatewayViews } from '../../../blocks/gateway/server/gateway-stats.ts'
 import { type EventMessage, eventStream } from './event-stream.ts'
-import { callOptions, type HttpContext } from '../http-context.ts'
+import type { HttpContext } from '../http-context.ts'
 import { plainRoute, type Route } from '../route.ts'
-import { findService } from '../../../blocks/discovery/server/service-overview.ts'
 
 export function liveRoutes(http: HttpContext): Route[] {
   return [
-    plainRoute({
-      at: 'GET /api/v1/gateway',
-      id: 'listGateways',
-      isQuiet: true,
-      tag: 'live',
-      summary: 'Every gateway that has registered, with its own statistics',
-      answer: { json: z.array(answers.gateway) },
-      handle: async ({ signal }) => {
-        const { instances } = await findService(http.store, gatewayService, callOptions(signal))
-        return gatewayViews(instances)
-      },
-    }),
     plainRoute({
       at: 'GET /api/v1/live/history',
       access: 'overview',

@@ -23,6 +23,9 @@ import {
 } from '../../../../server/http/route.ts'
 import { failedCondition, wantedSpan } from '../../../../server/http/content-conditions.ts'
 import { TransferRoom } from './transfer-room.ts'
+import type { HttpPlugin } from '../../../../server/http/http-plugin.ts'
+import { FileService } from '../../file-service.ts'
+import type { FileDesk } from '../../operating/file-desk.ts'
 
 type Asked = Pick<RouteInput<Fields, Fields, unknown>, 'context' | 'signal'>
 
@@ -34,7 +37,7 @@ const stalledMs = 120_000
 const params = z.object({ path: z.string().describe('without its first slash, such as reports/may.csv') })
 
 /** The bytes of files, streamed. */
-export function contentRoutes({ world }: HttpContext): readonly Route[] {
+function contentRoutes({ world }: HttpContext): readonly Route[] {
   // A writer holds a block in memory, and a reader what it has fetched ahead.
   const uploads = new TransferRoom('uploads', 512 * mebibyte, 64 * mebibyte)
   const downloads = new TransferRoom('downloads', 512 * mebibyte, 4 * mebibyte)
@@ -72,7 +75,7 @@ export function contentRoutes({ world }: HttpContext): readonly Route[] {
         const path = `/${params.path}`
         const options = { ...query, ...(await conditionsOfWrite(path, asked)), signal }
         const leave = uploads.enter(Number(context.req.header('content-length') ?? Number.POSITIVE_INFINITY))
-        const info = await currentCaller().files().write(path, body, options).catch(asUnmet).finally(leave)
+        const info = await callersFiles().write(path, body, options).catch(asUnmet).finally(leave)
         context.header('ETag', `"${info.etag}"`)
         return info
       },
@@ -88,7 +91,7 @@ async function conditionsOfWrite(path: string, { context, signal }: Asked): Prom
     if (headers[name] !== undefined)
       throw invalidArgument(name, headers[name], 'absent: send the file as it is')
   if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return {}
-  const entry = await currentCaller().files().stat(path, { signal })
+  const entry = await callersFiles().stat(path, { signal })
   const etag = entry?.kind === 'file' ? entry.etag : undefined
   const failed = failedCondition(headers, etag)
   if (failed !== undefined) throw unmet(path, failed)
@@ -97,7 +100,7 @@ async function conditionsOfWrite(path: string, { context, signal }: Asked): Prom
 
 async function download(path: string, asked: Asked, room: TransferRoom, world: World): Promise<Response> {
   const { context, signal } = asked
-  const files = currentCaller().files()
+  const files = callersFiles()
   const isHead = context.req.method === 'HEAD'
   const given = context.req.header()
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -199,4 +202,13 @@ function asUnmet(error: unknown): never {
   )
     throw error
   throw refusal('conflict', error.message, { ...error.details, httpStatus: 412 })
+}
+
+export const plugin: HttpPlugin = {
+  routes: contentRoutes,
+  desk: (): Partial<FileDesk> => ({ files: callersFiles }),
+}
+
+function callersFiles(): FileService {
+  return currentCaller().service(FileService)
 }

@@ -1,0 +1,22 @@
+import { byName } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
+import { readOverview } from '../actor-overview.ts'
+
+export const plugin = blockMetrics({
+  read: ({ store, timeoutMs }) => readOverview(store, { timeoutMs }),
+  table: {
+    'actor_hosts{actor}': [
+      'Processes that host a kind of actor',
+      (actors) => actors.map(({ name, hosts }) => [name, hosts.length]),
+    ],
+    'actor_partitions_unowned{actor}': [
+      'Partitions without a host; calls to their actors wait',
+      (actors) => byName(actors, 'unowned'),
+    ],
+    'actor_awake{actor}': ['Actors in the memory of their hosts', (actors) => byName(actors, 'awake')],
+    'actor_tells{actor}': [
+      'Tells that are stored and not yet carried out',
+      (actors) => byName(actors, 'tells'),
+    ],
+  },
+})

@@ -1,0 +1,20 @@
+import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
+import { nodeSecrets } from '../../config/adapters/config-keys.ts'
+import { AlertWatch } from './alert-watch.ts'
+import { sampleCalls, samplesOfAll } from './cluster-samples.ts'
+
+export const plugin: HttpPlugin = {
+  watchMetrics: (here, { store, members }, { world, node, clusterId, alertsEveryMs }) => {
+    node.operators.register(sampleCalls(here))
+    return new AlertWatch({
+      store,
+      world,
+      clusterId,
+      secrets: nodeSecrets,
+      node: node.id,
+      leader: () => node.status().leader,
+      everyMs: alertsEveryMs,
+      samples: (names) => samplesOfAll({ ownId: node.id, members, here }, names),
+    })
+  },
+}

@@ -1,0 +1,30 @@
+import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
+import { CacheOverview } from '../cache-overview.ts'
+
+export const plugin = blockMetrics({
+  read: ({ store, world, timeoutMs }) => new CacheOverview(store, world).list({ timeoutMs }),
+  table: {
+    'cache_answers{cache,from}': [
+      'Answers of the processes that have the cache open, by where the value was',
+      (caches) =>
+        caches.flatMap(({ name, hits, sharedHits, misses }): Series[] => [
+          [name, 'process', hits],
+          [name, 'shared', sharedHits],
+          [name, 'nowhere', misses],
+        ]),
+    ],
+    'cache_entries{cache}': ['Entries in the shared level', (caches) => byName(caches, 'entries')],
+    'cache_processes{cache}': ['Processes that have the cache open', (caches) => byName(caches, 'processes')],
+    'cache_stale_answers{cache}': [
+      'Answers with a value past its time',
+      (caches) => byName(caches, 'staleHits'),
+    ],
+    'cache_loads{cache}': ['Loads from the source', (caches) => byName(caches, 'loads')],
+    'cache_loads_failed{cache}': ['Loads that failed', (caches) => byName(caches, 'loadsFailed')],
+    'cache_staleness_seconds_max{cache}': [
+      'The longest time for which an answer was not known to be current',
+      (caches) => caches.map(({ name, stalenessMsMax }) => [name, seconds(stalenessMsMax)]),
+    ],
+  },
+})

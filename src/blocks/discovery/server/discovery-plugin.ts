@@ -1,0 +1,33 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
+import { servicesPrefix } from '../instance-entry.ts'
+import { nodeServicesOf } from './node-services.ts'
+import { lookUp } from './service-lookup.ts'
+import { groupServices, type ServiceView } from './service-overview.ts'
+import { serviceRoutes } from './service-routes.ts'
+
+declare module '../../../server/http/live/live-snapshot.ts' {
+  interface LiveParts {
+    readonly services: readonly ServiceView[] | null
+    /** Null: `services` are as of now. Else the cluster cannot say, and they are what this node knew last. */
+    readonly staleServices: StaleServices | null
+  }
+}
+
+export const plugin: HttpPlugin = {
+  routes: serviceRoutes,
+  desk: (http) => ({ allowsScripts: nodeServicesOf(http)?.allowsScripts }),
+  live: (context) => async (part) => {
+    const registry = await part('services', ({ timeoutMs }) =>
+      lookUp(context, prefixRange(servicesPrefix), { consistency: 'linearizable', timeoutMs }),
+    )
+    if (registry === null) return { services: null, staleServices: null }
+    const age = nodeServicesOf(context)?.freshness.isKnown === true ? { ageMs: registry.ageMs } : {}
+    return { services: groupServices(registry.instances), staleServices: registry.stale ? age : null }
+  },
+}
+
+interface StaleServices {
+  /** Since the node heard from the cluster last; absent: it has not since it started. */
+  readonly ageMs?: number
+}

@@ -1,0 +1,38 @@
+import { callOptions } from '../../../server/http/http-context.ts'
+import type { HttpPlugin } from '../../../server/http/http-plugin.ts'
+import { plainRoute } from '../../../server/http/route.ts'
+import { nodeServicesOf } from '../../discovery/server/node-services.ts'
+import { findService } from '../../discovery/server/service-overview.ts'
+import { gatewayService } from './gateway-service.ts'
+import { gatewayAnswer, gatewayFigures, type GatewayView, gatewayViews } from './gateway-stats.ts'
+
+declare module '../../../server/http/live/live-snapshot.ts' {
+  interface LiveParts {
+    readonly gateway: readonly GatewayView[] | null
+  }
+}
+
+export const plugin: HttpPlugin = {
+  routes: (http) => [
+    plainRoute({
+      at: 'GET /api/v1/gateway',
+      id: 'listGateways',
+      isQuiet: true,
+      tag: 'live',
+      summary: 'Every gateway that has registered, with its own statistics',
+      answer: { json: gatewayAnswer.array() },
+      handle: async ({ signal }) => {
+        const { instances } = await findService(http.store, gatewayService, callOptions(signal))
+        return gatewayViews(instances)
+      },
+    }),
+  ],
+  derive: async ({ services = null }) => ({
+    gateway:
+      services && (await gatewayViews(services.find(({ name }) => name === gatewayService)?.instances ?? [])),
+  }),
+  figures: async (context, parts) => {
+    if (parts !== undefined) return gatewayFigures(parts.gateway ?? [])
+    return gatewayFigures(await gatewayViews(nodeServicesOf(context)?.instances(gatewayService) ?? []))
+  },
+}

@@ -1,0 +1,23 @@
+import { byField, type Series } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
+import { PolicyOverview } from '../cluster/policy-overview.ts'
+
+export const plugin = blockMetrics({
+  read: async ({ store, world, timeoutMs }) =>
+    (await new PolicyOverview(store, world).read({ timeoutMs })).policies,
+  table: {
+    'policy_events{policy,event}': [
+      'What became of calls under a policy, in the instances that run now',
+      (policies) => byField(policies, ['calls', 'failures', 'timeouts', 'retries', 'fallbacks', 'refused']),
+    ],
+    'policy_instances{policy,state}': [
+      'Instances that have a policy; those of them whose breaker is not closed; those that alone cannot reach the dependency',
+      (policies) =>
+        policies.flatMap(({ name, instances, open, alone }): Series[] => [
+          [name, 'all', instances],
+          [name, 'open', open],
+          [name, 'alone', alone.length],
+        ]),
+    ],
+  },
+})

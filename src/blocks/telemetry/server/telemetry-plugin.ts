@@ -1,0 +1,43 @@
+import type { BackgroundPlugin } from '../../../server/background-plugin.ts'
+import { DiskStalls } from '../analysis/disk-stalls.ts'
+import { FigureMetrics } from '../figures/figure-metrics.ts'
+import { FigureTotals } from '../figures/figure-totals.ts'
+import { CollectedLogger } from '../logs/collected-logger.ts'
+import { sampledShare, Tracer } from '../tracing/tracer.ts'
+import { LogStore } from './logs/log-store.ts'
+import { NodeTelemetry } from './node-telemetry.ts'
+
+/** Figures of programs that are told apart, by their labels. */
+const figuresMax = 2_000
+
+export const plugin: BackgroundPlugin = ({ id, clusterId }, given, metrics) => {
+  const origin = { service: 'althing', instance: `node-${id}` }
+  const figures = new FigureTotals(given.clock, figuresMax)
+  const stalls = new DiskStalls(given.clock, `node ${id}`)
+  const logs = new LogStore({ clock: given.clock })
+  metrics.addCollector((registry) => new FigureMetrics(figures, registry))
+  return {
+    wrapLogger: (logger) => new CollectedLogger({ ...given, logger }, origin, (line) => logs.add([line])),
+    synced: (ms) => stalls.add(ms),
+    start: async (node, world) => {
+      // Of the HTTP API: a node's part in the store costs too little time for spans.
+      const tracer: Tracer = new Tracer({
+        world,
+        ...origin,
+        share: sampledShare,
+        keep: (spans) => void telemetry.add(spans),
+        chosen: (traceId) => telemetry.choose(traceId),
+      })
+      const onChosen = (traceId: string): void => tracer.choose(traceId)
+      const telemetry = await NodeTelemetry.start({ world, node, stalls, clusterId, logs, figures, onChosen })
+      return {
+        // Only now: before Node.js 24 the first traced operation makes every later promise dearer, and starting up calls methods of blocks.
+        started: () => tracer.start(),
+        close: async () => {
+          tracer.stop()
+          await telemetry.close()
+        },
+      }
+    },
+  }
+}

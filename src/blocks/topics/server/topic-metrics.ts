@@ -1,0 +1,60 @@
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
+import { reportTopics } from '../operating/topic-report.ts'
+import { topicsPrefix } from './log/topic-catalog.ts'
+
+export const plugin = blockMetrics({
+  prefix: topicsPrefix,
+  read: readTopics,
+  table: {
+    'topic_messages{topic}': ['Offsets that a topic keeps', (topics) => byName(topics, 'messages')],
+    'topic_bytes{topic}': ['Size of one copy of a topic', (topics) => byName(topics, 'bytes')],
+    'topic_partitions{topic,state}': [
+      'Partitions of a topic; those that do not answer; those whose readers an open transaction holds up',
+      (topics) =>
+        topics.flatMap(({ name, partitions }): Series[] => [
+          [name, 'all', partitions.length],
+          [name, 'silent', partitions.filter(({ problem }) => problem !== undefined).length],
+          [name, 'held', partitions.filter(({ heldUp }) => heldUp !== undefined).length],
+        ]),
+    ],
+    'topic_lag{topic,group}': [
+      'Offsets that a consumer group has not committed yet',
+      (topics) => byGroup(topics, ({ lag }) => lag),
+    ],
+    'topic_unread_timestamp_seconds{topic,group}': [
+      'When the oldest message was published that a consumer group has not read',
+      (topics) => byGroup(topics, ({ unreadSinceMs }) => seconds(unreadSinceMs)),
+    ],
+    'topic_members{topic,group}': [
+      'Members of a consumer group',
+      (topics) => byGroup(topics, ({ members }) => members.length),
+    ],
+  },
+})
+
+type Topics = Awaited<ReturnType<typeof reportTopics>>
+
+async function readTopics({ store, world, timeoutMs }: Scrape): Promise<Topics> {
+  const log = await store.openLog?.()
+  if (log === undefined) return []
+  // A silent partition uses up a whole call, and the others are still worth telling.
+  const limit = sharedAbortController()
+  const timer = world.timers.after(2 * timeoutMs, () => limit.abort())
+  try {
+    return await reportTopics({ store, world, log }, { timeoutMs: timeoutMs / 2, signal: limit.signal })
+  } finally {
+    timer.cancel()
+    await log.close()
+  }
+}
+
+function byGroup(
+  topics: Topics,
+  valueOf: (group: Topics[number]['groups'][number]) => number | undefined,
+): Series[] {
+  return topics.flatMap(({ name, groups }) =>
+    groups.map((group): Series => [name, group.name, valueOf(group)]),
+  )
+}

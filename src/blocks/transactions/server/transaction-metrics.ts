@@ -1,0 +1,13 @@
+import { byField } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
+import { readUnfinished } from '../sagas/unfinished.ts'
+
+export const plugin = blockMetrics({
+  read: async ({ store, timeoutMs }) => (await readUnfinished(store, 0, { timeoutMs })).counts,
+  table: {
+    'transactions{name,state}': [
+      'Unfinished sagas and transactions; open counts all',
+      (transactions) => byField(transactions, ['open', 'failing', 'parked']),
+    ],
+  },
+})

@@ -1,0 +1,48 @@
+import { declared } from '../../blocks/declared.ts'
+import type { Desk } from '../../core/block/operation.ts'
+import type { ReadOptions } from '../../core/contracts/store.ts'
+import type { Sample } from '../../core/metrics/metric-table.ts'
+import { loadPlugins } from '../load-plugins.ts'
+import type { HttpContext } from './http-context.ts'
+import type { HttpServerOptions } from './http-server.ts'
+import type { Figures } from './live/figures.ts'
+import type { LiveParts } from './live/live-snapshot.ts'
+import type { Route } from './route.ts'
+
+/** Its store has the permissions of the node. */
+export type NodeContext = Pick<HttpContext, 'world' | 'node' | 'members' | 'store' | 'services'>
+
+/** Gives null if `read` rejects, and notes the problem under `name`. */
+export type ReadPart = <T>(
+  name: string,
+  read: (options: ReadOptions & { timeoutMs: number }) => Promise<T>,
+) => Promise<T | null>
+
+/** What a block declares as `http`. */
+export interface HttpPlugin {
+  /** Those that do not follow from its operations. */
+  routes?(http: HttpContext): readonly Route[]
+  /** Additions to the desk of operations. */
+  desk?(http: HttpContext): Partial<Desk>
+  /** Returns the reader of its parts of each live snapshot. */
+  live?(context: NodeContext): (part: ReadPart) => Promise<Partial<LiveParts>>
+  /** Parts of a snapshot that depend on those of other blocks. */
+  derive?(parts: Partial<LiveParts>): Promise<Partial<LiveParts>>
+  /** For the console's charts. Between snapshots there are no `parts`. */
+  figures?(context: NodeContext, parts?: LiveParts): Promise<Partial<Figures>>
+  /** Starts work on the metrics of this node. It is closed with the HTTP server. */
+  watchMetrics?(
+    samples: (names: readonly string[]) => Promise<readonly Sample[]>,
+    context: NodeContext,
+    options: HttpServerOptions,
+  ): { close(): Promise<void> }
+}
+
+export function loadHttpPlugins(): Promise<HttpPlugin[]> {
+  return loadPlugins(declared('http'))
+}
+
+/** Merges what the plug-ins contribute to one object. */
+export async function merged<T>(parts: readonly (Promise<Partial<T>> | undefined)[]): Promise<Partial<T>> {
+  return Object.assign({}, ...(await Promise.all(parts.filter((part) => part !== undefined)))) as Partial<T>
+}
