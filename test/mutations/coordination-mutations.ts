@@ -191,7 +191,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: 'if (missing === 0) return',
     replace: 'if (missing >= 0) return',
     source: 'two halves of a group that never find together again',
-    test: 'blocks/membership/sim/swim-group.test.ts',
+    test: 'testing/swim-simulation/swim-group.test.ts',
   },
   {
     name: 'swim-newcomer-ends-the-one-that-was-there',
@@ -199,7 +199,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: ': a.since < b.since',
     replace: ': a.since > b.since',
     source: 'Serf issue 119: a second process of a name makes a group inconsistent',
-    test: 'blocks/membership/sim/namesakes.test.ts',
+    test: 'testing/swim-simulation/namesakes.test.ts',
   },
   {
     name: 'swim-late-word-of-a-namesake-is-believed',
@@ -215,7 +215,7 @@ export const coordinationMutations: readonly Mutation[] = [
     find: 'return this.#score + 1',
     replace: 'return 1',
     source: 'Lifeguard paper, section IV.A: a member whose own probes fail probes less',
-    test: 'blocks/membership/sim/measure.test.ts',
+    test: 'testing/swim-simulation/measure.test.ts',
   },
   {
     name: 'phi-learns-from-the-silence-after-which-it-was-wrong',

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { eventually, failureOf, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { BridgePlace } from '../../compat/rabbitmq/bridge-end.ts'
+import type { BridgePlace } from './bridges/bridge-end.ts'
 import { warned } from '../topics/topic-bed.test-support.ts'
 import { reject } from './job-errors.ts'
 import { QueueService } from './queue-service.ts'

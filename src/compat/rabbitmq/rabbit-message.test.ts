@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { BridgedMessage } from './bridge-end.ts'
+import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
 
 const noId = (): string => 'new'

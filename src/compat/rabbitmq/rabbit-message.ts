@@ -2,7 +2,7 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { valueJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
-import type { BridgedMessage } from './bridge-end.ts'
+import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 
 /** What is used of the properties of AMQP 0-9-1. */
 export interface RabbitProperties {

@@ -16,7 +16,7 @@ import {
   isRefused,
   type Take,
   type BridgeReceiveOptions,
-} from './bridge-end.ts'
+} from '../../blocks/queues/bridges/bridge-end.ts'
 import { openRabbitLink, rabbitError, type RabbitLink } from './rabbit-link.ts'
 import { fromRabbit, type RabbitProperties, toRabbit } from './rabbit-message.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
-import { SwimGroup } from '../../blocks/membership/sim/swim-group.ts'
+import { SwimGroup } from '../../testing/swim-simulation/swim-group.ts'
 import { claimBytes } from './claim.ts'
 import { decodeSwimMessage, encodeSwimMessage } from './message-codec.ts'
 import { type Claim, claimStates, membershipLimits, type SwimMessage, swimDefaults } from './types.ts'

@@ -1,11 +1,11 @@
-export { type Bridge, type BridgeOptions } from '../../../compat/rabbitmq/bridge.ts'
+export { type Bridge, type BridgeOptions } from '../../queues/bridges/bridge.ts'
 export type {
   BridgedMessage,
   BridgeEnd,
   BridgePlace,
   BridgeReceiveOptions,
-} from '../../../compat/rabbitmq/bridge-end.ts'
-export type { BridgedQueue } from '../../../compat/rabbitmq/queue-end.ts'
+} from '../../queues/bridges/bridge-end.ts'
+export type { BridgedQueue } from '../../queues/bridges/queue-end.ts'
 export { rabbit, type RabbitOptions } from '../../../compat/rabbitmq/rabbit.ts'
 export { type BusOptions, busRequirements, BusService } from '../../bus/bus.ts'
 export type { PublishOptions, RequestOptions, SubscribeOptions } from '../../bus/bus.ts'

@@ -1,5 +1,5 @@
 import type { MemberState, SwimMessage } from '../../../protocols/membership/types.ts'
-import { SwimGroup } from '../../../blocks/membership/sim/swim-group.ts'
+import { SwimGroup } from '../../swim-simulation/swim-group.ts'
 import { type Bed, type Bench, noQuorum, notConverged } from '../bed.ts'
 import type { Description } from '../lab-network.ts'
 import type { NodeView, Stall } from '../lab-run.ts'

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { effort } from '../../../../test/levels/level.ts'
-import type { MemberState } from '../../../protocols/membership/types.ts'
-import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import { effort } from '../../../test/levels/level.ts'
+import type { MemberState } from '../../protocols/membership/types.ts'
+import { SeededRandom } from '../world/seeded-random.ts'
 import { SwimGroup } from './swim-group.ts'
 
-/** More by hand: ALTHING_SWIM_SEEDS=500 npx vitest run --project unit src/blocks/membership/sim/swim-faults.test.ts */
+/** More by hand: ALTHING_SWIM_SEEDS=500 npx vitest run --project unit src/testing/swim-simulation/swim-faults.test.ts */
 const seeds = Number(process.env['ALTHING_SWIM_SEEDS'] ?? effort(2, 8))
 
 /** These have failed: two groups that had each been joined in a partition never heard of each other. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { MemberState } from '../../../protocols/membership/types.ts'
+import type { MemberState } from '../../protocols/membership/types.ts'
 import { SwimGroup, type SwimGroupOptions } from './swim-group.ts'
 
 interface Change {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Refinements } from '../../../protocols/membership/types.ts'
+import type { Refinements } from '../../protocols/membership/types.ts'
 import { measureDetection, measureWrongFailures, type SlowMembers } from './measure.ts'
 
 const none: Refinements = { localHealth: false, dynamicSuspicion: false, buddy: false, stallAware: false }

@@ -1,9 +1,9 @@
-import { errorText } from '../../core/base/error-text.ts'
-import { untilFired } from '../../core/contracts/waiting.ts'
-import { reject, retryAfter } from '../../blocks/queues/job-errors.ts'
-import type { JobOptions } from '../../blocks/queues/job-options.ts'
-import type { ProcessOptions } from '../../blocks/queues/queue.ts'
-import type { Handler } from '../../blocks/queues/worker.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { untilFired } from '../../../core/contracts/waiting.ts'
+import { reject, retryAfter } from '../job-errors.ts'
+import type { JobOptions } from '../job-options.ts'
+import type { ProcessOptions } from '../queue.ts'
+import type { Handler } from '../worker.ts'
 import {
   type BridgedMessage,
   type BridgeEnd,

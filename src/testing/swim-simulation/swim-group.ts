@@ -1,15 +1,15 @@
-import { assert } from '../../../core/base/assert.ts'
-import { withDefaults } from '../../../core/base/with-defaults.ts'
-import { Swim } from '../../../protocols/membership/swim.ts'
+import { assert } from '../../core/base/assert.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { Swim } from '../../protocols/membership/swim.ts'
 import type {
   MemberId,
   SwimEffect,
   SwimEvent,
   SwimMessage,
   SwimOptions,
-} from '../../../protocols/membership/types.ts'
-import { MessageNetwork, type Packet } from '../../../testing/machines/message-network.ts'
-import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+} from '../../protocols/membership/types.ts'
+import { MessageNetwork, type Packet } from '../machines/message-network.ts'
+import { SeededRandom } from '../world/seeded-random.ts'
 
 export interface SwimGroupOptions {
   readonly seed: number | string

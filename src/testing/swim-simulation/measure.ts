@@ -1,6 +1,6 @@
-import { createFailureDetector } from '../../../protocols/failure-detection/failure-detector.ts'
-import type { Refinements } from '../../../protocols/membership/types.ts'
-import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import { createFailureDetector } from '../../protocols/failure-detection/failure-detector.ts'
+import type { Refinements } from '../../protocols/membership/types.ts'
+import { SeededRandom } from '../world/seeded-random.ts'
 import { SwimGroup } from './swim-group.ts'
 
 const usualPeriodMs = 1_000

@@ -1,6 +1,6 @@
-import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { World } from '../../core/contracts/world.ts'
-import type { MessageHeader } from '../../core/messages/message.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { MessageHeader } from '../../../core/messages/message.ts'
 
 /** A message on its way from one broker to another. */
 export interface BridgedMessage {

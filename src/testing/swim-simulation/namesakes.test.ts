@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { effort } from '../../../../test/levels/level.ts'
-import { SeededRandom } from '../../../testing/world/seeded-random.ts'
+import { effort } from '../../../test/levels/level.ts'
+import { SeededRandom } from '../world/seeded-random.ts'
 import { SwimGroup } from './swim-group.ts'
 
-/** More by hand: ALTHING_SWIM_SEEDS=500 npx vitest run --project unit src/blocks/membership/sim/namesakes.test.ts */
+/** More by hand: ALTHING_SWIM_SEEDS=500 npx vitest run --project unit src/testing/swim-simulation/namesakes.test.ts */
 const seeds = Number(process.env['ALTHING_SWIM_SEEDS'] ?? effort(2, 8))
 
 const size = 10
