@@ -270,5 +270,5 @@ describe('the metrics of a node', () => {
 })
 
 function metricPages(): string {
-  return textOf('reference/metrics.md') + textOf('reference/block-metrics.md')
+  return textOf('reference/metrics.md')
 }
