@@ -12,13 +12,13 @@ describe('the README', () => {
   test('the example runs', async () => {
     const log = vi.spyOn(console, 'log').mockImplementation(() => {})
     await import('../docs/examples/first-steps.ts')
-    expect(log.mock.calls).toEqual([[true, { by: 'nightly-report' }]])
+    expect(log.mock.calls).toEqual([['sending receipt', { order: 42 }]])
   })
 
   test.each(['README.md', 'README.zh-CN.md'])('every script that %s names exists', (file) => {
     const { scripts } = JSON.parse(readText('package.json')) as { scripts: Readonly<Record<string, string>> }
     const named = [
-      ...readText(file).matchAll(/(?:npm (?:run )?|`)((?:start|test|verify|fix|bench)(?::\w+)?)\b/g),
+      ...readText(file).matchAll(/(?:npm (?:run )?|`)((?:start|test|verify|fix|bench|site)(?::\w+)?)\b/g),
     ]
     expect(named.length).toBeGreaterThan(5)
     for (const [, name] of named) expect(Object.keys(scripts)).toContain(name)

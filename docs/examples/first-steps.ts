@@ -1,8 +1,12 @@
 import { open } from 'althing'
 
-// Or 'file:./data', or a cluster: 'althing://10.0.0.1:7400'
-const althing = await open('memory:')
-const lock = await althing.locks.acquire('nightly-report')
-await althing.store.put('reports/last', { by: lock.name }, { fence: lock.fence })
-console.log(lock.isHeld, (await althing.store.get('reports/last'))?.value)
+const althing = await open('memory:') // or 'file:./data', or 'althing://HOST:7400'
+const receipts = althing.queues.open('receipts')
+
+const order = althing.store.transaction().thenPut('orders/42', { item: 'lamp' })
+const job = await receipts.writes({ order: 42 })
+await althing.raw.txn({ compare: job.compare, then: [...order.then, ...job.then] })
+
+receipts.process(({ data }) => console.log('sending receipt', data))
+await receipts.result(job.id)
 await althing.close()
