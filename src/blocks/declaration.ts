@@ -5,6 +5,8 @@ import type { SecretKeys } from '../core/contracts/secret-keys.ts'
 import type { World } from '../core/contracts/world.ts'
 import type { Finding } from '../server/diagnosis/finding.ts'
 import type { MemberAnswer } from '../server/diagnosis/member-answer.ts'
+import type { MachineSim } from '../testing/machines/machine-run.ts'
+import type { RunReport } from '../testing/store-simulation/run-report.ts'
 import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
 import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
@@ -21,6 +23,29 @@ export interface GroupFamily {
   readonly name: string
   /** A sentence of advice for a group that has lost its majority. */
   readonly hint?: string
+}
+
+/** Adds a command to its parent. The parent's type is left out, because users do not have commander. */
+export type LateCommand = Promise<(parent: never) => void>
+
+/** The command that follows from a table of operations. */
+interface CommandGroup {
+  readonly alias?: string
+  readonly heading?: string
+  /** Subcommands that are more than an operation. */
+  readonly more?: readonly (() => LateCommand)[]
+  /** `more` adds all subcommands: none follows from an operation by itself. */
+  readonly isWhole?: boolean
+}
+
+/** A simulation with a cluster and flags of its own. */
+export interface BlockSimulation {
+  readonly about: string
+  /** The help of each flag. */
+  readonly takes: ByName<string>
+  /** Checks the flags. `run` gets the result, with the seed, the faults and the duration. */
+  optionsOf(typed: object): object
+  run(options: { readonly seed: number }): Promise<RunReport>
 }
 
 interface ServiceDeclaration {
@@ -60,6 +85,11 @@ export interface Block {
   readonly findings?: ByName<(members: readonly MemberAnswer[]) => Finding[]>
   /** Recognises the block's consensus groups by their names. */
   readonly groupFamilies?: ByName<(group: string) => GroupFamily | undefined>
-  /** For `althing sim NAME`. */
+  /** `althing NAME`, and the heading above it in `althing --help`. */
+  readonly commands?: ByName<{ readonly heading?: string; readonly load: () => LateCommand }>
+  readonly commandGroups?: ByName<CommandGroup>
+  /** These three are run by `althing sim NAME`. Most blocks need only a workload. */
+  readonly simulations?: ByName<() => Promise<{ readonly simulation: BlockSimulation }>>
+  readonly machines?: ByName<() => Promise<{ readonly machine: MachineSim }>>
   readonly workloads?: ByName<() => Promise<{ readonly createWorkload: CreateWorkload }>>
 }

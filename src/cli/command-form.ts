@@ -65,6 +65,8 @@ export interface CommandForm<Takes> {
   readonly more?: string
   /** It calls no store or cluster that runs, and has no `--url` and `--json` but its own. */
   readonly isLocal?: boolean
+  /** It writes nothing, so it may read from a store that is not this project's. */
+  readonly onlyReads?: boolean
 }
 
 /** Adds a command, whose action is given arguments and options alike by name. */
@@ -76,6 +78,7 @@ export function addCommand<const Takes extends Form = Record<never, never>>(
     takes,
     more = '',
     isLocal = false,
+    onlyReads,
     run,
   }: CommandForm<Takes> & { run(typed: Typed<Takes>): Promise<void> },
 ): Command {
@@ -95,7 +98,7 @@ export function addCommand<const Takes extends Form = Record<never, never>>(
     else if (read !== undefined) option.choices(read)
     command.addOption(option)
   }
-  if (!isLocal) withTargetOptions(command)
+  if (!isLocal) withTargetOptions(command, onlyReads)
   const names = command.registeredArguments.map((each) => (each.variadic ? 'rest' : each.name()))
   return command.action((...given: unknown[]) => {
     const values = Object.fromEntries(names.map((each, i) => [each, given[i]]))

@@ -1,5 +1,7 @@
 import { type Command, Option } from 'commander'
 import { z } from 'zod'
+import type { Block } from '../blocks/declaration.ts'
+import { declared } from '../blocks/declared.ts'
 import { storeLimits } from '../core/contracts/store.ts'
 import type { Operation } from '../core/block/operation.ts'
 import { declaredOperations } from '../server/declared-operations.ts'
@@ -9,36 +11,7 @@ import { runOperation } from './command-desk.ts'
 import { readTextInput } from './read-input.ts'
 import { type TargetOptions, withTargetOptions } from './target.ts'
 
-interface Extension {
-  /** Another name for the command. */
-  readonly alias?: string
-  /** `load` adds all of its commands: none follows from an operation by itself. */
-  readonly isWhole?: boolean
-  /** Adds what is more than an operation on a store. */
-  load?(): Promise<readonly ((parent: Command) => void)[]>
-}
-
-const extensions: Readonly<Record<string, Extension>> = {
-  compute: {
-    load: async () => [
-      (await import('../blocks/compute/cli/work-command.ts')).registerWorkCommand,
-      (await import('../blocks/compute/cli/map-reduce-command.ts')).registerMapReduceCommand,
-    ],
-  },
-  files: {
-    alias: 'fs',
-    isWhole: true,
-    load: async () => [(await import('../blocks/files/cli/file-commands.ts')).registerFileCommands],
-  },
-  transactions: { alias: 'tx' },
-  queues: {
-    alias: 'queue',
-    load: async () => [
-      (await import('../compat/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
-      (await import('../compat/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
-    ],
-  },
-}
+const extensions: NonNullable<Block['commandGroups']> = declared('commandGroups')
 
 /** Adds `althing BLOCK OPERATION …` for all that the blocks declare, or for the one that is called. A command of that name that is there already stays. */
 export async function operationCommands(called: string): Promise<readonly ((program: Command) => void)[]> {
@@ -47,7 +20,9 @@ export async function operationCommands(called: string): Promise<readonly ((prog
   return await Promise.all(
     declared.map(async ([block, { about, operations }]) => {
       const extension = extensions[block]
-      const more = (await extension?.load?.()) ?? []
+      const more = (await Promise.all((extension?.more ?? []).map((load) => load()))) as ((
+        parent: Command,
+      ) => void)[]
       return (program: Command): void => {
         const name = dashed(block)
         if (program.commands.some((command) => command.name() === name)) return

@@ -1,9 +1,14 @@
 import { Command } from 'commander'
+import type { Block } from '../blocks/declaration.ts'
+import { declared } from '../blocks/declared.ts'
 import { version } from '../world/version.ts'
 import { usageFailure } from './report.ts'
 import { checkTypedValues } from './typed-values.ts'
 
-type Register = (program: Command) => void
+type Register = (program: Command) => void | Promise<void>
+
+const ofBlocks: NonNullable<Block['commands']> = declared('commands')
+const groups: NonNullable<Block['commandGroups']> = declared('commandGroups')
 
 /** Commands with more to them than the operations of a block. In the order of `althing --help`. A command's module is loaded when the command is called: most of them need much that the others do not. */
 export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> = {
@@ -16,8 +21,6 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   member: async () => (await import('./cluster/member-command.ts')).registerMemberCommand,
   group: async () => (await import('./cluster/group-command.ts')).registerGroupCommand,
   access: async () => (await import('./access/access-command.ts')).registerAccessCommand,
-  gateway: async () => (await import('../blocks/gateway/cli/gateway-command.ts')).registerGatewayCommand,
-  sidecar: async () => (await import('../blocks/gateway/cli/sidecar-command.ts')).registerSidecarCommand,
   s3: async () => (await import('../compat/s3/cli/s3-command.ts')).registerS3Command,
   status: async () => (await import('./cluster/status-command.ts')).registerStatusCommand,
   get: async () => (await import('./store/get-command.ts')).registerGetCommand,
@@ -25,18 +28,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   del: async () => (await import('./store/del-command.ts')).registerDelCommand,
   watch: async () => (await import('./store/watch-command.ts')).registerWatchCommand,
   txn: async () => (await import('./store/txn-command.ts')).registerTxnCommand,
-  lock: async () => (await import('../blocks/locks/cli/lock-command.ts')).registerLockCommand,
-  locks: async () => (await import('../blocks/locks/cli/locks-command.ts')).registerLocksCommand,
-  semaphores: async () => (await import('../blocks/locks/cli/locks-command.ts')).registerSemaphoresCommand,
-  config: async () => (await import('../blocks/config/cli/config-command.ts')).registerConfigCommand,
   doctor: async () => (await import('./cluster/doctor-command.ts')).registerDoctorCommand,
-  traces: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerTracesCommand,
-  trace: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerTraceCommand,
-  latency: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerLatencyCommand,
-  'service-map': async () =>
-    (await import('../blocks/telemetry/cli/traces-command.ts')).registerServiceMapCommand,
-  logs: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerLogsCommand,
-  figures: async () => (await import('../blocks/telemetry/cli/traces-command.ts')).registerFiguresCommand,
   quota: async () => (await import('./store/quota-command.ts')).registerQuotaCommand,
   backup: async () => (await import('./store/backup-command.ts')).registerBackupCommand,
   restore: async () => (await import('./store/restore-command.ts')).registerRestoreCommand,
@@ -47,15 +39,15 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   check: async () => (await import('./simulator/check.ts')).registerCheckCommand,
   sim: async () => (await import('./simulator/sim-command.ts')).registerSimCommand,
   lab: async () => (await import('./simulator/lab-command.ts')).registerLabCommand,
-  services: async () => (await import('../blocks/discovery/cli/services-command.ts')).registerServicesCommand,
-  service: async () => (await import('../blocks/discovery/cli/service-command.ts')).registerServiceCommand,
-  id: async () => (await import('../blocks/ids/cli/id-command.ts')).registerIdCommand,
+  ...Object.fromEntries(
+    Object.entries(ofBlocks).map(([name, { load }]) => [name, load as () => Promise<Register>]),
+  ),
 }
 
 /** Of the groups in `althing --help`. */
 const blocksHeading = 'Use the blocks:'
 const headings: Readonly<Record<string, readonly string[]>> = {
-  'Start:': ['init', 'dev', 'up', 'demo', 'node', 'join', 'gateway', 'sidecar', 's3'],
+  'Start:': ['init', 'dev', 'up', 'demo', 'node', 'join', 's3'],
   'Manage a cluster:': [
     'member',
     'group',
@@ -67,17 +59,7 @@ const headings: Readonly<Record<string, readonly string[]>> = {
     'transfer-leader',
     'drain',
   ],
-  'See what happens:': [
-    'status',
-    'doctor',
-    'alerts',
-    'traces',
-    'trace',
-    'latency',
-    'service-map',
-    'logs',
-    'figures',
-  ],
+  'See what happens:': ['status', 'doctor'],
   'Read and write keys:': ['get', 'put', 'del', 'watch', 'txn'],
   'Test:': ['check', 'sim', 'lab'],
 }
@@ -100,7 +82,7 @@ export async function createProgram({ asJson = false, called = '' }: ProgramOpti
     // Wrong usage is 2 everywhere, as with our own refusals; commander alone would say 1.
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
     .hook('preAction', checkTypedValues)
-  for (const register of await registersFor(called)) register(program)
+  for (const register of await registersFor(called)) await register(program)
   for (const command of program.commands) command.helpGroup(headingOf(command.name()))
   return program.commandsGroup('More:').helpCommand(true)
 }
@@ -117,7 +99,11 @@ export function withOverview(program: Command, args: readonly string[]): readonl
 }
 
 function headingOf(command: string): string {
-  return Object.keys(headings).find((heading) => headings[heading]?.includes(command)) ?? blocksHeading
+  return (
+    Object.keys(headings).find((heading) => headings[heading]?.includes(command)) ??
+    (ofBlocks[command] ?? groups[command])?.heading ??
+    blocksHeading
+  )
 }
 
 async function registersFor(called: string): Promise<readonly Register[]> {

@@ -32,24 +32,13 @@ interface Found {
 const dataFolders = ['data/up', 'data/demo', 'data/dev', 'data/node']
 const usualAddress = '127.0.0.1:7400'
 
-/** These may read from a store that is not this project's. All others can write. */
+/** These may read from a store that is not this project's. A block's command says so itself, with `onlyReads`. */
 const readers: readonly string[] = [
   'get',
   'watch',
   'status',
   'doctor',
-  'services',
   'backup',
-  'config list',
-  'config get',
-  'config history',
-  'config diff',
-  'config instances',
-  'id explain',
-  'files ls',
-  'files cat',
-  'files df',
-  'files fsck',
   'member list',
   'group list',
   'access status',

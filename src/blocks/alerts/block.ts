@@ -4,4 +4,5 @@ export const alerts = {
   data: {},
   operations: { alerts: () => import('./server/alert-operations.ts') },
   http: { alerts: (): ServerModule => import('./server/alerts-plugin.ts') },
+  commandGroups: { alerts: { heading: 'See what happens:' } },
 } satisfies Block

@@ -13,4 +13,5 @@ export const cache = {
   operations: { caches: () => import('./cache-operations.ts') },
   workloads: { cache: () => import('./sim/cache.ts') },
   metrics: { cache: (): ServerModule => import('./server/cache-metrics.ts') },
+  machines: { 'replicated-cache': () => import('./sim/simulate-replicated-cache.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { computeInventory } from './compute-inventory.ts'
 import { computeRequirements, ComputeService } from './compute-service.ts'
 
@@ -14,4 +14,12 @@ export const compute = {
   operations: { compute: () => import('./compute-operations.ts') },
   workloads: { compute: () => import('./sim/compute.ts'), 'map-reduce': () => import('./sim/map-reduce.ts') },
   metrics: { compute: (): ServerModule => import('./server/compute-metrics.ts') },
+  commandGroups: {
+    compute: {
+      more: [
+        async (): LateCommand => (await import('./cli/work-command.ts')).registerWorkCommand,
+        async (): LateCommand => (await import('./cli/map-reduce-command.ts')).registerMapReduceCommand,
+      ],
+    },
+  },
 } satisfies Block

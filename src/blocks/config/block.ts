@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, LateCommand } from '../declaration.ts'
 import { configInventory } from './config-inventory.ts'
 import { configRequirements, ConfigService } from './config.ts'
 import { nodeSecrets } from './adapters/config-keys.ts'
@@ -15,4 +15,9 @@ export const config = {
   operations: { config: () => import('./config-operations.ts') },
   workloads: { config: () => import('./sim/config.ts') },
   desk: { secrets: (file?: string) => nodeSecrets(file) },
+  commands: {
+    config: {
+      load: async (): LateCommand => (await import('./cli/config-command.ts')).registerConfigCommand,
+    },
+  },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { discoveryInventory } from './discovery-inventory.ts'
 import { Discovery, discoveryRequirements } from './discovery.ts'
 
@@ -14,4 +14,12 @@ export const discovery = {
   workloads: { discovery: () => import('./sim/discovery.ts') },
   background: { discovery: (): ServerModule => import('./server/node-services.ts') },
   http: { discovery: (): ServerModule => import('./server/discovery-plugin.ts') },
+  commands: {
+    services: {
+      load: async (): LateCommand => (await import('./cli/services-command.ts')).registerServicesCommand,
+    },
+    service: {
+      load: async (): LateCommand => (await import('./cli/service-command.ts')).registerServiceCommand,
+    },
+  },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { fileInventory } from './file-inventory.ts'
 import { fileRequirements, FileService } from './file-service.ts'
 import { blobAdapters } from './adapters/blob-adapters.ts'
@@ -23,4 +23,11 @@ export const files = {
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
   desk: { pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}) },
   findings: { files: (members) => blockFindings(members) },
+  commandGroups: {
+    files: {
+      alias: 'fs',
+      isWhole: true,
+      more: [async (): LateCommand => (await import('./cli/file-commands.ts')).registerFileCommands],
+    },
+  },
 } satisfies Block

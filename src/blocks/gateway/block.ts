@@ -1,8 +1,19 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { gatewayInventory } from './gateway-inventory.ts'
 
 export const gateway = {
   data: { gateway: () => gatewayInventory },
   operations: { gateway: () => import('./server/gateway-operations.ts') },
   http: { gateway: (): ServerModule => import('./server/gateway-plugin.ts') },
+  commands: {
+    gateway: {
+      heading: 'Start:',
+      load: async (): LateCommand => (await import('./cli/gateway-command.ts')).registerGatewayCommand,
+    },
+    sidecar: {
+      heading: 'Start:',
+      load: async (): LateCommand => (await import('./cli/sidecar-command.ts')).registerSidecarCommand,
+    },
+  },
+  machines: { gateways: () => import('./sim/simulate-gateways.ts') },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block } from '../declaration.ts'
+import type { Block, LateCommand } from '../declaration.ts'
 import { idInventory } from './id-inventory.ts'
 import { idRequirements, IdService } from './id-service.ts'
 
@@ -12,4 +12,7 @@ export const ids = {
   },
   data: { ids: () => idInventory },
   workloads: { ids: () => import('./sim/ids.ts') },
+  commands: {
+    id: { load: async (): LateCommand => (await import('./cli/id-command.ts')).registerIdCommand },
+  },
 } satisfies Block

@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { lockInventory } from './lock-inventory.ts'
 import { lockRequirements, LockService } from './lock.ts'
 
@@ -19,4 +19,8 @@ export const locks = {
   },
   metrics: { locks: (): ServerModule => import('./server/lock-metrics.ts') },
   http: { locks: (): ServerModule => import('./server/live-locks.ts') },
+  commands: {
+    lock: { load: async (): LateCommand => (await import('./cli/lock-command.ts')).registerLockCommand },
+    locks: { load: async (): LateCommand => (await import('./cli/locks-command.ts')).registerLocksCommand },
+  },
 } satisfies Block

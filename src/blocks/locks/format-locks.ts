@@ -3,7 +3,6 @@ import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import type { LockExplanation, LockParty } from './lock-types.ts'
 import type { ForcedRelease } from './forced-release.ts'
-import type { SemaphoreExplanation } from '../semaphores/semaphore-types.ts'
 import type { Party } from './party.ts'
 
 /** Each lock with its holder and those who wait, in order. */
@@ -39,7 +38,7 @@ export function agoMs(thenMs: number, nowMs: number): string {
   return formatDurationMs(Math.max(0, nowMs - thenMs))
 }
 
-function holderFacts(holder: Party, nowMs: number): string[] {
+export function holderFacts(holder: Party, nowMs: number): string[] {
   const { token, ttlMs, heldSinceMs, sinceRenewalMs, endsInMs } = holder
   const facts = [`token ${token}, ttl ${formatDurationMs(ttlMs)}`]
   if (heldSinceMs !== undefined) facts.push(`held for ${agoMs(heldSinceMs, nowMs)}`)
@@ -48,26 +47,6 @@ function holderFacts(holder: Party, nowMs: number): string[] {
       `renewed ${formatDurationMs(sinceRenewalMs)} ago, ends in ${formatDurationMs(endsInMs)} without a renewal`,
     )
   return facts
-}
-
-/** Each semaphore with its limit, its holders and those who wait, in order. */
-export function formatSemaphores(found: readonly SemaphoreExplanation[], nowMs: number): string {
-  if (found.length === 0) return 'no semaphore is in use\n'
-  return textLines(found.flatMap((each) => linesOfSemaphore(each, nowMs)))
-}
-
-function linesOfSemaphore(semaphore: SemaphoreExplanation, nowMs: number): string[] {
-  const { name, limit, limitSetBy, taken, holders, waiters } = semaphore
-  const by = limitSetBy === undefined ? '' : `, set by ${limitSetBy}`
-  const head = `${name}: ${taken} of ${limit ?? '?'} permits in use${by}`
-  const held = holders.map(
-    (each) => `  holds ${each.permits}: ${party(each)}, ${holderFacts(each, nowMs).join(', ')}`,
-  )
-  const line = waiters.map(
-    (each, i) =>
-      `  ${i + 1}. waits for ${each.permits}: ${party(each)}, for ${agoMs(each.queuedAtMs, nowMs)}`,
-  )
-  return [head, ...held, ...line]
 }
 
 /** One line for each record. */

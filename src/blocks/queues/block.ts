@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 
@@ -13,4 +13,15 @@ export const queues = {
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },
   metrics: { queues: (): ServerModule => import('./server/queue-metrics.ts') },
+  commandGroups: {
+    queues: {
+      alias: 'queue',
+      more: [
+        async (): LateCommand =>
+          (await import('../../compat/bullmq/cli/queue-import-command.ts')).registerQueueImportCommand,
+        async (): LateCommand =>
+          (await import('../../compat/rabbitmq/cli/queue-bridge-command.ts')).registerQueueBridgeCommand,
+      ],
+    },
+  },
 } satisfies Block

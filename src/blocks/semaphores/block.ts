@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 import { semaphoreInventory } from './semaphore-inventory.ts'
 import { semaphoreRequirements, SemaphoreService } from './semaphore.ts'
 
@@ -13,4 +13,9 @@ export const semaphores = {
   operations: { semaphores: () => import('./semaphore-operations.ts') },
   workloads: { semaphore: () => import('./sim/semaphore.ts') },
   http: { semaphores: (): ServerModule => import('./server/live-semaphores.ts') },
+  commands: {
+    semaphores: {
+      load: async (): LateCommand => (await import('./cli/semaphores-command.ts')).registerSemaphoresCommand,
+    },
+  },
 } satisfies Block

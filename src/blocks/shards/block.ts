@@ -28,4 +28,5 @@ export const shards = {
       return { name: `shards of store ${store}`, hint }
     },
   },
+  simulations: { shards: () => import('./sim/shard-flags.ts') },
 } satisfies Block

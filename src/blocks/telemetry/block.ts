@@ -1,4 +1,4 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block, LateCommand, ServerModule } from '../declaration.ts'
 
 export const telemetry = {
   data: {},
@@ -9,4 +9,30 @@ export const telemetry = {
   },
   background: { telemetry: (): ServerModule => import('./server/telemetry-plugin.ts') },
   http: { telemetry: (): ServerModule => import('./server/otlp-routes.ts') },
+  commands: {
+    traces: {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTracesCommand,
+    },
+    trace: {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerTraceCommand,
+    },
+    latency: {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLatencyCommand,
+    },
+    'service-map': {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerServiceMapCommand,
+    },
+    logs: {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerLogsCommand,
+    },
+    figures: {
+      heading: 'See what happens:',
+      load: async (): LateCommand => (await import('./cli/traces-command.ts')).registerFiguresCommand,
+    },
+  },
 } satisfies Block

@@ -14,4 +14,5 @@ export const transactions = {
   operations: { transactions: () => import('./transaction-operations.ts') },
   workloads: { transactions: () => import('./sim/transactions.ts') },
   metrics: { transactions: (): ServerModule => import('./server/transaction-metrics.ts') },
+  commandGroups: { transactions: { alias: 'tx' } },
 } satisfies Block

@@ -1,21 +1,16 @@
 import type { Command } from 'commander'
+import { type Declared, declared } from '../../blocks/declared.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { type ChordHash, createChordHash } from '../../protocols/chord/identifiers.ts'
-import { createKeyHash, type KeyHash } from '../../protocols/ring/key-hash.ts'
+import { createChordHash } from '../../protocols/chord/identifiers.ts'
+import { createKeyHash } from '../../protocols/ring/key-hash.ts'
 import type { ElectionAlgorithm } from '../../testing/machines/election-cluster.ts'
-import type { MachineReport, MachineRun } from '../../testing/machines/machine-run.ts'
+import type { MachineReport, MachineRun, MachineSim } from '../../testing/machines/machine-run.ts'
 import { type ChordFault, chordFaults, simulateChord } from '../../testing/machines/simulate-chord.ts'
 import {
   type ElectionFault,
   electionFaults,
   simulateElection,
 } from '../../testing/machines/simulate-election.ts'
-import {
-  type GatewayFault,
-  gatewayFaults,
-  simulateGateways,
-} from '../../blocks/gateway/sim/simulate-gateways.ts'
-import { cacheFaults, simulateReplicatedCache } from '../../blocks/cache/sim/simulate-replicated-cache.ts'
 import { NodeClock } from '../../world/clock.ts'
 import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
@@ -23,23 +18,13 @@ import { hours, replayCommand } from './format-sim.ts'
 import { parseSeeds } from './seed-range.ts'
 import type { SimTerminal } from './sim-command.ts'
 
-interface MachineSim {
-  readonly faults: readonly string[]
-  readonly nodes: readonly [min: number, max: number]
-  /** Gets only faults of its own list. */
-  run(
-    options: MachineRun<string>,
-    hashes: { readonly chord: ChordHash; readonly key: KeyHash },
-  ): MachineReport
-}
-
 const election = (algorithm: ElectionAlgorithm): MachineSim => ({
   faults: electionFaults,
   nodes: [2, 100],
   run: (options: MachineRun<ElectionFault>) => simulateElection({ ...options, algorithm }),
 })
 
-const machines = {
+const own = {
   bully: election('bully'),
   ring: election('ring'),
   chord: {
@@ -47,15 +32,17 @@ const machines = {
     nodes: [6, 24],
     run: (options: MachineRun<ChordFault>, { chord }) => simulateChord({ ...options, hash: chord }),
   },
-  'replicated-cache': { faults: cacheFaults, nodes: [2, 16], run: simulateReplicatedCache },
-  gateways: {
-    faults: gatewayFaults,
-    nodes: [20, 500],
-    run: (options: MachineRun<GatewayFault>, { key }) => simulateGateways({ ...options, hash: key }),
-  },
 } satisfies Record<string, MachineSim>
 
-export type MachineName = keyof typeof machines
+export type MachineName = keyof typeof own | keyof Declared<'machines'>
+
+async function loadMachines(): Promise<Readonly<Record<MachineName, MachineSim>>> {
+  const ofBlocks = Object.entries(declared('machines')).map(async ([name, load]) => [
+    name,
+    (await load()).machine,
+  ])
+  return { ...own, ...Object.fromEntries(await Promise.all(ofBlocks)) } as Record<MachineName, MachineSim>
+}
 
 const takes = {
   '--seeds <range>': ['one seed, or FIRST..LAST', '1..100'],
@@ -68,8 +55,9 @@ export type MachineSimOptions = Typed<typeof takes> & { readonly faults: string;
 
 const clock = new NodeClock()
 
-/** Adds `sim bully`, `sim ring`, `sim chord`, `sim replicated-cache` and `sim gateways`: the machines that run without processes or disks, on a simulated network of their own. */
-export function registerMachineSims(sim: Command, terminal: SimTerminal): void {
+/** Adds the machines that run without processes or disks, on a simulated network of their own. */
+export async function registerMachineSims(sim: Command, terminal: SimTerminal): Promise<void> {
+  const machines = await loadMachines()
   for (const machine of Object.keys(machines) as MachineName[])
     addCommand(sim, machine, {
       about: `simulate ${machine}, one run for each seed`,
@@ -93,7 +81,7 @@ export async function runMachineSim(
   terminal: SimTerminal,
 ): Promise<number> {
   const { first, last } = parseSeeds(options.seeds)
-  const sim: MachineSim = machines[machine]
+  const sim = (await loadMachines())[machine]
   const nodes = wholeNumber('--nodes', options.nodes)
   if (nodes !== undefined && (nodes < sim.nodes[0] || nodes > sim.nodes[1]))
     throw invalidArgument('--nodes', nodes, sim.nodes.join(' to '))

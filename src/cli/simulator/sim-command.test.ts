@@ -7,7 +7,7 @@ import { runSimCommand, type SimOptions, type SimSubject } from './sim-command.t
 const base: SimOptions = { seeds: '1', faults: 'none', jobs: '1', nodes: '3', seconds: '5' }
 
 async function run(
-  options: Partial<SimOptions>,
+  options: Partial<SimOptions> & { replication?: string; by?: string },
   what: SimSubject = 'store',
 ): Promise<{ code: number; out: string }> {
   let out = ''

@@ -1,9 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import type { Command } from 'commander'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { divisions, replications } from '../../core/contracts/shards.ts'
 import { checkProtocol } from '../../cluster/node/cluster-protocol.ts'
-import { oneOf } from '../../blocks/shards/model/shard-settings.ts'
 import {
   type ConsensusProtocol,
   consensusProtocols,
@@ -27,7 +25,7 @@ import { describeFailure, describeProgress, describeSummary, replayCommand } fro
 import { parseFaults, registerMachineSims } from './machine-sim.ts'
 import { parseSeeds } from './seed-range.ts'
 import { SimJob } from './sim-jobs.ts'
-import { runSimTask, type SimTask } from './sim-task.ts'
+import { type BlockSimName, blockSims, isBlockSim, runSimTask, type SimTask } from './sim-task.ts'
 
 const shared = {
   '--seeds <range>': ['one seed, or FIRST..LAST', '1..100'],
@@ -54,17 +52,13 @@ const ofConsensus = {
 const ofLiars = {
   '--liars <number>': 'members that lie (default: none, or as many as are tolerated)',
 } as const
-const ofShards = {
-  '--replication <style>': `${replications.join(', ')} (default: drawn)`,
-  '--by <division>': `${divisions.join(', ')} (default: drawn)`,
-} as const
 
-export type SimOptions = Typed<typeof shared & typeof ofStore & typeof ofLiars & typeof ofShards> & {
+export type SimOptions = Typed<typeof shared & typeof ofStore & typeof ofLiars> & {
   readonly engine?: string
 }
 
 /** What is simulated. */
-export type SimSubject = 'store' | 'shards' | ConsensusProtocol | RecipeName
+export type SimSubject = 'store' | BlockSimName | ConsensusProtocol | RecipeName
 
 /** Where the command writes; the process itself unless a test gives another. */
 export interface SimTerminal {
@@ -75,8 +69,11 @@ export interface SimTerminal {
 const clock = new NodeClock()
 const progressEveryMs = 2_000
 
-/** Adds `sim store`, `sim shards`, and `sim` for each consensus protocol and each recipe. */
-export function registerSimCommand(program: Command, terminal: SimTerminal = processTerminal): void {
+/** Adds `sim store`, and `sim` for each consensus protocol and each block. */
+export async function registerSimCommand(
+  program: Command,
+  terminal: SimTerminal = processTerminal,
+): Promise<void> {
   const sim = program
     .command('sim')
     .description('run Althing in a simulator with faults, and check its guarantees')
@@ -92,10 +89,10 @@ export function registerSimCommand(program: Command, terminal: SimTerminal = pro
     })
   }
   add('store', 'simulate clusters, one run for each seed', ofStore)
-  add('shards', 'simulate a sharded store with its users and an operator, one run for each seed', {
-    ...ofShards,
-    '--seconds <number>': 'virtual seconds under faults (default: drawn of 5 to 12)',
-  })
+  for (const name of Object.keys(blockSims).filter(isBlockSim)) {
+    const { simulation } = await blockSims[name]()
+    add(name, simulation.about, simulation.takes)
+  }
   for (const protocol of consensusProtocols)
     add(protocol, `simulate the machines of ${protocol} alone, one run for each seed`, {
       ...ofConsensus,
@@ -105,7 +102,7 @@ export function registerSimCommand(program: Command, terminal: SimTerminal = pro
     add(recipe, `simulate users of ${recipe}, one run for each seed`, {
       '--engine <name>': ['local or cluster', 'cluster'],
     })
-  registerMachineSims(sim, terminal)
+  await registerMachineSims(sim, terminal)
 }
 
 /** The command itself; returns the exit code. */
@@ -115,7 +112,7 @@ export async function runSimCommand(
   terminal: SimTerminal,
 ): Promise<number> {
   const range = parseSeeds(options.seeds)
-  const taskOf = isConsensusProtocol(what) ? consensusTasksOf(what, options) : tasksOf(what, options)
+  const taskOf = isConsensusProtocol(what) ? consensusTasksOf(what, options) : await tasksOf(what, options)
   if (options.trace !== undefined && range.first !== range.last) {
     throw invalidArgument('--trace', options.seeds, 'used with a single seed')
   }
@@ -195,10 +192,11 @@ function consensusTasksOf(protocol: ConsensusProtocol, typed: SimOptions): (seed
   return (seed) => ({ kind: 'consensus', options: { ...options, seed } })
 }
 
-function tasksOf(
+async function tasksOf(
   what: Exclude<SimSubject, ConsensusProtocol>,
-  { faults, nodes, engine, seconds, protocol, clusterProtocol, judge, replication, by }: SimOptions,
-): (seed: number) => SimTask {
+  typed: SimOptions,
+): Promise<(seed: number) => SimTask> {
+  const { faults, nodes, engine, seconds, protocol, clusterProtocol, judge } = typed
   const shared = {
     faults: parseFaultClasses(faults),
     seconds: wholeNumber('--seconds', seconds),
@@ -219,12 +217,9 @@ function tasksOf(
       options: { ...shared, nodes: chosen, clusterProtocol: named, protocol, judge, seed },
     })
   }
-  if (what === 'shards') {
-    const fixed = {
-      replication: replication === undefined ? undefined : oneOf('--replication', replication, replications),
-      by: by === undefined ? undefined : oneOf('--by', by, divisions),
-    }
-    return (seed) => ({ kind: 'shards', options: { ...shared, ...fixed, seed } })
+  if (isBlockSim(what)) {
+    const fixed = (await blockSims[what]()).simulation.optionsOf(typed)
+    return (seed) => ({ kind: 'block', name: what, options: { ...shared, ...fixed, seed } })
   }
   const chosen = engineOf(engine)
   return (seed) => ({ kind: 'recipe', options: { ...shared, recipe: what, engine: chosen, seed } })

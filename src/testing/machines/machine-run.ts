@@ -1,3 +1,6 @@
+import type { ChordHash } from '../../protocols/chord/identifiers.ts'
+import type { KeyHash } from '../../protocols/ring/key-hash.ts'
+
 /** One seed of a simulation of pure machines. */
 export interface MachineRun<Fault extends string> {
   readonly seed: number
@@ -16,4 +19,14 @@ export interface MachineReport {
   readonly virtualMs: number
   /** Of gateways: requests. */
   readonly messages: number
+}
+
+export interface MachineSim {
+  readonly faults: readonly string[]
+  readonly nodes: readonly [min: number, max: number]
+  /** Gets only faults of its own list. */
+  run(
+    options: MachineRun<string>,
+    hashes: { readonly chord: ChordHash; readonly key: KeyHash },
+  ): MachineReport
 }

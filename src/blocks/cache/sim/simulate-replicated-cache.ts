@@ -5,7 +5,7 @@ import { Replica } from '../replicated/replica.ts'
 import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from '../replicated/replica-message.ts'
 import type { HybridTimestamp } from '../../../protocols/clocks/hybrid-clock.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
-import type { MachineReport, MachineRun } from '../../../testing/machines/machine-run.ts'
+import type { MachineReport, MachineRun, MachineSim } from '../../../testing/machines/machine-run.ts'
 import { MessageNetwork, type Packet } from '../../../testing/machines/message-network.ts'
 
 export const cacheFaults = ['crash', 'loss', 'delay', 'double', 'partition', 'clock'] as const
@@ -252,3 +252,5 @@ class CacheRun {
 function nameOf({ key, writer, stamp }: Write): string {
   return `${key}@${stamp}/${writer}`
 }
+
+export const machine: MachineSim = { faults: cacheFaults, nodes: [2, 16], run: simulateReplicatedCache }

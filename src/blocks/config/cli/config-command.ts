@@ -53,11 +53,13 @@ export function registerConfigCommand(program: Command): void {
 
 function registerReads(config: Command): void {
   addCommand(config, 'list', {
+    onlyReads: true,
     about: 'show every configuration',
     takes: read,
     run: (options) => runOperation(operations.list, {}, deskOf(options)),
   })
   addCommand(config, 'get', {
+    onlyReads: true,
     about: 'show a configuration; --reveal shows secrets if you have their key',
     takes: { ...scope, '[key]': 'this value only', ...read, '--reveal': 'show secrets' },
     run: ({ scope, key, reveal = false, ...options }) =>
@@ -66,12 +68,14 @@ function registerReads(config: Command): void {
         : run(options, async (service) => valueOf(await service.get(scope, { reveal }), key), formatValue),
   })
   addCommand(config, 'history', {
+    onlyReads: true,
     about: 'show who made each version, when and why',
     takes: { ...scope, ...read, '--limit <number>': ['versions', '20'] },
     run: ({ scope, limit, ...options }) =>
       runOperation(operations.history, { scope, limit: wholeNumber('--limit', limit) }, deskOf(options)),
   })
   addCommand(config, 'diff', {
+    onlyReads: true,
     about: 'show the differences between two versions',
     takes: {
       ...scope,
@@ -86,6 +90,7 @@ function registerReads(config: Command): void {
     },
   })
   addCommand(config, 'instances', {
+    onlyReads: true,
     about: 'show which version each instance runs',
     takes: { ...scope, ...read },
     run: ({ scope, ...options }) => runOperation(operations.instances, { scope }, deskOf(options)),

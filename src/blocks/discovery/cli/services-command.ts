@@ -19,7 +19,7 @@ type ServicesOptions = Typed<typeof takes>
 /** `althing services [NAME] [--watch]` */
 export function registerServicesCommand(program: Command): void {
   const about = 'show the instances of services, with their addresses and health'
-  addCommand(program, 'services', { about, takes, run: services })
+  addCommand(program, 'services', { onlyReads: true, about, takes, run: services })
 }
 
 async function services(options: ServicesOptions): Promise<void> {

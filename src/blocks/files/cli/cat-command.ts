@@ -10,6 +10,7 @@ import { storePath } from './store-place.ts'
 
 export function registerCatCommand(parent: Command): void {
   addCommand(parent, 'cat', {
+    onlyReads: true,
     about: 'write the bytes of files to standard output',
     takes: {
       '<paths...>': 'of files',

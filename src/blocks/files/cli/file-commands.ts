@@ -113,6 +113,7 @@ function inWordsOfFlags(error: unknown): never {
 function registerReports(parent: Command): void {
   const directory = { '[path]': ['of a directory', '/'] } as const
   addCommand(parent, 'df', {
+    onlyReads: true,
     about: "show what a directory holds, each node's free space, and repairs",
     takes: directory,
     run: async ({ path: typed, ...options }) => {
@@ -127,6 +128,7 @@ function registerReports(parent: Command): void {
     },
   })
   addCommand(parent, 'fsck', {
+    onlyReads: true,
     about: 'check names and blocks, and name the damaged files; the exit code is 1 if there are any',
     more: '\nIf your programs keep the bytes in another place than the store, name it with --blobs. Otherwise they all seem lost.',
     takes: { ...directory, '--deep': 'read every byte, not only the last of each block' },

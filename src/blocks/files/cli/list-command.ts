@@ -14,6 +14,7 @@ import { entriesOf, storePath } from './store-place.ts'
 /** It prints page by page, so a directory may have any size. */
 export function registerListCommand(parent: Command): void {
   addCommand(parent, 'ls', {
+    onlyReads: true,
     about: 'show what a directory holds',
     takes: { '[path]': ['of a directory or a file', '/'], '-r, --recursive': 'and all below it' },
     run: async ({ path: typed, recursive = false, ...options }) => {

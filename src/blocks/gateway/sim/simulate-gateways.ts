@@ -4,7 +4,7 @@ import { parseRoutingOptions } from '../gateway-options.ts'
 import { GatewayPolicy, type Route, type RouteQuestion } from '../balancing/gateway-policy.ts'
 import { SharedPlaces } from '../balancing/shared-places.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
-import type { MachineReport, MachineRun } from '../../../testing/machines/machine-run.ts'
+import type { MachineReport, MachineRun, MachineSim } from '../../../testing/machines/machine-run.ts'
 
 export const gatewayFaults = ['crash', 'hang', 'fail', 'slow', 'join', 'leave'] as const
 export type GatewayFault = (typeof gatewayFaults)[number]
@@ -351,4 +351,10 @@ class GatewaySimulation {
 
 function replies(condition: Condition): boolean {
   return condition === 'well' || condition === 'slow'
+}
+
+export const machine: MachineSim = {
+  faults: gatewayFaults,
+  nodes: [20, 500],
+  run: (options: MachineRun<GatewayFault>, { key }) => simulateGateways({ ...options, hash: key }),
 }

@@ -35,6 +35,7 @@ export function registerIdCommand(program: Command): void {
     run: newIds,
   })
   addCommand(id, 'explain', {
+    onlyReads: true,
     about: 'show its kind, time and parts, and who had the worker id of a snowflake',
     takes: explainForm,
     run: explain,

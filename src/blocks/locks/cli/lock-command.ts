@@ -5,7 +5,6 @@ import { AlthingError, invalidArgument, isAlthingError } from '../../../core/con
 import type { Timers } from '../../../core/contracts/world.ts'
 import { guarantees } from '../../../core/block/guarantees.ts'
 import type { Lock, MultiLock } from '../lock-types.ts'
-import type { Permit } from '../../semaphores/semaphore-types.ts'
 import type { Althing } from '../../althing.ts'
 import { spawnReason } from '../../../world/spawn-reason.ts'
 import { durationMs, wholeNumber } from '../../../cli/arguments.ts'
@@ -31,7 +30,7 @@ const takes = {
 type LockOptions = Typed<typeof takes>
 
 /** A lock, several, or permits of a semaphore. */
-type Held = Lock | MultiLock | Permit
+type Held = Lock | MultiLock | Awaited<ReturnType<Althing['semaphores']['acquire']>>
 
 /** Exit codes of its own, beside the command's; those of timeout(1) and env(1) where they mean the same. */
 export const lockExitCodes = {

@@ -1,14 +1,13 @@
 import type { Command } from 'commander'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { LockOverview } from '../lock-overview.ts'
-import { SemaphoreOverview } from '../../semaphores/semaphore-overview.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
-import { formatLocks, formatReleases, formatSemaphores } from '../format-locks.ts'
+import { formatLocks, formatReleases } from '../format-locks.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { print } from '../../../cli/output.ts'
 import { withStore } from '../../../cli/target.ts'
 
-const release = {
+export const release = {
   '--release': 'take it from its holder (needs --by and --reason)',
   '--token <number>': 'only from the holder with this token; needed if there are several',
   '--by <who>': 'your name, for the record',
@@ -34,35 +33,11 @@ export function registerLocksCommand(program: Command): void {
   })
 }
 
-/** `althing semaphores [NAME]` */
-export function registerSemaphoresCommand(program: Command): void {
-  addCommand(program, 'semaphores', {
-    about: 'show the permits of each semaphore: who holds them, and who waits',
-    takes: {
-      '[name]': 'this semaphore only',
-      ...release,
-      '--set-limit <number>':
-        "set the limit for all programs, or 'none' to undo that (needs --by and --reason)",
-    },
-    run: (typed) =>
-      withStore(typed, async ({ raw, world }) => {
-        const overview = new SemaphoreOverview(raw, world)
-        const { name, json, setLimit } = typed
-        if (setLimit !== undefined) {
-          const limit = setLimit === 'none' ? null : wholeNumber('--set-limit', setLimit)
-          await overview.setLimit(given(name), limit, orderOf(typed))
-        } else if (await released(overview, typed)) return
-        const found = name === undefined ? await overview.list({}) : [await overview.explain(name, {})]
-        await print(json, found, formatSemaphores(found, world.clock.wallMs()))
-      }),
-  })
-}
-
 type ReleaseOptions = Typed<typeof release> & { readonly name?: string }
 
 /** Whether it was asked to release by force, or for what was. */
-async function released(
-  overview: LockOverview | SemaphoreOverview,
+export async function released(
+  overview: Pick<LockOverview, 'forceRelease' | 'forcedReleases'>,
   options: ReleaseOptions,
 ): Promise<boolean> {
   const { name, json } = options
@@ -76,12 +51,12 @@ async function released(
   return options.release === true || options.releases === true
 }
 
-function given(name: string | undefined): string {
+export function given(name: string | undefined): string {
   if (name === undefined) throw invalidArgument('name', name, 'a name')
   return name
 }
 
-function orderOf({ by = '', reason = '', token }: ReleaseOptions) {
+export function orderOf({ by = '', reason = '', token }: ReleaseOptions) {
   if (by === '') throw invalidArgument('--by', by, 'your name')
   if (reason === '') throw invalidArgument('--reason', reason, 'the reason')
   return { by, reason, token: wholeNumber('--token', token) }
