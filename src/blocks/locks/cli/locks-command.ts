@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { ForcedRelease } from '../forced-release.ts'
 import { LockOverview } from '../lock-overview.ts'
 import { wholeNumber } from '../../../cli/arguments.ts'
 import { formatLocks, formatReleases } from '../format-locks.ts'
@@ -37,7 +38,10 @@ type ReleaseOptions = Typed<typeof release> & { readonly name?: string }
 
 /** Whether it was asked to release by force, or for what was. */
 export async function released(
-  overview: Pick<LockOverview, 'forceRelease' | 'forcedReleases'>,
+  overview: {
+    forceRelease(name: string, order: ReturnType<typeof orderOf>): Promise<ForcedRelease>
+    forcedReleases(name: string): Promise<readonly ForcedRelease[]>
+  },
   options: ReleaseOptions,
 ): Promise<boolean> {
   const { name, json } = options
