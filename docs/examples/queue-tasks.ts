@@ -35,9 +35,8 @@ const invoices = althing.queues.open<number>('invoices', {
 })
 await invoices.add(7, { key: 'customer-42' })
 
-const { compare, then } = await invoices.writes(8)
-const value = new TextEncoder().encode(JSON.stringify({ total: 30 }))
-await althing.raw.txn({ compare, then: [{ op: 'put', key: 'orders/8', value }, ...then] })
+const invoice = await invoices.writes(8)
+await althing.store.transaction().thenPut('orders/8', { total: 30 }).include(invoice).commit()
 
 invoices.process((job) => {
   job.atEnd(althing.store.transaction().thenPut(`invoices/${job.data}`, 'issued'))

@@ -387,6 +387,19 @@ export class Transaction<Value> {
     return this
   }
 
+  /** Adds the conditions and writes of another block, such as those of `queue.writes()`. All commit together, or none. */
+  include(writes: { readonly compare: readonly Compare[]; readonly then: readonly Operation[] }): this {
+    if (!Array.isArray(writes?.compare) || !Array.isArray(writes.then))
+      throw invalidArgument(
+        'writes',
+        writes,
+        'an object with the lists compare and then, as `await queue.writes(data)` returns',
+      )
+    this.compare.push(...writes.compare)
+    this.then.push(...writes.then)
+    return this
+  }
+
   /** The transaction as `althing.raw.txn` takes it. */
   get request(): TxnRequest {
     return { compare: this.compare, then: this.then, else: this.else }
