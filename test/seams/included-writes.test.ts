@@ -5,7 +5,7 @@ test('a job and its data commit together, or neither does', async () => {
   const althing = await open('memory:')
   onTestFinished(() => althing.close())
   const { store } = althing
-  const queue = althing.queues.queue<string>('invoices')
+  const queue = althing.queues.open<string>('invoices')
   const order = async (key: string, id: string) => {
     const job = await queue.writes(key, { id })
     return (await store.transaction().ifAbsent(key).thenPut(key, id).include(job).commit()).succeeded

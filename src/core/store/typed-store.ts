@@ -4,7 +4,7 @@ import { prefixEnd } from '../base/bytes.ts'
 import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
-import { AlthingError, isAlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
 import { traceMethods } from '../contracts/tracing.ts'
 import type {
   CallOptions,
