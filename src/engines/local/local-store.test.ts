@@ -283,12 +283,12 @@ describe('bounds of the local engine', () => {
           })
       }
       await expect(fill()).rejects.toMatchObject({ code: 'no-space', outcome: 'none' })
-      expect(written).toBe(15)
+      expect(written).toBe(16)
       expect(store.host.space.state).toBe('nearly-full')
       await expect(store.txn({ then: [put('other', 'x'.repeat(1_048_000))] })).rejects.toMatchObject({
         code: 'no-space',
       })
-      expect((await store.range({ key: 'k', end: 'l', countOnly: true })).count).toBe(15)
+      expect((await store.range({ key: 'k', end: 'l', countOnly: true })).count).toBe(16)
       await store.txn({
         then: [
           { op: 'delete', key: 'k1' },
