@@ -7,8 +7,6 @@ import type { SealedSecret } from './config-record.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import type { MasterKey, SecretKeys } from '../../core/contracts/secret-keys.ts'
 
-export type { MasterKey }
-
 const nonceBytes = 12
 const keyBytes = 32
 const idPattern = /^[A-Za-z0-9._-]{1,64}$/
