@@ -18,11 +18,11 @@ import { promisify } from 'node:util'
 import { errorText } from '../../core/base/error-text.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 
-const require = createRequire(import.meta.url)
+const requireHere = createRequire(import.meta.url)
 
-export const packageFolder = dirname(require.resolve('althing/package.json'))
+export const packageFolder = dirname(requireHere.resolve('althing/package.json'))
 
-export const manifest = require('althing/package.json') as {
+export const manifest = requireHere('althing/package.json') as {
   readonly engines: Readonly<Record<string, string>>
   readonly devDependencies: Readonly<Record<string, string>>
 }

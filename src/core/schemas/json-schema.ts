@@ -10,7 +10,7 @@ import { isStandardSchema, type SchemaIssue, type StandardSchema } from './stand
 /** JSON Schema, draft 2020-12, of an object: references lead into the schema itself. */
 export type JsonSchema = Readonly<Record<string, JsonValue>>
 
-const require = createRequire(import.meta.url)
+const requireHere = createRequire(import.meta.url)
 
 const schemaCharsMax = 65_536
 /** Past this product of the lengths of values and schema only the first mistake is told: each may quote a part of the schema. */
@@ -71,7 +71,7 @@ export class JsonSchemaCheck {
 
 function validatorOf(schema: JsonSchema, isQuick: boolean): Validator {
   // Loaded with the first schema: most programs have none.
-  const library = require('@cfworker/json-schema') as { readonly Validator: typeof Validator }
+  const library = requireHere('@cfworker/json-schema') as { readonly Validator: typeof Validator }
   // It writes marks of its own into the schema.
   return new library.Validator(structuredClone(schema) as Schema, '2020-12', isQuick)
 }
