@@ -5,7 +5,7 @@ import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import { checkLocation, type NodeLocation } from '../core/contracts/location.ts'
 import { pause, pollUntil } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
-import { newClusterId } from '../cluster/backup/restore-backup.ts'
+import { newClusterId } from './backup/restore-backup.ts'
 import {
   assertSameProtocol,
   checkMemberCount,

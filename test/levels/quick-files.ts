@@ -8,7 +8,8 @@ export const quickFiles: readonly string[] = [
   'src/protocols/{paxos,pbft,zab}/paper.test.ts',
   'src/protocols/{chain/chain,crdt/counters,erasure/reed-solomon,membership/swim,quorum/dynamo-paper,ring/alternatives}.test.ts',
   'src/cluster/{replication/group-shell,storage/node-storage}.test.ts',
-  'src/cluster/{backup/backup,client/cluster-client}.test.ts',
+  'src/server/backup/backup.test.ts',
+  'src/cluster/client/cluster-client.test.ts',
   // Each block.
   'src/cluster/access/access-control.test.ts',
   'src/blocks/actors/{actor-faults,actors}.test.ts',

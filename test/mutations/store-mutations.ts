@@ -443,7 +443,7 @@ export const storeMutations: readonly Mutation[] = [
     replace:
       'sessions: { ...sessions, sessions: new BTree() }, leases: { ...state.leases, ttls: new BTree() },',
     source: 'a backup is the whole state',
-    test: 'cluster/backup/backup.test.ts',
+    test: 'server/backup/backup.test.ts',
   },
   {
     name: 'backup-of-a-copy-that-is-behind',

@@ -5,9 +5,9 @@ import type {
   BackupManifest,
   BackupPartition,
 } from '../../cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../cluster/backup/backup-gaps.ts'
-import type { TakenBackup } from '../../cluster/backup/take-backup.ts'
-import type { VerifiedGroup } from '../../cluster/backup/verify-backup.ts'
+import { isIncomplete } from '../../server/backup/backup-gaps.ts'
+import type { TakenBackup } from '../../server/backup/take-backup.ts'
+import type { VerifiedGroup } from '../../server/backup/verify-backup.ts'
 import type { TlsOptions } from '../../world/tls-options.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { securityFlags } from '../access/security-flags.ts'

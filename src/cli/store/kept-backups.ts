@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path'
 import { utcText } from '../../core/base/time-text.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { BackupManifest } from '../../cluster/backup/backup-format.ts'
-import { isIncomplete } from '../../cluster/backup/backup-gaps.ts'
+import { isIncomplete } from '../../server/backup/backup-gaps.ts'
 import { readBackupFile } from './verify-command.ts'
 
 /** Only files with such names are ever deleted. They sort by age. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { verifyBackup } from '../../cluster/backup/verify-backup.ts'
+import { verifyBackup } from '../../server/backup/verify-backup.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { DoorBed } from '../endpoints/door-bed.test-support.ts'
 import {

@@ -26,7 +26,7 @@ import { patiently } from './patiently.ts'
 import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
 import { TargetWriter } from './target-writer.ts'
-import { TopicMover, type TopicsPass } from './topic-mover.ts'
+import { TopicMover, type TopicsPass } from '../../blocks/topics/server/topic-mover.ts'
 
 export interface MigrationOptions {
   readonly from: Store

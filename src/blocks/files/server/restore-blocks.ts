@@ -9,9 +9,9 @@ import { jsonOf, settingsFrom } from './block-catalog.ts'
 import { blobKeys, type BlockRecord, fileName, pieceName, whole } from './block-record.ts'
 import type { PieceFiles } from './piece-files.ts'
 import { blocksIn, decodeBlockPart } from './backup-blocks.ts'
-import type { BackupPart } from '../../../cluster/backup/backup-reader.ts'
+import type { BackupPart } from '../../../server/backup/backup-reader.ts'
 import { withoutPrefix } from '../../../cluster/backup/backup-state.ts'
-import { replaceJson } from '../../../cluster/backup/restored-state.ts'
+import { replaceJson } from '../../../server/backup/restored-state.ts'
 
 export interface RestoredBlocks {
   /** Of the cluster's own group. */

@@ -9,7 +9,7 @@ import { decodeRangeReply, encodeRangeReply } from '../../../core/model/wire.ts'
 import { shardsPrefix } from './shard-catalog.ts'
 import type { BackupShards } from '../../../cluster/backup/backup-format.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
-import { type FileMarks, withMarksOf } from '../../../cluster/backup/restored-files.ts'
+import { type FileMarks, withMarksOf } from '../../files/server/restored-files.ts'
 
 /** A sharded store as the cluster's own group lists it. */
 export interface ListedShards {

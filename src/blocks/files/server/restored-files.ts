@@ -1,11 +1,11 @@
 // A restored store has the identity of its original. If both keep the bytes of their files in one place, each deletes the other's.
-import { textFromBytes } from '../../core/base/bytes.ts'
-import { refusal } from '../../core/contracts/errors.ts'
-import { fileBlobsPrefix, fileIdentityKey, fileUploadsPrefix } from '../../core/contracts/file-marks.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
-import type { StoreState } from '../../core/model/snapshot.ts'
-import { blobKeys } from '../../blocks/files/server/block-record.ts'
-import { hasPrefix, withoutPrefix } from './backup-state.ts'
+import { textFromBytes } from '../../../core/base/bytes.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { fileBlobsPrefix, fileIdentityKey, fileUploadsPrefix } from '../../../core/contracts/file-marks.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { StoreState } from '../../../core/model/snapshot.ts'
+import { blobKeys } from './block-record.ts'
+import { hasPrefix, withoutPrefix } from '../../../cluster/backup/backup-state.ts'
 
 /** What the keys of one store say of its files. */
 export interface FileMarks {

@@ -7,14 +7,20 @@ import { keepNewest, keptFileIn, nameIfIncomplete } from '../../cli/store/kept-b
 import { trialRestore } from '../../cli/store/trial-restore.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { safetyFindings } from '../../server/diagnosis/safety-findings.ts'
+import { safetyFindings } from '../diagnosis/safety-findings.ts'
 import { type ConsensusProtocol, consensusProtocols } from '../../protocols/consensus.ts'
-import { openNodeStorage } from '../storage/node-storage.ts'
+import { openNodeStorage } from '../../cluster/storage/node-storage.ts'
 import { simulatedKeys } from '../../testing/store-simulation/simulated-keys.ts'
-import type { ClusterNode } from '../node/cluster-node.ts'
-import { eventually, get, GrowingCluster, put, sleep } from '../node/growing-cluster.test-support.ts'
-import { decodeJoinToken } from '../members/join-token.ts'
-import { NodeClient } from '../client/node-client.ts'
+import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
+import {
+  eventually,
+  get,
+  GrowingCluster,
+  put,
+  sleep,
+} from '../../cluster/node/growing-cluster.test-support.ts'
+import { decodeJoinToken } from '../../cluster/members/join-token.ts'
+import { NodeClient } from '../../cluster/client/node-client.ts'
 import { readBackup } from './backup-reader.ts'
 import { reportBackup } from './report-backup.ts'
 import { planRestore, restoreNode } from './restore-backup.ts'

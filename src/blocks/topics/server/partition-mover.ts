@@ -1,13 +1,13 @@
-import { equalBytes } from '../../core/base/bytes.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { equalBytes } from '../../../core/base/bytes.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
 import {
   type Log,
   logLimits,
   type LogRecord,
   type Partition,
   type TopicSettings,
-} from '../../core/contracts/log.ts'
-import { recordBytes } from '../../core/contracts/log-arguments.ts'
+} from '../../../core/contracts/log.ts'
+import { recordBytes } from '../../../core/contracts/log-arguments.ts'
 
 const nothing = new Uint8Array(0)
 

@@ -2,10 +2,15 @@ import { assert } from '../../core/base/assert.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
-import { malformed } from '../client/protocol.ts'
-import type { CalledNode } from '../operating/operator-links.ts'
+import { malformed } from '../../cluster/client/protocol.ts'
+import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { BlocksTally, type SavedBlocks } from '../../blocks/files/server/backup-blocks.ts'
-import type { BackupGroup, BackupManifest, BackupPartition, BackupSection } from './backup-format.ts'
+import type {
+  BackupGroup,
+  BackupManifest,
+  BackupPartition,
+  BackupSection,
+} from '../../cluster/backup/backup-format.ts'
 import { gapsOf, groupsIn, type ListedGroup, withGaps } from './backup-gaps.ts'
 import {
   type ListedShards,
@@ -15,7 +20,7 @@ import {
 } from '../../blocks/shards/server/backup-shards.ts'
 import type { ListedPartition } from '../../blocks/topics/server/backup-topics.ts'
 import { BackupWriter } from './backup-writer.ts'
-import { answerFields } from './answer-fields.ts'
+import { answerFields } from '../../cluster/backup/answer-fields.ts'
 
 export interface TakeBackupOptions {
   /** What to back up, and from which node each group is read; one or more. */

@@ -1,10 +1,10 @@
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
-import { storeModel } from '../groups/group-descriptor.ts'
+import { storeModel } from '../../cluster/groups/group-descriptor.ts'
 import { convergentModel, shardModel } from '../../blocks/shards/server/shard-copy.ts'
-import type { BackupGap, BackupManifest } from './backup-format.ts'
+import type { BackupGap, BackupManifest } from '../../cluster/backup/backup-format.ts'
 import { topicsElsewhere } from '../../blocks/topics/server/backup-topics.ts'
-import { hasBytesElsewhere, marksIn } from './restored-files.ts'
+import { hasBytesElsewhere, marksIn } from '../../blocks/files/server/restored-files.ts'
 import { descriptorsIn } from './restored-state.ts'
 import type { TakenBackup } from './take-backup.ts'
 

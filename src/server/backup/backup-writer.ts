@@ -12,7 +12,7 @@ import {
   blockHeadBytes,
   type BlockKind,
   blockKinds,
-} from './backup-format.ts'
+} from '../../cluster/backup/backup-format.ts'
 
 /** Turns the parts of a backup, given in their order, into its bytes. */
 export class BackupWriter {

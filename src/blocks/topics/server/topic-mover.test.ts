@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import type { Log, Partition } from '../../core/contracts/log.ts'
-import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { putJson } from '../../core/block/key-operations.ts'
-import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { writerKeys } from '../../blocks/topics/topic-keys.ts'
-import { TopicService } from '../../blocks/topics/topic-service.ts'
-import { Migration } from './migration.ts'
-import { openLocalStore } from '../../blocks/open-stores.ts'
+import type { Log, Partition } from '../../../core/contracts/log.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
+import { simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { writerKeys } from '../topic-keys.ts'
+import { TopicService } from '../topic-service.ts'
+import { Migration } from '../../../server/migration/migration.ts'
+import { openLocalStore } from '../../open-stores.ts'
 
 interface Sides {
   readonly from: Store

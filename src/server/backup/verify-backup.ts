@@ -14,12 +14,12 @@ import type {
   BackupManifest,
   BackupPartition,
   BackupShards,
-} from './backup-format.ts'
+} from '../../cluster/backup/backup-format.ts'
 import { gapsOf, groupsIn, partsElsewhere, withGaps } from './backup-gaps.ts'
 import { readBackup } from './backup-reader.ts'
 import { type SavedShards, shardMapsIn, ShardsTally } from '../../blocks/shards/server/backup-shards.ts'
 import { type ListedPartition, partitionsIn } from '../../blocks/topics/server/backup-topics.ts'
-import type { FileMarks } from './restored-files.ts'
+import type { FileMarks } from '../../blocks/files/server/restored-files.ts'
 
 export interface VerifiedGroup extends BackupGroup {
   /** Of its data in the backup. */

@@ -16,7 +16,7 @@ import {
   blockChecksum,
   blockHeadBytes,
   blockKinds,
-} from './backup-format.ts'
+} from '../../cluster/backup/backup-format.ts'
 import { ByteSource } from './byte-source.ts'
 
 export type BackupPart =

@@ -1,5 +1,5 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { CalledNode } from '../operating/operator-links.ts'
+import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { isIncomplete } from './backup-gaps.ts'
 import type { TakenBackup } from './take-backup.ts'
 

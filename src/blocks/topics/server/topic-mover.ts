@@ -1,24 +1,18 @@
-import { errorText } from '../../core/base/error-text.ts'
-import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Log, Partition, TopicSettings } from '../../core/contracts/log.ts'
-import { checkTopic } from '../../core/contracts/log-arguments.ts'
-import type { KeyRange, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { putJson, readKeys } from '../../core/block/key-operations.ts'
-import { storedNames } from '../../core/messages/stored-names.ts'
-import { readGroup } from '../../blocks/topics/group-view.ts'
-import { resolveOpenTransactions } from '../../blocks/topics/open-transactions.ts'
-import { allPartitions } from '../../blocks/topics/positions.ts'
-import {
-  GroupKeys,
-  groupsPrefix,
-  type OffsetRecord,
-  topicPrefix,
-  writerKeys,
-} from '../../blocks/topics/topic-keys.ts'
-import { covers } from './marker.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
+import { checkTopic } from '../../../core/contracts/log-arguments.ts'
+import type { KeyRange, Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { putJson, readKeys } from '../../../core/block/key-operations.ts'
+import { storedNames } from '../../../core/messages/stored-names.ts'
+import { readGroup } from '../group-view.ts'
+import { resolveOpenTransactions } from '../open-transactions.ts'
+import { allPartitions } from '../positions.ts'
+import { GroupKeys, groupsPrefix, type OffsetRecord, topicPrefix, writerKeys } from '../topic-keys.ts'
+import { covers } from '../../../server/migration/marker.ts'
 import { PartitionMover } from './partition-mover.ts'
-import { patiently } from './patiently.ts'
+import { patiently } from '../../../server/migration/patiently.ts'
 
 export interface TopicMoverOptions {
   readonly from: Store

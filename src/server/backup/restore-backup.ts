@@ -9,15 +9,15 @@ import { ShardFinder } from '../../blocks/shards/model/shard-map.ts'
 import { type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
-import type { GroupId } from '../replication/group-id.ts'
-import type { GroupBeginning } from '../storage/group-beginning.ts'
-import { filesOf, type NodeStorage, type OpenedGroup } from '../storage/node-storage.ts'
-import type { Member } from '../transport/peer-transport.ts'
+import type { GroupId } from '../../cluster/replication/group-id.ts'
+import type { GroupBeginning } from '../../cluster/storage/group-beginning.ts'
+import { filesOf, type NodeStorage, type OpenedGroup } from '../../cluster/storage/node-storage.ts'
+import type { Member } from '../../cluster/transport/peer-transport.ts'
 import { PartitionRestorer } from '../../blocks/topics/server/log/frozen-partition.ts'
 import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
-import { checkMemberCount, namedProtocol } from '../node/cluster-protocol.ts'
-import { ownGroupName } from '../groups/group-descriptor.ts'
-import { restoredPosition } from '../members/origin.ts'
+import { checkMemberCount, namedProtocol } from '../../cluster/node/cluster-protocol.ts'
+import { ownGroupName } from '../../cluster/groups/group-descriptor.ts'
+import { restoredPosition } from '../../cluster/members/origin.ts'
 import type { BackupPart } from './backup-reader.ts'
 import { keysInBlock, shardMapsIn } from '../../blocks/shards/server/backup-shards.ts'
 import { placeBlocks, type RestoredBlocks } from '../../blocks/files/server/restore-blocks.ts'
@@ -27,7 +27,11 @@ import {
   type RestoredShards,
   type ShardBuilder,
 } from '../../blocks/shards/server/restore-shards.ts'
-import { assertBytesRestored, marksIn, withoutIdleIdentity } from './restored-files.ts'
+import {
+  assertBytesRestored,
+  marksIn,
+  withoutIdleIdentity,
+} from '../../blocks/files/server/restored-files.ts'
 import {
   bumpRevisionDefault,
   descriptorsIn,
