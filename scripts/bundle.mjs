@@ -21,6 +21,7 @@ const staysOutside =
   /^(node:|@aws-sdk\/|@grpc\/|@nats-io\/|@nestjs\/|amqplib$|kafkajs\/|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
 
 const local = 'src/engines/local/local-store.ts'
+const get = 'src/cli/store/get-command.ts'
 const cluster = 'src/engines/cluster/cluster-store.ts'
 
 /** A module goes to the first chunk whose root needs it: what nearly all need comes first. Those that none of these need are put together by who uses them. */
@@ -29,7 +30,11 @@ const chunkRoots = [
   ['althing', 'src/index.ts'],
   ['command', 'src/cli/main.ts'],
   // What the embedded engine shares with the others. Without this chunk, their clients would load raft and the log on disk.
-  ['engine', local, [cluster, 'src/engines/redis/open-redis-store.ts', 'src/engines/etcd/etcd-store.ts']],
+  [
+    'engine',
+    local,
+    [cluster, 'src/engines/redis/open-redis-store.ts', 'src/engines/etcd/etcd-store.ts', get],
+  ],
   ['local', local],
   ['cluster', cluster],
 ]
@@ -54,12 +59,13 @@ const ownUrls = {
     code.includes('__pathToUrl') ? `import { pathToFileURL as __pathToUrl } from "node:url";\n${code}` : null,
 }
 
-/** A package that a module requires at its first use is put in too, and still runs only then. */
+/** A package that a module requires at its first use is put in too, and still loaded only then. */
 const lateRequires = {
   name: 'late-requires',
   transform: {
-    filter: { code: 'createRequire' },
-    handler: (code) => code.replaceAll("createRequire(import.meta.url)('", "require('"),
+    filter: { code: 'createRequire', id: { exclude: /node_modules/ } },
+    handler: (code) =>
+      code.replaceAll(/createRequire\(import\.meta\.url\)\(('[^']+')\)/g, '__loadNow(import($1)).default'),
   },
 }
 
@@ -109,7 +115,7 @@ const groups = chunkRoots.map(([name, root, sharers = [root]], index) => {
     name: (id, graph) => {
       needed ??= neededBy(root, graph)
       shared ??= new Set(sharers.flatMap((each) => [...neededBy(each, graph)]))
-      return needed.has(id) && shared.has(id) ? name : null
+      return needed.has(id) && (shared.has(id) || /src.core.(base|contracts)/.test(id)) ? name : null
     },
     priority: chunkRoots.length - index,
   }
@@ -182,6 +188,12 @@ for (const chunk of output.filter((each) => each.isEntry)) {
   if (name.endsWith('/index'))
     writeFileSync(inTree('dist', `${name}.cjs`), `module.exports = require('${target}')\n`)
 }
+
+// The command starts as CommonJS, which spares it the start of Node's loader of ES modules.
+const command = output.find(({ name }) => name === 'src/cli/main').fileName
+writeFileSync(inTree('dist/src/cli/main.cjs'), `#!/usr/bin/env node\nrequire('../../${command}')\n`, {
+  mode: 0o755,
+})
 
 // Browsers load `althing/client` as it is, so it stays an ES module.
 await build({

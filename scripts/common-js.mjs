@@ -3,7 +3,7 @@
 import { parseSync } from 'rolldown/utils'
 import { edited } from './edited.mjs'
 
-const loadNow = /__loadNow\(import\(("[^"]+")\)(?:\.then\(\(n\) => n(\.[\w$]+)\))?\)/g
+const loadNow = /__loadNow\(import\(("[^"]+")\)(?:\.then\(((?:[^()]|\((?:[^()]|\(\))*\))*)\))?\)/g
 const loadLater = /\bimport\(("\.\/[^"]+\.cjs")\)/g
 
 /** `simulate` replaces these functions while it runs, so each call looks them up. */
@@ -54,12 +54,16 @@ export function asCommonJs(code, { isProgram = false } = {}) {
       declarations.filter(({ init }) => kind === 'let' || !init).map(({ id }) => id.name),
     ),
   )
+  const [taken] = /^(const|let|var|function) (require|exports|module)\b(?!\$).*/m.exec(code) ?? []
+  if (taken !== undefined && !isProgram) throw new Error(`CommonJS needs this name itself: ${taken}`)
   const edits = body
     .filter(({ type }) => /^(Import|Export)/.test(type))
     .map((node) => ({ start: node.start, end: node.end, text: statementText(node, code, mutable) }))
   const text = edited(code, edits)
     .replace(/^#!.*/, '')
-    .replace(loadNow, '(require($1)$2)')
+    .replace(loadNow, (_, file, then) =>
+      then === undefined ? `(require(${file}))` : `((${then})(require(${file})))`,
+    )
     .replace(loadLater, 'Promise.resolve().then(() => require($1))')
   const [left] = /__loadNow.*/.exec(text) ?? []
   if (left !== undefined) throw new Error(`a deferred import has no chunk of its own: ${left}`)

@@ -1,4 +1,4 @@
-import { type MessagePort, Worker } from 'node:worker_threads'
+import type { MessagePort, Worker } from 'node:worker_threads'
 import type { Channel, Thread, ThreadEntry, Threads } from '../core/contracts/world.ts'
 import type { TlsOptions } from './tls-options.ts'
 
@@ -31,7 +31,10 @@ export class NodeThreads implements Threads {
       data,
     }
     return new NodeThread(
-      new Worker(new URL(`./thread-main${extension}`, import.meta.url), { workerData: start }),
+      new (process.getBuiltinModule('node:worker_threads').Worker)(
+        new URL(`./thread-main${extension}`, import.meta.url),
+        { workerData: start },
+      ),
     )
   }
 }

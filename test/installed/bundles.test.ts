@@ -71,7 +71,7 @@ describe.each(Object.entries(bundlers))('bundled by %s', (_, { command, external
     const code = readdirSync(folder)
       .map((file) => readFileSync(join(folder, file), 'utf8'))
       .join('\n')
-    expect(partsIn(code)).toEqual(['raft', 'writeAheadLog', 'clusterClient'])
+    expect(partsIn(code)).toEqual(['raft', 'writeAheadLog', 'clusterClient', 'queues'])
     expect(code.length).toBeLessThan(4_400_000)
     expect(await start(folder, 'file:./data')).toEqual({ stdout: 'held\n', stderr: '' })
     const { stdout, stderr } = await start(folder, node.url, 'waiting')

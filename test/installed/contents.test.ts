@@ -8,12 +8,12 @@ const allowed = [
   /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md)$/,
   /^dist\/chunks\/([\w-]+\.cjs|licenses\.txt)$/,
   /^dist\/(console|lab|wall)\/licenses\.txt$/,
-  /^dist\/src\/.*(\.d\.ts|index\.d\.cts|index\.c?js|(main|-worker|-thread)\.js)$/,
+  /^dist\/src\/.*(\.d\.ts|index\.d\.cts|(index|main)\.c?js|(-worker|-thread)\.js)$/,
   /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
   /^dist\/apps\/agora\/src\/(worker|load|populate|wall)\.js$/,
   /^apps\/starter\/(README\.md|gitignore|src\/[\w.-]+\.ts)$/,
   /^deploy\/(Dockerfile|\.dockerignore|compose\.yaml|systemd\/(node\.env|[\w-]+\.(service|timer))|helm\/[\w/.-]+\.(yaml|json|tpl|txt))$/,
-  /^docs\/((blocks|engines)\/)?[\w-]+\.md$/,
+  /^docs\/((start|guides|operations|engines|reference|internals)\/)?[\w-]+\.(md|png)$/,
   /^docs\/examples\/[\w/-]+\.(ts|json|yml)$/,
 ]
 

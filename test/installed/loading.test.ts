@@ -17,9 +17,18 @@ import {
 } from './programs.ts'
 import { run } from './user-folder.ts'
 
-/** `node --import ./record.mjs` notes the URL of each module that is imported, also by threads. */
+/** `node --import ./record.mjs` notes the URL of each module that is imported or required, also by threads. */
 const recorder = {
-  'record.mjs': `import { register } from 'node:module'\nregister('./hooks.mjs', import.meta.url)\n`,
+  'record.mjs': `import { appendFileSync } from 'node:fs'
+import { Module, register } from 'node:module'
+import { pathToFileURL } from 'node:url'
+register('./hooks.mjs', import.meta.url)
+const compile = Module.prototype._compile
+Module.prototype._compile = function (code, file, ...rest) {
+  appendFileSync('loaded.txt', pathToFileURL(file) + '\\n')
+  return compile.call(this, code, file, ...rest)
+}
+`,
   'hooks.mjs': `import { appendFileSync } from 'node:fs'
 export function load(url, context, next) {
   if (url.startsWith('file:')) appendFileSync('loaded.txt', url + '\\n')
@@ -50,13 +59,13 @@ describe('a program that only takes a lock', () => {
   test('on a cluster loads the client, and nothing of a node', async () => {
     const code = await codeOfLock(node.url)
     expect(partsIn(code)).toEqual(['clusterClient'])
-    expect(code.length).toBeLessThan(1_700_000)
+    expect(code.length).toBeLessThan(1_000_000)
   })
 
   test('in its own process loads raft for a group of one, and nothing of a cluster', async () => {
     const code = await codeOfLock('memory:')
     expect(partsIn(code)).toEqual(['raft', 'writeAheadLog'])
-    expect(code.length).toBeLessThan(1_800_000)
+    expect(code.length).toBeLessThan(1_000_000)
   })
 })
 
@@ -74,7 +83,14 @@ describe('optional clients', () => {
     addPackages(folder, Object.keys(manifest.peerDependencies))
     const loaded = await loadedBy(folder, 'all.mjs')
     expect(loaded.length).toBeGreaterThan(entryPoints.length)
-    expect(loaded.filter((file) => !/node_modules\/(althing|@bufbuild)\/|all\.mjs$/.test(file))).toEqual([])
+    expect(
+      loaded.filter(
+        (file) =>
+          !/node_modules\/(althing|@bufbuild|msgpackr-extract|node-gyp-build-optional-packages|detect-libc)\/|all\.mjs$/.test(
+            file,
+          ),
+      ),
+    ).toEqual([])
   })
 
   test.each(Object.keys(firstUses))('without %s, its first use says what to install', async (name) => {

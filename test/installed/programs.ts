@@ -62,6 +62,8 @@ export const parts = {
   raft: 'Raft',
   writeAheadLog: 'WriteAheadLog',
   clusterClient: 'ClusterStore',
+  queues: 'QueueService',
+  gateway: 'Gateway',
 } as const
 
 export function partsIn(code: string): string[] {
