@@ -16,7 +16,7 @@ type Sample = Readonly<Record<string, number>>
 type Measure = () => Promise<Sample>
 type Samples = Readonly<Record<string, readonly Sample[]>>
 
-const command = 'node_modules/althing/dist/src/cli/main.js'
+const command = 'node_modules/althing/dist/src/cli/main.cjs'
 const mebibyte = 1024 * 1024
 
 /** What each program does after its import, up to the first acknowledged write. */
