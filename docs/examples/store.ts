@@ -4,7 +4,7 @@ const althing = await open('memory:')
 const { store } = althing
 
 await store.put('stock/apples', 3)
-await store.update('stock/apples', (old) => Number(old ?? 0) - 1) // compare and write, again after a conflict
+await store.update('stock/apples', (old) => Number(old ?? 0) - 1) // retries after a conflict
 
 const { succeeded } = await store
   .transaction()
@@ -20,11 +20,12 @@ console.log(
 
 await store.put('stock/figs', 7)
 // All that changed after the list: a watch begins with its loop, and this one began later than the change.
-for await (const change of store.watchPrefix('stock/', { fromRevision: revision + 1 })) {
+const changes = store.watchPrefix('stock/', { fromRevision: revision + 1 })
+for await (const change of changes) {
   if (change.type === 'put') console.log(change.item.key, change.item.value)
   break
 }
 
 const lease = await store.grantLease('10s')
-await store.put('here/me', true, { lease }) // goes when the lease ends
+await store.put('here/me', true, { lease }) // deleted when the lease expires
 await althing.close()

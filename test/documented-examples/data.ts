@@ -3,6 +3,8 @@ export const data = {
   barrier: [['all 3 are there'], ['all have left'], ['open']],
   blobs: [[11, 'again'], [['notes/']]],
   cache: [[{ id: 'ada', name: 'ADA' }], [{ id: 'ada', name: 'ADA' }], [1]],
+  'cache-writes': [[5], [6]],
+  'stuck-lock': [[1]],
   consistency: [['likes tea']],
   'counter-and-atomic': [[43n], [true], [{ requests: 200 }]],
   config: [
