@@ -3,11 +3,11 @@ import { open } from 'althing'
 const althing = await open('memory:')
 const database = new Map([['tea', 4]])
 
-const prices = althing.caches.open<number | undefined>('prices', {
+const prices = althing.caches.open<number>('prices', {
   ttl: '1m',
   staleFor: '10m',
   load: async (id) => database.get(id),
-  save: async (id, price) => void database.set(id, price ?? 0),
+  save: async (id, price) => void database.set(id, price),
 })
 
 await prices.set('tea', 5, { tags: ['drinks'] })
