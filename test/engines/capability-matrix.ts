@@ -1,5 +1,5 @@
 import { limitsOf, type StoreCapabilities } from '../../src/core/contracts/store.ts'
-import { missingGuarantees } from '../../src/core/block/guarantees.ts'
+import { type Guarantee, guarantees, missingGuarantees } from '../../src/core/block/guarantees.ts'
 import { blocks } from '../../src/blocks/services.ts'
 import { type DeclaredSetUp, declaredSetUps } from '../../src/engines/declared-set-ups.ts'
 
@@ -10,22 +10,11 @@ export const matrixEnd = '<!-- end of what is written -->'
 
 type Column = readonly [title: string, cell: (capabilities: StoreCapabilities) => string]
 
-const shownDurability: Readonly<Record<StoreCapabilities['durability'], string>> = {
-  memory: '**no**: memory',
-  disk: 'disk of one server',
-  'quorum-disk': 'disks of a majority',
-}
-const yes = (holds: boolean): string => (holds ? 'yes' : '**no**')
-
-const guarantees: readonly Column[] = [
-  ['`linearizable`', (of) => yes(of.linearizable)],
-  ['`durable`', (of) => shownDurability[of.durability]],
-  ['`lease-survives-failover`', (of) => yes(of.leaseSurvivesFailover)],
-  ['`server-time`', (of) => yes(of.timeAuthority === 'server')],
-  ['`fencing`', (of) => yes(of.fencing)],
-  ['`watch-resume`', (of) => yes(of.watchResume)],
-  ['a retry is applied once', (of) => yes(of.exactlyOnce)],
-  ['a lease ends late by at most', (of) => `${of.leaseExpiryResolutionMs} ms`],
+const guaranteeColumns: readonly Column[] = [
+  ['guarantees', shownGuarantees],
+  ['durability', (of) => `\`${of.durability}\``],
+  ['retries apply once', (of) => (of.exactlyOnce ? 'yes' : '**no**')],
+  ['longest lease expiry delay', (of) => `${of.leaseExpiryResolutionMs} ms`],
 ]
 
 const bounds: readonly Column[] = [
@@ -35,44 +24,33 @@ const bounds: readonly Column[] = [
   ['shortest lease', (of) => `${Math.max(limitsOf(of).leaseTtlMsMin, of.leaseTtlStepMs ?? 0)} ms`],
 ]
 
-interface Group {
-  readonly names: string
-  readonly needs: (typeof recipes)[number]['needs']
+function shownGuarantees(capabilities: StoreCapabilities): string {
+  const missing = missingGuarantees(capabilities, { recipe: 'any block', needs: guarantees })
+  return missing.length === 0 ? 'all' : `lacks ${quoted(missing)}`
 }
 
-/** Recipes with the same needs share a row and a column. */
-const groups: readonly Group[] = [...new Set(recipes.map(({ needs }) => needs.join()))].map((joined) => {
-  const alike = recipes.filter(({ needs }) => needs.join() === joined)
-  return { names: alike.map(({ recipe }) => recipe).join(', '), needs: alike[0]?.needs ?? [] }
-})
-
-const refusals: readonly Column[] = [
-  ['does not start', refusedBy],
-  ['because it', (of) => `lacks ${quoted([...new Set(groups.flatMap((group) => missingIn(of, group)))])}`],
-]
-
-function missingIn(capabilities: StoreCapabilities, { names, needs }: Group): readonly string[] {
-  return missingGuarantees(capabilities, { recipe: names, needs })
-}
-
-function refusedBy(capabilities: StoreCapabilities): string {
-  const refused = groups.filter((group) => missingIn(capabilities, group).length > 0)
-  return refused.map(({ names }) => names).join(', ')
+/** The blocks that need a guarantee, or the exceptions if those are fewer. */
+function neededBy(guarantee: Guarantee): string {
+  const all = recipes.map(({ recipe }) => recipe).toSorted()
+  const needing = all.filter((name) =>
+    recipes.some(({ recipe, needs }) => recipe === name && needs.includes(guarantee)),
+  )
+  const others = all.filter((name) => !needing.includes(name))
+  if (others.length === 0) return 'all'
+  return others.length < needing.length ? `all except ${others.join(', ')}` : needing.join(', ')
 }
 
 /** The tables of `docs/engines/README.md`, from what the engines declare. */
 export function capabilityMatrix(setUps: readonly DeclaredSetUp[] = declaredSetUps): string {
-  const needs = groups.map((group) => [group.names, quoted(group.needs)])
-  const refusing = setUps.filter(({ capabilities }) => refusedBy(capabilities) !== '')
   return [
     '### Guarantees',
-    table(setUps, guarantees),
-    '### Bounds',
+    table(setUps, guaranteeColumns),
+    lines([
+      ['guarantee', 'blocks that need it'],
+      ...guarantees.map((each) => [quoted([each]), neededBy(each)]),
+    ]),
+    '### Limits',
     boundsTable(setUps),
-    '### Recipes',
-    lines([['recipe', 'needs'], ...needs]),
-    'Without these, a recipe refuses to start ([`missing-guarantee`](../errors.md#missing-guarantee)) unless you accept that. Engines that are not listed run all:',
-    table(refusing, refusals),
   ].join('\n\n')
 }
 

@@ -1,4 +1,4 @@
-// The operator's worst days, on real processes under load. Each test follows a section of docs/operations/backup-and-recovery.md.
+// The operator's worst days, on real processes under load. Each test follows a section of a page in docs/operations.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'

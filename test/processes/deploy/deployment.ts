@@ -41,7 +41,8 @@ export interface Deployment {
 
 export const inDeploy = (...parts: string[]): string => join(packageFolder, 'deploy', ...parts)
 
-export const readPage = (name: string): string => readFileSync(join(packageFolder, 'docs', name), 'utf8')
+export const readPage = (name: string): string =>
+  readFileSync(join(packageFolder, 'docs/operations', name), 'utf8')
 
 /** On PATH, or where `scripts/servers.mjs` installs it. */
 export function findProgram(command: string, condaPackage = command): string | undefined {
