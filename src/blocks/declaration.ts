@@ -11,6 +11,8 @@ import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
 import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
 import type { EngineAdapters } from '../engines/engine-adapters.ts'
+import type { BlockBackup } from '../server/backup/block-backup.ts'
+import type { LogMover, TopicMoverOptions } from '../server/migration/log-mover.ts'
 
 type ByName<Value> = Readonly<Record<string, Value>>
 
@@ -65,6 +67,10 @@ export interface Block {
   readonly adapters?: ByName<() => EngineAdapters>
   /** Its part of each cluster node. */
   readonly node?: ByName<CreateNodePlugin>
+  /** Required with `node`: how the data that it keeps there is saved, verified and restored. */
+  readonly backup?: ByName<() => BlockBackup>
+  /** For `migrate`, by the engines' contract that holds the data. */
+  readonly movers?: { log?(options: TopicMoverOptions): LogMover }
   /** For backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
   /** HTTP routes, commands and the console's client follow from these. */

@@ -11,7 +11,7 @@ export const shardOperatingMutations: readonly Mutation[] = [
   },
   {
     name: 'restored-shard-repeats-revisions',
-    file: 'server/backup/restore-backup.ts',
+    file: 'blocks/shards/server/restore-shards.ts',
     find: '({ since }) => since)) + bumpRevision',
     replace: '({ since }) => since))',
     source: 'fencing tokens that the old cluster gave after the backup would be given again',

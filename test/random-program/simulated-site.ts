@@ -1,9 +1,7 @@
 import { readBackup } from '../../src/server/backup/backup-reader.ts'
 import { planRestore, restoreNode } from '../../src/server/backup/restore-backup.ts'
-import { restoreBlocks } from '../../src/blocks/files/server/restore-blocks.ts'
 import { takeBackup } from '../../src/server/backup/take-backup.ts'
 import { verifyBackup } from '../../src/server/backup/verify-backup.ts'
-import { PieceFiles } from '../../src/blocks/files/server/piece-files.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { NodeClient } from '../../src/cluster/client/node-client.ts'
 import { openNodeStorage } from '../../src/cluster/storage/node-storage.ts'
@@ -12,6 +10,7 @@ import { quotaBytes } from './fill-and-empty.ts'
 import { type FirstHalf, type Place, type Results, runProgram, sleep } from './random-program.ts'
 import { openClusterNode } from '../../src/blocks/open-node.ts'
 import { openShardedStore } from '../../src/blocks/open-sharded-store.ts'
+import { restoreFiles } from '../../src/server/backup/restore-backup.ts'
 
 export type Backup = () => AsyncIterable<Uint8Array>
 
@@ -72,7 +71,7 @@ export class SimulatedSite {
       const storage = await openNodeStorage(world, `node-${nodeId}`, {
         identity: { clusterId: 'new', nodeId },
       })
-      await restoreBlocks(new PieceFiles(world, `node-${nodeId}`), nodeId, plan.blocks, read)
+      await restoreFiles(world, `node-${nodeId}`, nodeId, plan, read)
       await restoreNode(storage, nodeId, plan, read)
       await storage.close()
     })

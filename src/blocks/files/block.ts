@@ -5,6 +5,8 @@ import { blobAdapters } from './adapters/blob-adapters.ts'
 import { BlockDuties } from './server/block-duties.ts'
 import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
 import { blockFindings } from './server/block-findings.ts'
+import type { BlockBackup } from '../../server/backup/block-backup.ts'
+import { fileBackup } from './server/file-backup.ts'
 
 export const files = {
   services: {
@@ -16,6 +18,7 @@ export const files = {
   },
   adapters: { files: () => blobAdapters },
   node: { files: (): NodePlugin => ({ start: (cluster) => new BlockDuties(cluster) }) },
+  backup: { files: (): BlockBackup => fileBackup },
   data: { files: () => fileInventory },
   operations: { files: () => import('./file-operations.ts') },
   workloads: { files: () => import('./sim/files.ts') },

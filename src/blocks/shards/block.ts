@@ -3,6 +3,8 @@ import { shardRequirements, ShardService } from './shard-service.ts'
 import { shardAdapters } from './adapters/shard-adapters.ts'
 import { shardPlugin } from './server/shard-duties.ts'
 import { storeOfGroup } from './server/shard-calls.ts'
+import type { BlockBackup } from '../../server/backup/block-backup.ts'
+import { shardBackup } from './server/shard-backup.ts'
 
 export const shards = {
   services: {
@@ -14,6 +16,7 @@ export const shards = {
   },
   adapters: { shards: () => shardAdapters },
   node: { shards: (node) => shardPlugin(node) },
+  backup: { shards: (): BlockBackup => shardBackup },
   data: {
     // Each sharded store has an inventory of its own.
     shards: () => ({ keys: [] }),

@@ -4,6 +4,10 @@ import { topicRequirements, TopicService } from './topic-service.ts'
 import { topicAdapters } from './adapters/topic-adapters.ts'
 import { topicPlugin } from './server/topic-plugin.ts'
 import { topicOfGroup } from './server/topic-calls.ts'
+import type { BlockBackup } from '../../server/backup/block-backup.ts'
+import type { LogMover, TopicMoverOptions } from '../../server/migration/log-mover.ts'
+import { TopicMover } from './server/topic-mover.ts'
+import { topicBackup } from './server/topic-backup.ts'
 
 export const topics = {
   services: {
@@ -15,6 +19,8 @@ export const topics = {
   },
   adapters: { topics: () => topicAdapters },
   node: { topics: (node) => topicPlugin(node) },
+  backup: { topics: (): BlockBackup => topicBackup },
+  movers: { log: (options: TopicMoverOptions): LogMover => new TopicMover(options) },
   data: { topics: () => topicInventory },
   operations: { topics: () => import('./topic-operations.ts') },
   workloads: {

@@ -100,8 +100,7 @@ async function restoreFile({ file, ...options }: RestoreOptions, name: string): 
     name,
     revision: state.keys.revision,
   }))
-  const missing = plan.partitions.length === 0 ? [] : backup.missing
-  const shards = plan.shards.length === 0 ? [] : backup.shards
+  const { missing, shards } = plan.from === 1 ? backup : { missing: [], shards: [] }
   const blocks = backup.blocks?.saved
   await print(
     options.json,

@@ -1,9 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { BackupPart } from '../../server/backup/backup-reader.ts'
-import { type RestorePlan, restoreNode } from '../../server/backup/restore-backup.ts'
-import { restoreBlocks } from '../../blocks/files/server/restore-blocks.ts'
-import { PieceFiles } from '../../blocks/files/server/piece-files.ts'
+import { type RestorePlan, restoreNode, restoreFiles } from '../../server/backup/restore-backup.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
 import { openNodeStorage } from '../../cluster/storage/node-storage.ts'
@@ -19,12 +17,10 @@ export async function makeFolder(
   const partial = `${storeDirectory}.partial`
   await rm(join(folder, partial), { recursive: true, force: true })
   const storage = await openNodeStorage(world, partial, { identity })
-  const files = new PieceFiles(world, partial)
   try {
-    await restoreBlocks(files, identity.nodeId, plan.blocks, readAgain)
+    await restoreFiles(world, partial, identity.nodeId, plan, readAgain)
     await restoreNode(storage, identity.nodeId, plan, readAgain)
   } finally {
-    await files.close()
     await storage.close()
   }
   await world.disk.rename(partial, storeDirectory)

@@ -4,7 +4,6 @@ import type { Connection, World } from '../../core/contracts/world.ts'
 import type { BackupPart } from '../../server/backup/backup-reader.ts'
 import { backupState } from '../../cluster/backup/backup-state.ts'
 import { planRestore, type RestoredGroup } from '../../server/backup/restore-backup.ts'
-import { type FileMarks, hasBytesElsewhere, marksIn } from '../../blocks/files/server/restored-files.ts'
 import type { VerifiedBackup } from '../../server/backup/verify-backup.ts'
 import { readBack } from '../../server/inventory/read-back.ts'
 import { storeDirectory } from '../../engines/open/data-folder.ts'
@@ -14,6 +13,8 @@ import { makeFolder } from './restored-folder.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
 import { openShardedStore } from '../../blocks/open-sharded-store.ts'
+import type { StoreState } from '../../core/model/snapshot.ts'
+import { declaredBackups } from '../../server/backup/declared-backups.ts'
 
 export interface ReadStore extends Pick<Awaited<ReturnType<typeof readBack>>, 'holdings' | 'problems'> {
   readonly store: string
@@ -36,26 +37,20 @@ export async function trialRestore(
   const world = isolatedWorld(folder)
   const own = plan.groups[0] as RestoredGroup
   const read: ReadStore[] = []
-  const readStore = async (name: string, store: Store, files: FileMarks = { hasBytes: false }) => {
-    // All stores share the cluster's topics and blobs. The manifest already names the bytes that are lacking.
-    const isFirst = read.length === 0
-    const lacksBytes = (backup.blocks?.saved.lacking ?? 0) > 0 || hasBytesElsewhere(files, own.state)
-    const without: ('topics' | 'blobs')[] = isFirst ? [] : ['topics']
-    if (lacksBytes || (!isFirst && !files.hasBytes)) without.push('blobs')
+  const readStore = async (name: string, store: Store, state?: StoreState) => {
+    const without = declaredBackups().flatMap(
+      (each) => each.unreadIn?.({ name, state }, own.state, backup) ?? [],
+    )
     const { holdings, problems } = await readBack(store, world, { without }).finally(() => store.close())
     read.push({ store: name, holdings, problems })
   }
   const node = await openClusterNode({ ...cluster, world, id: 1, directory: storeDirectory })
   try {
     for (const { id, name, state } of plan.groups)
-      await readStore(
-        name,
-        openClusterStore(world, { ...client, group: id === 1 ? undefined : name }),
-        marksIn(state),
-      )
+      await readStore(name, openClusterStore(world, { ...client, group: id === 1 ? undefined : name }), state)
     for (const { store: name } of backup.shards) {
       const store = await openShardedStore(world, { ...client, shards: { name }, mustExist: true })
-      await readStore(name, store, backup.shardFiles.get(name))
+      await readStore(name, store)
     }
   } finally {
     await node.close()

@@ -1,3 +1,4 @@
+import type { Partition } from '../../core/contracts/log.ts'
 import { crc32 } from 'node:zlib'
 
 /**
@@ -139,4 +140,22 @@ export function blockHead(kind: BlockKind, data: Uint8Array, checksum: number): 
   head.writeUInt8(kind, 4)
   head.writeUInt32LE(checksum, 5)
   return head
+}
+
+export interface ListedPartition extends Partition {
+  readonly group: number
+}
+
+export interface SavedShards extends BackupShards {
+  /** The greatest at which keys were read. */
+  readonly revision: number
+  /** Siblings count one each. */
+  readonly keys: number
+}
+
+export interface SavedBlocks extends BackupBlocks {
+  /** Of the whole ones. */
+  readonly bytes: number
+  /** Blocks that could not be read whole. Only a `serializable` backup goes on without them. */
+  readonly lacking: number
 }

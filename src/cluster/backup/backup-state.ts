@@ -1,7 +1,9 @@
 import { BTree } from '../../core/base/btree.ts'
-import { prefixEnd } from '../../core/base/bytes.ts'
+import { prefixEnd, textFromBytes } from '../../core/base/bytes.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { accessPrefix } from '../../core/model/system-keys.ts'
+import { type GroupDescriptor, groupKeys } from '../groups/group-descriptor.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 
 /**
  * What of a frozen state goes into a backup: the keys and leases as they are, without the history that older reads and watches go by, and without the sessions of clients,
@@ -41,4 +43,14 @@ export function keysWithPrefix<V>(tree: BTree<string, V>, prefix: string): strin
     return true
   })
   return keys
+}
+
+/** The groups that the cluster's own group tells of. */
+export function descriptorsIn(state: StoreState): GroupDescriptor[] {
+  const { current } = state.keys
+  return keysWithPrefix(current, groupKeys.prefix).map((key) => descriptorAt(current, key))
+}
+
+export function descriptorAt(tree: BTree<string, KeyValue>, key: string): GroupDescriptor {
+  return JSON.parse(textFromBytes((tree.get(key) as KeyValue).value)) as GroupDescriptor
 }

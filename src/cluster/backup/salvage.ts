@@ -2,22 +2,12 @@
 // therefore replays the rest of the log on a scratch model. That may include the last writes that were never acknowledged.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { decodeLogCommand } from '../../blocks/topics/model/commands.ts'
-import { decodeShardRequest, type ShardCommand } from '../../blocks/shards/model/shard-requests.ts'
-import { restoreShard, shardPackr, shardSnapshot } from '../../blocks/shards/model/shard-snapshot.ts'
 import { decodeCommand } from '../../core/model/codec.ts'
 import { writeSnapshot } from '../../core/model/snapshot.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import { runInSlices } from '../replication/in-slices.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 import type { StoreHost } from '../store/store-host.ts'
-import { type FrozenPartition, withCommands } from '../../blocks/topics/server/log/frozen-partition.ts'
-import type { PartitionHost } from '../../blocks/topics/server/log/partition-host.ts'
-import { OrderedHost } from '../../blocks/shards/server/ordered-host.ts'
-import { allKeys } from '../../blocks/shards/server/shard-changes.ts'
-import type { FrozenKeys, ShardCopy } from '../../blocks/shards/server/shard-copy.ts'
-
-const always = (): boolean => true
 
 export async function salvageStore(world: World, host: StoreHost): Promise<StoreModel> {
   const state = host.model.freeze()
@@ -36,28 +26,8 @@ export async function salvageStore(world: World, host: StoreHost): Promise<Store
       yield
     }
   }
-  await runInSlices(world, replay(), always)
+  await runInSlices(world, replay(), () => true)
   return model
-}
-
-export async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
-  const rest = commandsOf(copy)
-  if (rest.length === 0 || !(copy instanceof OrderedHost)) return copy.freeze()
-  let { model } = copy
-  function* replay(): Generator<void> {
-    model = yield* restoreShard(shardSnapshot(model))
-    for (const data of rest) {
-      model.apply(decodeShardRequest(shardPackr.unpack(data)) as ShardCommand)
-      yield
-    }
-  }
-  await runInSlices(world, replay(), always)
-  return { revision: model.clock, kvs: model.keys.keysIn(allKeys) }
-}
-
-export function salvagePartition(copy: PartitionHost): FrozenPartition {
-  const rest = commandsOf(copy).map((data) => decodeLogCommand(data))
-  return withCommands(copy.freeze(), rest)
 }
 
 export function commandsOf({ group }: GroupCopy): Uint8Array[] {

@@ -451,7 +451,6 @@ export class ClusterNode {
       access: () => this.#duties?.access,
       groups: () => [...this.groups].map(([group, host]) => ({ group, name: this.#nameOf(group), host })),
       copyOf: (group) => this.copies.get(group),
-      blocks: () => this.#duties?.plugged.find((duty) => duty.forBackup)?.forBackup?.(),
       troubled: () => this.#duties?.troubled.all ?? [],
       duties: () => this.#duties?.plugged ?? [],
       fail: (error) => void this.#close(error),

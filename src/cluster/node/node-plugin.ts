@@ -8,7 +8,6 @@ import type { ClusterDutiesOptions } from './cluster-duties.ts'
 import type { ClusterNodeOptions } from './cluster-node-options.ts'
 import type { SystemStore } from './system-store.ts'
 import type { OperationsStatus, BlobGauges } from '../operating/operations-status.ts'
-import type { OperationsOptions } from '../operating/operations.ts'
 import type { OperatorCall } from '../operating/operator-calls.ts'
 import type { CalledNode } from '../operating/operator-links.ts'
 import type { GroupId } from '../replication/group-id.ts'
@@ -18,6 +17,7 @@ import type { OwnedRequest } from '../serving/session-access.ts'
 import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
 import type { StoreHost } from '../store/store-host.ts'
 import type { NodeId } from '../../protocols/raft/types.ts'
+import type { BackupSource } from '../backup/backup-source.ts'
 
 /** Makes a block's part of one node, before any of its groups is open. */
 export type CreateNodePlugin = (node: PluginNode) => NodePlugin
@@ -69,7 +69,8 @@ export interface NodeDuty {
   /** Whether the member holds data that must move before it is removed. */
   needs?: MembershipOptions['isNeeded']
   status?(): Partial<OperationsStatus> | undefined
-  forBackup?: OperationsOptions['blocks']
+  /** Required, so that no data on a node is left out of backups. */
+  forBackup(): BackupSource
   /** Ends background work when the node begins to close. */
   stop?(): void
   /** Called after the last client has gone. */

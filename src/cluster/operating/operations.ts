@@ -6,7 +6,6 @@ import type { GroupId } from '../replication/group-id.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 import type { StoreHost } from '../store/store-host.ts'
 import { type HostedGroup, registerBackupCalls } from '../backup/backup-calls.ts'
-import type { HeldBlocks } from '../../blocks/files/server/held-blocks.ts'
 import { readIncompleteBackup, readLastBackup } from '../backup/last-backup.ts'
 import type { CrowdedStore, OperationsStatus } from './operations-status.ts'
 import type { Hindrance } from './drain.ts'
@@ -37,8 +36,6 @@ export interface OperationsOptions {
   groups(): readonly HostedGroup[]
   /** This node's copy of a group of any model. */
   copyOf(group: GroupId): GroupCopy | undefined
-  /** For one backup; `undefined` before the node has started. */
-  blocks(): HeldBlocks | undefined
   /** See {@link TroubledGroups}. */
   troubled(): readonly TroubledGroup[]
   duties(): readonly NodeDuty[]
@@ -63,8 +60,7 @@ export class Operations {
   constructor(options: OperationsOptions) {
     this.#options = options
     this.#leadership = new LeadershipLog(options.world.clock)
-    const { operators, self } = options
-    registerBackupCalls(operators, { ...options, nodeId: self, groups: () => options.groups() })
+    const { operators } = options
     registerReplicaCalls(operators, {
       find: (group) => this.#checked().find((each) => each.group === group || each.name === group),
       fail: (error) => options.fail(error),
@@ -95,7 +91,9 @@ export class Operations {
   }
 
   start(): void {
-    const { replicaCheckMs: everyMs, world, links } = this.#options
+    const { replicaCheckMs: everyMs, world, links, operators, self } = this.#options
+    const sources = this.#options.duties().map((duty) => duty.forBackup())
+    registerBackupCalls(operators, { ...this.#options, nodeId: self, sources })
     if (everyMs === 0) return
     this.#checker = new ReplicaChecker({
       world,

@@ -13,3 +13,9 @@ export const blobsPrefix = '/althing/blobs/'
 export function fileBlobsPrefix(identity?: string): string {
   return identity === undefined ? 'althing/files/' : `althing/files/${identity}/`
 }
+
+/** What the keys of one store say of its files. */
+export interface FileMarks {
+  readonly identity?: string | undefined
+  readonly hasBytes: boolean
+}

@@ -52,6 +52,9 @@ const upkeepKeys = keysUnder(
   'tree/children/',
 )
 
+/** A test compares these with the keys that the blocks declare. */
+export const reservedKeys = [inFlightKeys, newWorkKeys, startKeys, upkeepKeys]
+
 /** Other `no-space` errors name a `limit`, such as that of the keys on a lease. Freeing room does not help those. */
 export function isStoreFull(error: unknown): boolean {
   return isAlthingError(error, 'no-space') && error.details?.['limit'] === undefined

@@ -1,38 +1,12 @@
-import type { StoreState } from '../../core/model/snapshot.ts'
-import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
-import { storeModel } from '../../cluster/groups/group-descriptor.ts'
-import { convergentModel, shardModel } from '../../blocks/shards/server/shard-copy.ts'
 import type { BackupGap, BackupManifest } from '../../cluster/backup/backup-format.ts'
-import { topicsElsewhere } from '../../blocks/topics/server/backup-topics.ts'
-import { hasBytesElsewhere, marksIn } from '../../blocks/files/server/restored-files.ts'
-import { descriptorsIn } from './restored-state.ts'
 import type { TakenBackup } from './take-backup.ts'
-
-export interface ListedGroup {
-  readonly group: number
-  readonly name: string
-  /** No backup can hold a model of the user's own. */
-  readonly isStore: boolean
-}
+import type { ListedGroup } from '../../cluster/backup/backup-source.ts'
 
 export interface Expected {
   readonly groups: readonly ListedGroup[]
   readonly wantsAll: boolean
   /** From {@link partsElsewhere}. */
   readonly elsewhere: readonly string[]
-}
-
-/** The groups that the cluster's own group lists, except partitions and shards. */
-export function groupsIn(own: StoreState): ListedGroup[] {
-  return descriptorsIn(own)
-    .filter(({ model = storeModel }) => ![logModel, shardModel, convergentModel].includes(model))
-    .map(({ id, name, model = storeModel }) => ({ group: id, name, isStore: model === storeModel }))
-}
-
-/** Data that a store refers to, and the cluster does not hold. */
-export function partsElsewhere(state: StoreState, own: StoreState): string[] {
-  const topics = topicsElsewhere(state, own).map((topic) => `the messages of topic ${topic}`)
-  return hasBytesElsewhere(marksIn(state), own) ? [...topics, 'the bytes of files'] : topics
 }
 
 export function gapsOf(saved: Omit<TakenBackup, 'bytes'>, expected: Expected): BackupGap[] {

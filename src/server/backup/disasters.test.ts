@@ -293,3 +293,24 @@ test('a trial restore reads every store, and finds a record that its block canno
     { store: 'orders', problems: [expect.stringContaining('clicks')] },
   ])
 })
+
+test('after a restore, keys with a TTL expire and fencing tokens keep growing', () =>
+  withBackups(async (old, world) => {
+    const before = old.store(world)
+    const { id: lease } = await before.leaseGrant(20_000)
+    await before.txn({ then: [{ op: 'put', key: 'ttl', value: Buffer.from('x'), lease }] })
+    const backup = await backUp(old, world)
+    // A lock's token is the revision that creates its key.
+    const token = async (store: typeof before, key: string) =>
+      (await store.txn({ then: [{ op: 'put', key, value: Buffer.from('') }] })).revision
+    let lost = 0
+    for (let i = 0; i < 50; i++) lost = await token(before, `lock/${i}`)
+    restore(old, [backup, backup, backup])
+    await sleep(world, 5_000)
+    const after = openClusterStore(world, { endpoints: ['new1:7400'] })
+    expect(await token(after, 'lock/new')).toBeGreaterThan(lost)
+    expect(await get(after, 'ttl')).toBe('x')
+    await sleep(world, 25_000)
+    expect(await get(after, 'ttl')).toBeUndefined()
+    await after.close()
+  }))

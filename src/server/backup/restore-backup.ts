@@ -1,46 +1,28 @@
 import { hash } from 'node:crypto'
 import { formatTime } from '../../core/base/format-time.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
-import { fileIdentityKey } from '../../core/contracts/file-marks.ts'
-import type { Random } from '../../core/contracts/world.ts'
-import { PartitionModel } from '../../blocks/topics/model/partition-model.ts'
-import { positionOf } from '../../blocks/shards/model/division.ts'
-import { ShardFinder } from '../../blocks/shards/model/shard-map.ts'
+import type { Random, World } from '../../core/contracts/world.ts'
 import { type StoreState, writeSnapshot } from '../../core/model/snapshot.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
-import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
 import type { GroupBeginning } from '../../cluster/storage/group-beginning.ts'
-import { filesOf, type NodeStorage, type OpenedGroup } from '../../cluster/storage/node-storage.ts'
+import type { NodeStorage } from '../../cluster/storage/node-storage.ts'
 import type { Member } from '../../cluster/transport/peer-transport.ts'
-import { PartitionRestorer } from '../../blocks/topics/server/log/frozen-partition.ts'
-import { logModel } from '../../blocks/topics/server/log/topic-catalog.ts'
 import { checkMemberCount, namedProtocol } from '../../cluster/node/cluster-protocol.ts'
 import { ownGroupName } from '../../cluster/groups/group-descriptor.ts'
-import { restoredPosition } from '../../cluster/members/origin.ts'
-import type { BackupPart } from './backup-reader.ts'
-import { keysInBlock, shardMapsIn } from '../../blocks/shards/server/backup-shards.ts'
-import { placeBlocks, type RestoredBlocks } from '../../blocks/files/server/restore-blocks.ts'
-import {
-  builderOf,
-  restoredMap,
-  type RestoredShards,
-  type ShardBuilder,
-} from '../../blocks/shards/server/restore-shards.ts'
-import {
-  assertBytesRestored,
-  marksIn,
-  withoutIdleIdentity,
-} from '../../blocks/files/server/restored-files.ts'
 import {
   bumpRevisionDefault,
-  descriptorsIn,
   placeRestored,
   restoredOwnState,
   restoredState,
   withOrigin,
+  beginWith,
 } from './restored-state.ts'
+import { descriptorsIn } from '../../cluster/backup/backup-state.ts'
 import type { VerifiedBackup } from './verify-backup.ts'
+import type { BlockRestore, ReadAgain } from './block-backup.ts'
+import { declaredBackups } from './declared-backups.ts'
 
 export interface RestorePlanOptions {
   /** All members of the new cluster. */
@@ -63,22 +45,12 @@ export interface RestoredGroup {
   readonly configuration: GroupBeginning
 }
 
-/** One partition of a topic in the new cluster. */
-export interface RestoredPartition {
-  readonly id: GroupId
-  /** `undefined`: the backup lacks it, and it begins empty. */
-  readonly snapshot: readonly Uint8Array[] | undefined
-  readonly configuration: Configuration
-}
-
 export interface RestorePlan {
   readonly groups: readonly RestoredGroup[]
-  readonly partitions: readonly RestoredPartition[]
-  readonly shards: readonly RestoredShards[]
-  /** Of each shard, by its id. */
-  readonly shardGroups: ReadonlyMap<GroupId, GroupBeginning>
-  /** For `restoreBlocks`. */
-  readonly blocks: RestoredBlocks['holders']
+  /** The group of the backup that becomes group 1. */
+  readonly from: GroupId
+  /** The part of each block, with the groups that it restores. */
+  readonly parts: readonly (readonly [BlockRestore, ReadonlyMap<GroupId, GroupBeginning>])[]
 }
 
 /**
@@ -87,21 +59,12 @@ export interface RestorePlan {
  */
 export function planRestore(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
   const plan = planStores(backup, options)
-  const [own, ...others] = plan.groups as [RestoredGroup, ...RestoredGroup[]]
-  const saved = (options.group ?? 1) === 1 ? backup.blocks?.whole : undefined
-  const { state, holders } = placeBlocks(own.state, saved, own.configuration.voters)
-  const groups = [{ ...own, state: withOrigin(state, originOf(backup, own, options)) }, ...others].map(
-    (each) => ({
-      ...each,
-      state: withoutIdleIdentity(each.state),
-    }),
-  )
-  if (options.blobsElsewhere !== true) {
-    for (const group of groups) assertBytesRestored(group.name, marksIn(group.state), state)
-    for (const [name, marks] of plan.shards.length === 0 ? [] : backup.shardFiles)
-      assertBytesRestored(name, marks, state)
-  }
-  return { ...plan, groups, blocks: holders }
+  const groups = plan.groups.map((group) => {
+    let { state } = group
+    for (const [part] of plan.parts) state = part.adjust?.({ ...group, state }) ?? state
+    return { ...group, state: group.id === 1 ? withOrigin(state, originOf(backup, group, options)) : state }
+  })
+  return { ...plan, groups }
 }
 
 /** Names all that decides the first state of the new cluster. */
@@ -115,7 +78,7 @@ function originOf(
   return `the backup of ${formatTime(manifest.takenAtMs)} (restore ${digest.slice(0, 16)})`
 }
 
-function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Omit<RestorePlan, 'blocks'> {
+function planStores(backup: VerifiedBackup, options: RestorePlanOptions): RestorePlan {
   const { members, bumpRevision = bumpRevisionDefault, protocol = 'raft' } = options
   const ids = checkedIds(members)
   checkMemberCount('the number of members', protocol, ids.length)
@@ -123,25 +86,13 @@ function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Omit<R
   const own = backup.groups.find(({ group }) => group === (options.group ?? 1)) ?? onlyGroup(backup, options)
   const others = own.group === 1 ? backup.groups.filter((each) => each !== own) : []
   const bumped = restoredState(own.state, bumpRevision)
-  const shards = shardMapsIn(own.state).map((map) => {
-    const saved = backup.shards.find(({ store }) => store === map.settings.name)?.revision ?? 0
-    const revision = Math.max(1, saved, ...map.shards.map(({ since }) => since)) + bumpRevision
-    const hasFileBytes = backup.shardFiles.get(map.settings.name)?.hasBytes === true
-    return {
-      map: restoredMap(map, revision),
-      revision,
-      nextSession: bumped.sessions.nextSession,
-      hasFileBytes,
-    }
-  })
-  const maps = shards.map(({ map }) => map)
-  const shardIds = new Set(maps.flatMap((map) => map.shards.map(({ id }) => id)))
+  const restores = declaredBackups().map((each) => each.plan({ backup, own, bumpRevision, options }))
   const descriptors = descriptorsIn(own.state).filter(
-    ({ id, model }) => model === logModel || shardIds.has(id) || others.some(({ group }) => group === id),
+    (each) => restores.some((part) => part.restores?.(each)) || others.some(({ group }) => group === each.id),
   )
   const placement = placeRestored(descriptors, ids)
   const addresses = Object.fromEntries(members.map(({ id, address }) => [id, address]))
-  const ownState = restoredOwnState(bumped, ids, placement, maps)
+  const ownState = restoredOwnState(bumped, ids, placement)
   const votersOf = (id: GroupId): NodeId[] => (placement.get(id) ?? []).toSorted((a, b) => a - b)
   const groups: RestoredGroup[] = [
     {
@@ -158,114 +109,48 @@ function planStores(backup: VerifiedBackup, options: RestorePlanOptions): Omit<R
     const configuration = { voters: [...voters].sort((a, b) => a - b), ...(protocol && { protocol }) }
     groups.push({ id: group, name, state: restoredState(state, bumpRevision), configuration })
   }
-  const partitions = descriptors
-    .filter(({ model }) => model === logModel)
-    .map(({ id }) => ({
-      id,
-      snapshot: backup.partitions.find(({ group }) => group === id)?.snapshot,
-      configuration: { voters: votersOf(id), model: logModel },
-    }))
-  const shardGroups = descriptors
-    .filter(({ id }) => shardIds.has(id))
-    .map(({ id, model, protocol }) => [id, { voters: votersOf(id), model, protocol }] as const)
-  return { groups, partitions, shards, shardGroups: new Map(shardGroups) }
+  const parts = restores.map((part) => {
+    const beginnings = descriptors
+      .filter((each) => part.restores?.(each))
+      .map(({ id, model, protocol }) => [id, { voters: votersOf(id), model, protocol }] as const)
+    return [part, new Map(beginnings)] as const
+  })
+  return { groups, from: own.group, parts }
+}
+
+/** Writes the files that blocks keep beside the groups of member `node`: durable when resolved. */
+export async function restoreFiles(
+  world: World,
+  directory: string,
+  node: NodeId,
+  plan: RestorePlan,
+  readAgain: ReadAgain,
+): Promise<void> {
+  for (const [part] of plan.parts) await part.writeFiles?.(world, directory, node, readAgain)
 }
 
 /**
  * Writes into the empty storage of member `node` what the plan gives it: durable when resolved. The node that is started on it finds the state as a snapshot that its log
- * begins after. Rejects with `conflict` when the storage is not empty. `readAgain` gives the backup once more, for the records of topics and the keys of shards.
+ * begins after. Rejects with `conflict` when the storage is not empty. `readAgain` gives the backup once more, for the data of blocks.
  */
 export async function restoreNode(
   storage: NodeStorage,
   node: NodeId,
   plan: RestorePlan,
-  readAgain?: () => AsyncIterable<BackupPart>,
+  readAgain?: ReadAgain,
 ): Promise<void> {
   if (!storage.created || storage.groups.size > 0)
     throw new AlthingError(
       'conflict',
       'the folder holds data already: a backup is restored into an empty one',
     )
-  const own = plan.partitions.filter(({ configuration }) => configuration.voters.includes(node))
-  await restorePartitions(storage, own, readAgain)
-  await restoreShards(storage, node, plan, readAgain)
+  for (const [part, groups] of plan.parts) {
+    const here = [...groups].filter(([, { voters }]) => voters.includes(node))
+    await part.writeGroups?.(storage, new Map(here), readAgain)
+  }
   for (const { id, state, configuration } of plan.groups)
     if (configuration.voters.includes(node))
       await beginWith(await storage.createGroup(id, configuration), configuration, writeSnapshot(state))
-}
-
-async function restorePartitions(
-  storage: NodeStorage,
-  partitions: readonly RestoredPartition[],
-  readAgain: (() => AsyncIterable<BackupPart>) | undefined,
-): Promise<void> {
-  const left = new Map(partitions.map((each) => [each.id, each]))
-  const open = async ({ id, snapshot, configuration }: RestoredPartition) => {
-    left.delete(id)
-    const opened = await storage.createGroup(id, configuration)
-    const model = new PartitionModel()
-    if (snapshot !== undefined) model.restore(snapshot)
-    const restorer = await PartitionRestorer.open(filesOf(opened), model)
-    return { restorer, finish: async () => await beginWith(opened, configuration, await restorer.finish()) }
-  }
-  for (const each of partitions) if (each.snapshot === undefined) await (await open(each)).finish()
-  let current: Awaited<ReturnType<typeof open>> | undefined
-  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
-    const wanted = part.type === 'partition' ? left.get(part.partition.group) : undefined
-    if (wanted !== undefined) current = await open(wanted)
-    else if (part.type === 'frames') await current?.restorer.add(part.data)
-    else if (part.type === 'groupEnd') {
-      await current?.finish()
-      current = undefined
-    }
-  }
-  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost partitions since it was checked')
-}
-
-/** Holds in memory this node's shards of one store at a time. */
-async function restoreShards(
-  storage: NodeStorage,
-  node: NodeId,
-  { shards, shardGroups }: RestorePlan,
-  readAgain: (() => AsyncIterable<BackupPart>) | undefined,
-): Promise<void> {
-  const left = new Map(shards.map((each) => [each.map.settings.name, each]))
-  const builders = new Map<GroupId, ShardBuilder>()
-  let finder: ShardFinder | undefined
-  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
-    const store = part.type === 'shards' ? left.get(part.shards.store) : undefined
-    if (store !== undefined) {
-      finder = new ShardFinder(store.map)
-      for (const shard of store.map.shards)
-        if (shardGroups.get(shard.id)?.voters.includes(node)) builders.set(shard.id, builderOf(store, shard))
-    } else if (finder !== undefined && part.type === 'data') {
-      const keepsIdentity = left.get(finder.map.settings.name)?.hasFileBytes === true
-      for (const kv of keysInBlock(part.data).kvs.filter(
-        ({ key }) => keepsIdentity || key !== fileIdentityKey,
-      ))
-        builders.get(finder.at(positionOf(finder.map.settings.by, kv.key)).id)?.add(kv)
-    } else if (finder !== undefined) {
-      for (const [id, builder] of builders) {
-        const beginning = shardGroups.get(id) as GroupBeginning
-        await beginWith(await storage.createGroup(id, beginning), beginning, builder.snapshot())
-      }
-      left.delete(finder.map.settings.name)
-      builders.clear()
-      finder = undefined
-    }
-  }
-  if (left.size > 0)
-    throw new AlthingError('corrupt', 'the backup has lost sharded stores since it was checked')
-}
-
-async function beginWith(
-  { storage }: OpenedGroup,
-  configuration: Configuration,
-  snapshot: Iterable<Uint8Array>,
-): Promise<void> {
-  const meta = { ...restoredPosition, configuration }
-  await storage.saveSnapshot(meta, snapshot)
-  await storage.resetTo(meta, { term: meta.term, vote: 0 })
 }
 
 /** The id of a new cluster: members and clients of the old one are refused by it, whatever addresses it has. */

@@ -1,16 +1,20 @@
 import { BTree } from '../../core/base/btree.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import type { ShardMap } from '../../blocks/shards/model/shard-map.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
-import type { NodeId } from '../../protocols/raft/types.ts'
+import type { NodeId, Configuration } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../../cluster/replication/group-id.ts'
 import { type GroupDescriptor, groupKeys } from '../../cluster/groups/group-descriptor.ts'
 import { memberKeys } from '../../cluster/members/member-record.ts'
-import { originKey } from '../../cluster/members/origin.ts'
-import { shardsPrefix } from '../../blocks/shards/server/shard-catalog.ts'
-import { keysWithPrefix, withoutHistory, withoutPrefix } from '../../cluster/backup/backup-state.ts'
+import { originKey, restoredPosition } from '../../cluster/members/origin.ts'
+import {
+  keysWithPrefix,
+  withoutHistory,
+  withoutPrefix,
+  descriptorAt,
+} from '../../cluster/backup/backup-state.ts'
 import { incompleteBackupKey, lastBackupKey } from '../../cluster/backup/last-backup.ts'
+import type { OpenedGroup } from '../../cluster/storage/node-storage.ts'
 
 /** Revisions that a restored store is ahead of its backup, unless asked otherwise. */
 export const bumpRevisionDefault = 1_000_000
@@ -63,7 +67,6 @@ export function restoredOwnState(
   state: StoreState,
   members: readonly NodeId[],
   placement: Placement,
-  maps: readonly ShardMap[] = [],
 ): StoreState {
   const current = withoutPrefix(state.keys.current, memberKeys.prefix)
   current.delete(lastBackupKey)
@@ -74,7 +77,6 @@ export function restoredOwnState(
     if (copies === undefined) current.delete(key)
     else replaceJson(current, key, (group: GroupDescriptor) => placed(group, copies))
   }
-  for (const map of maps) replaceJson(current, shardsPrefix + map.settings.name, () => map)
   return { ...state, keys: { ...state.keys, current } }
 }
 
@@ -86,12 +88,6 @@ export function placeRestored(groups: readonly GroupDescriptor[], members: reado
       return [id, Array.from({ length: count }, (_, i) => members[(turn + i) % members.length] as NodeId)]
     }),
   )
-}
-
-/** The groups that the cluster's own group tells of. */
-export function descriptorsIn(state: StoreState): GroupDescriptor[] {
-  const { current } = state.keys
-  return keysWithPrefix(current, groupKeys.prefix).map((key) => descriptorAt(current, key))
 }
 
 function placed(group: GroupDescriptor, copies: readonly NodeId[]): GroupDescriptor {
@@ -106,14 +102,20 @@ function placed(group: GroupDescriptor, copies: readonly NodeId[]): GroupDescrip
   }
 }
 
-function descriptorAt(tree: BTree<string, KeyValue>, key: string): GroupDescriptor {
-  return JSON.parse(textFromBytes((tree.get(key) as KeyValue).value)) as GroupDescriptor
-}
-
 /** A key that is not there stays away. */
 export function replaceJson<T>(tree: BTree<string, KeyValue>, key: string, change: (value: T) => T): void {
   const kv = tree.get(key)
   if (kv === undefined) return
   const value = change(JSON.parse(textFromBytes(kv.value)) as T)
   tree.set(key, { ...kv, value: bytesFromText(JSON.stringify(value)) })
+}
+
+export async function beginWith(
+  { storage }: OpenedGroup,
+  configuration: Configuration,
+  snapshot: Iterable<Uint8Array>,
+): Promise<void> {
+  const meta = { ...restoredPosition, configuration }
+  await storage.saveSnapshot(meta, snapshot)
+  await storage.resetTo(meta, { term: meta.term, vote: 0 })
 }

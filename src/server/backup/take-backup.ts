@@ -1,26 +1,23 @@
-import { assert } from '../../core/base/assert.ts'
-import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
-import { malformed } from '../../cluster/client/protocol.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
-import { BlocksTally, type SavedBlocks } from '../../blocks/files/server/backup-blocks.ts'
-import type {
-  BackupGroup,
-  BackupManifest,
-  BackupPartition,
-  BackupSection,
-} from '../../cluster/backup/backup-format.ts'
-import { gapsOf, groupsIn, type ListedGroup, withGaps } from './backup-gaps.ts'
 import {
-  type ListedShards,
+  type SavedBlocks,
+  type BackupGroup,
+  type BackupManifest,
+  type BackupPartition,
   type SavedShards,
-  ShardsTally,
-  storeBlocks,
-} from '../../blocks/shards/server/backup-shards.ts'
-import type { ListedPartition } from '../../blocks/topics/server/backup-topics.ts'
+  type ListedPartition,
+  backupFormatVersions,
+} from '../../cluster/backup/backup-format.ts'
+import { gapsOf, withGaps } from './backup-gaps.ts'
+import { groupsIn, type ListedGroup } from '../../cluster/backup/backup-source.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { answerFields } from '../../cluster/backup/answer-fields.ts'
+import type { BegunStore, BlockSaving } from './block-backup.ts'
+import { chunksOf, endBackup, section, unreadable, wholeIn } from './backup-sections.ts'
+import { declaredBackups } from './declared-backups.ts'
 
 export interface TakeBackupOptions {
   /** What to back up, and from which node each group is read; one or more. */
@@ -58,13 +55,6 @@ export interface TakenBackup {
   readonly blocks?: SavedBlocks
 }
 
-/** The backup of the cluster's own group stays open on its node until its blocks have been read. */
-interface OpenBlocks {
-  readonly node: CalledNode
-  readonly id: number
-  readonly blocks: number
-}
-
 /** A node closes a backup that it does not hear of for a minute. */
 const touchEveryParts = 8
 
@@ -72,13 +62,12 @@ const touchEveryParts = 8
  * Reads a backup from the nodes, piece by piece as it is asked for, while they serve. Each group is as it was at one revision of its own, at or after
  * the moment of the call; two groups are not of one moment. Rejects with what the nodes answer; what was handed out is then no whole backup.
  *
- * Sharded stores and topics come with the cluster's own group, which lists them. Topics are read after all stores, so they have every message that an offset or a transaction in a store speaks of.
- * Blobs come last, and are those of the revision of the cluster's own group.
+ * The data of blocks comes with the cluster's own group, which lists it, and is read after all stores.
  */
 export async function* takeBackup(
   options: TakeBackupOptions,
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
-  const open: OpenBlocks[] = []
+  const open: BegunStore[] = []
   const parts = takeParts(options, open)
   try {
     for (let count = 1; ; count++) {
@@ -90,13 +79,13 @@ export async function* takeBackup(
     }
   } finally {
     await parts.return(undefined as never)
-    for (const { node, id } of open) await end(node, id)
+    for (const { node, id } of open) await endBackup(node, id)
   }
 }
 
 async function* takeParts(
   options: TakeBackupOptions,
-  open: OpenBlocks[],
+  open: BegunStore[],
 ): AsyncGenerator<Uint8Array[], TakenBackup, undefined> {
   const writer = new BackupWriter()
   const { all: wantsAll = false } = options
@@ -111,15 +100,11 @@ async function* takeParts(
     const node = options.nodeOf === undefined ? options.groups[0]?.node : await options.nodeOf(group)
     if (node !== undefined) stores.push(yield* takeStore({ writer, open, first }, node, group, options))
   }
-  const shards: SavedShards[] = []
-  for (const each of stores.flatMap((store) => store.shards))
-    shards.push(yield* takeShards(writer, each, options))
-  const listed = stores.flatMap(({ partitions }) => partitions)
-  const topics = listed.length === 0 ? {} : yield* takePartitions(writer, listed, options)
-  const blocks = open[0] && { blocks: yield* takeBlocks(writer, open[0], options) }
   const manifest = manifestOf(first, options)
   const groups = stores.map(({ group }) => group)
-  const saved = { manifest, groups, ...topics, ...blocks, ...(shards.length > 0 && { shards }) }
+  const saved = { manifest, groups }
+  for (const each of stores.flatMap(({ savings }) => savings))
+    if (each.write !== undefined) Object.assign(saved, yield* each.write(writer))
   const lacks = gapsOf(saved, {
     groups: named,
     wantsAll,
@@ -130,7 +115,7 @@ async function* takeParts(
 }
 
 async function* takeStore(
-  { writer, open, first }: { writer: BackupWriter; open: OpenBlocks[]; first: Begun | undefined },
+  { writer, open, first }: { writer: BackupWriter; open: BegunStore[]; first: Begun | undefined },
   node: CalledNode,
   wanted: number | string,
   options: TakeBackupOptions,
@@ -139,8 +124,8 @@ async function* takeStore(
     const name = first?.groups?.find(({ group }) => group === wanted)?.name ?? wanted
     throw isAlthingError(error, 'unavailable') ? unreadable(`group ${name}`, error) : error
   })
-  const staysOpen = begun.blocks > 0 && options.withoutBlobs !== true
-  if (staysOpen) open.push({ node, id: begun.id, blocks: begun.blocks })
+  const staysOpen = begun.savings.some((each) => each.staysOpen)
+  if (staysOpen) open.push(begun)
   // A node that restarted without a quorum may not know the name.
   const { name } = first?.groups?.find(({ group }) => group === begun.group.group) ?? begun.group
   const group = { ...begun.group, name }
@@ -153,196 +138,43 @@ async function* takeStore(
     }
   }
   try {
-    if (first === undefined)
-      yield writer.begin(manifestOf(begun, options), staysOpen ? 'shards' : formatOf(begun))
+    if (first === undefined) yield writer.begin(manifestOf(begun, options), formatOf(begun))
     else if (first.origin.clusterId !== begun.origin.clusterId)
       throw new AlthingError('incompatible-peer', 'the groups are not of one cluster')
     yield* section(writer, group, chunks(), options)
   } finally {
-    if (!staysOpen) await end(node, begun.id)
+    if (!staysOpen) await endBackup(node, begun.id)
   }
   if (snapshot === undefined) return { ...begun, group }
   const model = new StoreModel()
   model.restore(snapshot)
-  return { ...begun, groups: groupsIn(model.freeze()) }
+  return { ...begun, groups: groupsIn(model.freeze(), declaredBackups()) }
 }
 
-function formatOf({ shards, partitions }: Begun) {
-  return shards.length > 0 ? 'shards' : partitions.length > 0 ? 'topics' : 'stores'
+function formatOf({ savings }: Begun): keyof typeof backupFormatVersions {
+  const needed = savings.flatMap(({ format }) => format ?? [])
+  return needed.sort((a, b) => backupFormatVersions[b] - backupFormatVersions[a])[0] ?? 'stores'
 }
 
-async function* takeBlocks(
-  writer: BackupWriter,
-  { node, id, blocks }: OpenBlocks,
-  options: TakeBackupOptions,
-): AsyncGenerator<Uint8Array[], SavedBlocks, undefined> {
-  const tally = new BlocksTally({ blocks })
-  await node.operate('backup.blocks', { id })
-  async function* chunks(): ReturnType<typeof chunksOf> {
-    for await (const [data] of chunksOf(node, id)) {
-      tally.add(data)
-      yield [data, 'data']
-    }
-  }
-  yield* section(writer, { blocks }, chunks(), options)
-  return tally.saved
-}
-
-/** Through a client of the store; a `serializable` backup reads one copy of each shard instead, since a client may be refused without a quorum. */
-async function* takeShards(
-  writer: BackupWriter,
-  listed: ListedShards,
-  options: TakeBackupOptions,
-): AsyncGenerator<Uint8Array[], SavedShards, undefined> {
-  const { nodeOf = async () => options.groups[0]?.node, serializable = false } = options
-  const { store } = listed
-  const groups = serializable ? listed.groups : []
-  const copies = new Map<number, CalledNode>()
-  for (const group of groups) {
-    const node = await nodeOf(group)
-    if (node !== undefined) copies.set(group, node)
-  }
-  const head = { store, lacking: groups.filter((group) => !copies.has(group)) }
-  const tally = new ShardsTally(head)
-  async function* chunks(): ReturnType<typeof chunksOf> {
-    for await (const data of serializable ? copyBlocks(copies) : clientBlocks(listed, options)) {
-      tally.add(data)
-      yield [data, 'data']
-    }
-  }
-  try {
-    yield* section(writer, head, chunks(), options)
-  } catch (error) {
-    const cause = asAlthingError(error)
-    const advice =
-      cause.code === 'compacted'
-        ? 'It has changed too much meanwhile, or a shard was split or merged: try again'
-        : 'Try again. If copies are lost for good, --serializable saves what is left'
-    throw new AlthingError(cause.code, `sharded store ${store} cannot be read: ${cause.message}. ${advice}`, {
-      cause,
-    })
-  }
-  return tally.saved
-}
-
-async function* clientBlocks(
-  listed: ListedShards,
-  { openSharded }: TakeBackupOptions,
-): AsyncGenerator<Uint8Array> {
-  assert(openSharded !== undefined, 'a backup of sharded stores needs a way to open them')
-  const store = await openSharded(listed.store)
-  try {
-    yield* storeBlocks(store, listed)
-  } finally {
-    await store.close()
-  }
-}
-
-async function* copyBlocks(copies: ReadonlyMap<number, CalledNode>): AsyncGenerator<Uint8Array> {
-  for (const [group, node] of copies) {
-    const id = wholeIn(answerFields(await node.operate('backup.shard', { group })))('id')
-    try {
-      for await (const [data] of chunksOf(node, id)) yield data
-    } finally {
-      await end(node, id)
-    }
-  }
-}
-
-async function* takePartitions(
-  writer: BackupWriter,
-  listed: readonly ListedPartition[],
-  options: TakeBackupOptions,
-): AsyncGenerator<Uint8Array[], Pick<TakenBackup, 'partitions' | 'missing'>, undefined> {
-  const {
-    nodeOf = async () => options.groups[0]?.node,
-    withoutMessages = false,
-    serializable = false,
-  } = options
-  const partitions: BackupPartition[] = []
-  const missing: ListedPartition[] = []
-  for (const each of listed) {
-    const part = `partition ${each.partition} of topic ${each.topic}`
-    const node = await nodeOf(each.group)
-    if (node === undefined) {
-      if (!serializable) throw unreadable(part, refusal('unavailable', 'no member that answers has a copy'))
-      missing.push(each)
-      continue
-    }
-    const answer = await node
-      .operate('backup.partition', { group: each.group, withoutMessages, serializable })
-      .catch((error: unknown) => Promise.reject(unreadable(part, asAlthingError(error))))
-    const whole = wholeIn(answerFields(answer))
-    try {
-      const partition = { ...each, start: whole('start'), end: whole('end') }
-      partitions.push(partition)
-      yield* section(writer, partition, chunksOf(node, whole('id')), options)
-    } finally {
-      await end(node, whole('id'))
-    }
-  }
-  return { partitions, missing }
-}
-
-async function* section(
-  writer: BackupWriter,
-  head: BackupSection,
-  chunks: ReturnType<typeof chunksOf>,
-  { onProgress }: TakeBackupOptions,
-): AsyncGenerator<Uint8Array[], void, undefined> {
-  yield writer.beginGroup(head)
-  for await (const [data, kind] of chunks) {
-    yield writer.data(data, kind)
-    onProgress?.(writer.bytes)
-  }
-  yield writer.endGroup()
-}
-
-/** A node that cannot be told closes it by itself after a while. */
-async function end(node: CalledNode, id: number): Promise<void> {
-  await node.operate('backup.end', { id }).catch(() => {})
-}
-
-function unreadable(part: string, cause: AlthingError): AlthingError {
-  const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
-  const problem = `${part} cannot be read: ${cause.message}. ${advice}`
-  return new AlthingError(cause.code, problem, { cause })
-}
-
-function wholeIn(answer: Readonly<Record<string, unknown>>): (name: string) => number {
-  return (name) => {
-    const value = answer[name]
-    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw malformed(`answer: ${name}`)
-    return value
-  }
-}
-
-interface Begun {
-  readonly id: number
+interface Begun extends BegunStore {
   readonly origin: Pick<BackupManifest, 'clusterId' | 'node' | 'version'>
   readonly group: BackupGroup
-  readonly partitions: readonly ListedPartition[]
-  readonly shards: readonly ListedShards[]
+  readonly savings: readonly BlockSaving[]
   readonly groups: readonly ListedGroup[] | undefined
   readonly elsewhere: readonly string[]
-  readonly blocks: number
 }
 
-async function begin(
-  node: CalledNode,
-  group: number | string,
-  { withoutAccess = false, serializable = false }: TakeBackupOptions,
-): Promise<Begun> {
+async function begin(node: CalledNode, group: number | string, options: TakeBackupOptions): Promise<Begun> {
+  const { withoutAccess = false, serializable = false } = options
   const answer = answerFields(await node.operate('backup.begin', { group, withoutAccess, serializable }))
   const whole = wholeIn(answer)
+  const store = { node, id: whole('id'), answer }
   return {
-    id: whole('id'),
-    // A node of an earlier release has none of these.
-    partitions: (answer['partitions'] ?? []) as ListedPartition[],
-    shards: (answer['shards'] ?? []) as ListedShards[],
+    ...store,
+    savings: whole('group') === 1 ? declaredBackups().flatMap((each) => each.save(store, options) ?? []) : [],
+    // A node of an earlier release lacks these two.
     groups: answer['groups'] as ListedGroup[] | undefined,
     elsewhere: (answer['elsewhere'] ?? []) as string[],
-    blocks: Number(answer['blocks'] ?? 0),
     origin: {
       clusterId: String(answer['clusterId']),
       node: whole('node'),
@@ -360,7 +192,7 @@ async function begin(
   }
 }
 
-function manifestOf({ origin, blocks }: Begun, options: TakeBackupOptions): BackupManifest {
+function manifestOf({ origin, savings }: Begun, options: TakeBackupOptions): BackupManifest {
   const { takenAtMs, withoutAccess = false, serializable = false, withoutMessages = false } = options
   return {
     ...origin,
@@ -368,19 +200,6 @@ function manifestOf({ origin, blocks }: Begun, options: TakeBackupOptions): Back
     withoutAccess,
     serializable,
     ...(withoutMessages && { withoutMessages }),
-    ...(blocks > 0 && options.withoutBlobs === true && { withoutBlobs: true }),
-  }
-}
-
-async function* chunksOf(
-  node: CalledNode,
-  id: number,
-): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
-  for (let offset = 0; ; ) {
-    const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
-    if (!(data instanceof Uint8Array)) throw malformed('answer: data')
-    if (done === true) return
-    yield [data, frames === true ? 'frames' : 'data']
-    offset += data.byteLength
+    ...savings.reduce<Partial<BackupManifest>>((all, each) => Object.assign(all, each.manifest), {}),
   }
 }

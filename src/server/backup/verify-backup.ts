@@ -1,25 +1,24 @@
-import { errorText } from '../../core/base/error-text.ts'
 import { runToEnd } from '../../core/base/run-to-end.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
-import { PartitionModel } from '../../blocks/topics/model/partition-model.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
-import { framesIn } from '../../blocks/topics/server/log/frame.ts'
-import { blocksIn, BlocksTally } from '../../blocks/files/server/backup-blocks.ts'
 import type {
-  BackupBlocks,
   BackupEnd,
   BackupGap,
   BackupGroup,
   BackupManifest,
   BackupPartition,
-  BackupShards,
+  SavedShards,
+  ListedPartition,
+  SavedBlocks,
 } from '../../cluster/backup/backup-format.ts'
-import { gapsOf, groupsIn, partsElsewhere, withGaps } from './backup-gaps.ts'
+import { gapsOf, withGaps } from './backup-gaps.ts'
+import { groupsIn, partsElsewhere } from '../../cluster/backup/backup-source.ts'
 import { readBackup } from './backup-reader.ts'
-import { type SavedShards, shardMapsIn, ShardsTally } from '../../blocks/shards/server/backup-shards.ts'
-import { type ListedPartition, partitionsIn } from '../../blocks/topics/server/backup-topics.ts'
-import type { FileMarks } from '../../blocks/files/server/restored-files.ts'
+import type { FileMarks } from '../../core/contracts/file-marks.ts'
+import type { SectionCheck } from './block-backup.ts'
+import { declaredBackups } from './declared-backups.ts'
+import { readOf } from './backup-sections.ts'
 
 export interface VerifiedGroup extends BackupGroup {
   /** Of its data in the backup. */
@@ -42,7 +41,7 @@ export interface VerifiedBackup {
   /** By the name of each sharded store. */
   readonly shardFiles: ReadonlyMap<string, FileMarks>
   /** Absent: the backup holds no blocks. */
-  readonly blocks: Pick<BlocksTally, 'saved' | 'whole'> | undefined
+  readonly blocks: { readonly saved: SavedBlocks; readonly whole: ReadonlyMap<string, number> } | undefined
   readonly end: BackupEnd
 }
 
@@ -53,38 +52,35 @@ export interface VerifiedBackup {
 export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: string): Promise<VerifiedBackup> {
   let manifest: BackupManifest | undefined
   let end: BackupEnd | undefined
-  let open: OpenGroup | OpenPartition | OpenShards | OpenBlocks | undefined
-  let blocks: BlocksTally | undefined
-  const tallies: ShardsTally[] = []
-  const partitions: VerifiedPartition[] = []
+  let open: SectionCheck | undefined
+  const checks = declaredBackups().map((each) => each.check(name))
   const groups: VerifiedGroup[] = []
   for await (const part of readBackup(source, name)) {
     if (part.type === 'manifest') manifest = part.manifest
-    else if (part.type === 'group') open = new OpenGroup(part.group, name)
-    else if (part.type === 'partition') open = new OpenPartition(part.partition, name)
-    else if (part.type === 'shards') open = new OpenShards(part.shards, name)
-    else if (part.type === 'blocks') open = new OpenBlocks(part.blocks, name)
     else if (part.type === 'end') end = part.end
-    else if (part.type !== 'groupEnd') open?.add(part.data, part.type)
-    else if (open instanceof OpenPartition) partitions.push(open.finish())
-    else if (open instanceof OpenShards) tallies.push(open.tally)
-    else if (open instanceof OpenBlocks) blocks = open.tally
-    else if (open !== undefined) groups.push(open.finish(part.end.bytes))
+    else if ('data' in part) readOf(name, open?.name ?? '', () => open?.add(part.data, part.type))
+    else if (part.type === 'groupEnd') readOf(name, open?.name ?? '', () => open?.finish?.(part.end.bytes))
+    else {
+      open =
+        part.type === 'group'
+          ? checkStore(part.group, groups)
+          : checks.flatMap((each) => each.open(part) ?? [])[0]
+      if (open === undefined)
+        throw new AlthingError(
+          'incompatible-peer',
+          `${name} has a section (${part.type}) that no block reads`,
+        )
+    }
   }
   if (manifest === undefined || end === undefined)
     throw new AlthingError('corrupt', `${name} ends before its end`)
-  const shards = tallies.map(({ saved }) => saved)
-  const shardFiles = new Map(tallies.map(({ saved, files }) => [saved.store, files]))
   const own = groups.find(({ group }) => group === 1)
-  const saved = new Set(partitions.map(({ group }) => group))
-  const listed = own === undefined ? [] : readOf(name, own, () => partitionsIn(own.state))
-  if (own !== undefined) readOf(name, own, () => assertSaved(own.state, shards))
-  if (blocks !== undefined) assertListed(name, own, blocks)
-  const missing = listed.filter(({ group }) => !saved.has(group))
-  const backup = { manifest, groups, partitions, missing, shards, shardFiles, blocks, end }
+  const none = { partitions: [], missing: [], shards: [], shardFiles: new Map(), blocks: undefined }
+  const backup: VerifiedBackup = { manifest, groups, ...none, end }
+  for (const each of checks) Object.assign(backup, each.finish(own))
   return {
     ...backup,
-    manifest: readOf(name, { group: 1 }, () => withGaps(backup.manifest, gapsIn(backup, own?.state))),
+    manifest: readOf(name, 'group 1', () => withGaps(backup.manifest, gapsIn(backup, own?.state))),
   }
 }
 
@@ -92,120 +88,30 @@ export async function verifyBackup(source: AsyncIterable<Uint8Array>, name: stri
 function gapsIn(backup: VerifiedBackup, own: StoreState | undefined): readonly BackupGap[] {
   const { groups, blocks, end } = backup
   if (end.lacks !== undefined) return end.lacks.map(({ part, reason }) => ({ part, reason }))
-  const elsewhere = own === undefined ? [] : groups.flatMap(({ state }) => partsElsewhere(state, own))
-  const expected = { groups: own === undefined ? [] : groupsIn(own), wantsAll: groups.length > 1, elsewhere }
+  const listings = declaredBackups()
+  const elsewhere =
+    own === undefined ? [] : groups.flatMap(({ state }) => partsElsewhere(state, own, listings))
+  const expected = {
+    groups: own === undefined ? [] : groupsIn(own, listings),
+    wantsAll: groups.length > 1,
+    elsewhere,
+  }
   return gapsOf({ ...backup, blocks: blocks?.saved }, expected)
 }
 
-function assertSaved(own: StoreState, shards: readonly SavedShards[]): void {
-  for (const { settings } of shardMapsIn(own))
-    if (!shards.some(({ store }) => store === settings.name))
-      throw new Error(`it lists the sharded store ${settings.name}, which the backup lacks`)
-}
-
-function assertListed(name: string, own: VerifiedGroup | undefined, { saved, whole }: BlocksTally): void {
-  const listed = own === undefined ? [] : blocksIn(own.state)
-  const found = listed.filter(({ id, size }) => whole.get(id) === size)
-  if (listed.length !== saved.blocks || found.length !== whole.size)
-    throw new AlthingError('corrupt', `${name}: its blocks are not those that its store lists`)
-}
-
-class OpenBlocks {
-  readonly tally: BlocksTally
-  readonly #name: string
-
-  constructor(blocks: BackupBlocks, name: string) {
-    this.tally = new BlocksTally(blocks)
-    this.#name = name
-  }
-
-  add(data: Uint8Array): void {
-    readOf(this.#name, this.tally.saved, () => this.tally.add(data))
-  }
-}
-
-class OpenShards {
-  readonly tally: ShardsTally
-  readonly #name: string
-
-  constructor(shards: BackupShards, name: string) {
-    this.tally = new ShardsTally(shards)
-    this.#name = name
-  }
-
-  add(data: Uint8Array): void {
-    readOf(this.#name, this.tally.saved, () => this.tally.add(data))
-  }
-}
-
-class OpenPartition {
-  readonly #partition: BackupPartition
-  readonly #name: string
-  readonly #snapshot: Uint8Array[] = []
-  #end = 0
-
-  constructor(partition: BackupPartition, name: string) {
-    this.#partition = partition
-    this.#name = name
-  }
-
-  add(data: Uint8Array, kind: 'data' | 'frames'): void {
-    if (kind === 'data') this.#snapshot.push(data)
-    else readOf(this.#name, this.#partition, () => this.#follow(data))
-  }
-
-  finish(): VerifiedPartition {
-    readOf(this.#name, this.#partition, () => {
-      const model = new PartitionModel()
-      model.restore(this.#snapshot)
-      if (model.highWatermark !== this.#partition.end) throw new Error(`it ends at ${model.highWatermark}`)
-    })
-    return { ...this.#partition, snapshot: this.#snapshot }
-  }
-
-  #follow(frames: Uint8Array): void {
-    for (const { offset, end } of framesIn(frames)) {
-      if (offset < this.#end || end > this.#partition.end) throw new Error(`offset ${offset} is out of place`)
-      this.#end = end
-    }
-  }
-}
-
-class OpenGroup {
-  readonly #group: BackupGroup
-  readonly #name: string
-  readonly #reader = new SnapshotReader()
-
-  constructor(group: BackupGroup, name: string) {
-    this.#group = group
-    this.#name = name
-  }
-
-  add(data: Uint8Array): void {
-    readOf(this.#name, this.#group, () => runToEnd(this.#reader.add(data)))
-  }
-
-  finish(bytes: number): VerifiedGroup {
-    const { group, revision, keys } = this.#group
-    const state = readOf(this.#name, this.#group, () => runToEnd(this.#reader.finish()))
-    const { revision: found, current } = state.keys
-    if (found === revision && current.size === keys) return { ...this.#group, bytes, state }
-    const problem = `has revision ${found} and ${current.size} keys, not ${revision} and ${keys}`
-    throw new AlthingError('corrupt', `${this.#name}: group ${group} ${problem}`)
-  }
-}
-
-function readOf<T>(
-  name: string,
-  of: { readonly group: number } | BackupShards | BackupBlocks,
-  read: () => T,
-): T {
-  try {
-    return read()
-  } catch (cause) {
-    const what = 'group' in of ? `group ${of.group}` : 'store' in of ? `sharded store ${of.store}` : 'a block'
-    throw new AlthingError('corrupt', `${name}: ${what} cannot be read: ${errorText(cause)}`, {
-      cause,
-    })
+function checkStore(head: BackupGroup, found: VerifiedGroup[]): SectionCheck {
+  const reader = new SnapshotReader()
+  return {
+    name: `group ${head.group}`,
+    add: (data) => runToEnd(reader.add(data)),
+    finish(bytes) {
+      const state = runToEnd(reader.finish())
+      const { revision, current } = state.keys
+      if (revision !== head.revision || current.size !== head.keys)
+        throw new Error(
+          `it has revision ${revision} and ${current.size} keys, not ${head.revision} and ${head.keys}`,
+        )
+      found.push({ ...head, bytes, state })
+    },
   }
 }

@@ -26,7 +26,8 @@ import { patiently } from './patiently.ts'
 import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
 import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
 import { TargetWriter } from './target-writer.ts'
-import { TopicMover, type TopicsPass } from '../../blocks/topics/server/topic-mover.ts'
+import type { TopicsPass, LogMover } from './log-mover.ts'
+import { declared } from '../../blocks/declared.ts'
 
 export interface MigrationOptions {
   readonly from: Store
@@ -108,7 +109,7 @@ export class Migration {
   readonly #range: KeyRange
   readonly #source: SourceMarker
   readonly #writer: TargetWriter
-  readonly #topics: TopicMover | undefined
+  readonly #topics: LogMover | undefined
   readonly #blobs: BlobMover | undefined
 
   private constructor(options: MigrationOptions, source: SourceMarker, target: TargetMarker) {
@@ -425,9 +426,9 @@ export function assertOrdered({ capabilities: { sharded, watchResume } }: Store)
   throw refusal('missing-guarantee', problem, { recipe: 'migration', missing: ['watch-resume'] })
 }
 
-function topicMoverOf(options: MigrationOptions): TopicMover | undefined {
+function topicMoverOf(options: MigrationOptions): LogMover | undefined {
   if (options.withoutTopics === true) return undefined
-  return new TopicMover({ ...options, range: rangeOf(options), replace: options.replace === true })
+  return declared('movers').log({ ...options, range: rangeOf(options), replace: options.replace === true })
 }
 
 function blobMoverOf(options: MigrationOptions): BlobMover | undefined {

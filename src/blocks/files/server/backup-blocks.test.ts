@@ -11,14 +11,17 @@ import { AbandonedWrites } from './abandoned-writes.ts'
 import { BlockCatalog } from './block-catalog.ts'
 import { blockBytes, BlockScene, withBlocks } from './block-cluster.test-support.ts'
 import type { BlockRecord } from './block-record.ts'
-import { PieceFiles } from './piece-files.ts'
 import type { ClusterNode } from '../../../cluster/node/cluster-node.ts'
 import { get, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import { SystemStore } from '../../../cluster/node/system-store.ts'
 import { readBackup } from '../../../server/backup/backup-reader.ts'
-import { planRestore, restoreNode, type RestorePlanOptions } from '../../../server/backup/restore-backup.ts'
-import { restoreBlocks } from './restore-blocks.ts'
+import {
+  planRestore,
+  restoreNode,
+  type RestorePlanOptions,
+  restoreFiles,
+} from '../../../server/backup/restore-backup.ts'
 import { takeBackup, type TakeBackupOptions } from '../../../server/backup/take-backup.ts'
 import { verifyBackup } from '../../../server/backup/verify-backup.ts'
 import { openClusterNode } from '../../open-node.ts'
@@ -68,7 +71,7 @@ async function restore(
       const storage = await openNodeStorage(world, `node-${id}`, {
         identity: { clusterId: 'new', nodeId: id },
       })
-      await restoreBlocks(new PieceFiles(world, `node-${id}`), id, plan.blocks, readAgain)
+      await restoreFiles(world, `node-${id}`, id, plan, readAgain)
       await restoreNode(storage, id, plan, readAgain)
       await storage.close()
       await openClusterNode({ world, id, members, clusterId: 'new' })

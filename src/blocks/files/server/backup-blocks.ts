@@ -8,7 +8,7 @@ import type { StoreState } from '../../../core/model/snapshot.ts'
 import { chunkBytes } from '../adapters/checked-chunks.ts'
 import { isBlockRecord, jsonOf } from './block-catalog.ts'
 import { blobKeys, blockIdForm, type BlockRecord } from './block-record.ts'
-import type { BackupBlocks } from '../../../cluster/backup/backup-format.ts'
+import type { BackupBlocks, SavedBlocks } from '../../../cluster/backup/backup-format.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
 
 export interface BlockPart {
@@ -17,13 +17,6 @@ export interface BlockPart {
   /** A multiple of a chunk's size. */
   readonly offset: number
   readonly bytes: Uint8Array
-}
-
-export interface SavedBlocks extends BackupBlocks {
-  /** Of the whole ones. */
-  readonly bytes: number
-  /** Blocks that could not be read whole. Only a `serializable` backup goes on without them. */
-  readonly lacking: number
 }
 
 const numberBytes = 8

@@ -1,5 +1,4 @@
 import { invalidArgument, refusal, asAlthingError } from '../../../core/contracts/errors.ts'
-import { HeldBlocks } from './held-blocks.ts'
 import { fieldsOf } from '../../../cluster/operating/call-fields.ts'
 import { itself, type OperatorCall, type Plain } from '../../../cluster/operating/operator-calls.ts'
 import { BlockCatalog } from './block-catalog.ts'
@@ -17,6 +16,8 @@ import type { ClusterParts, NodeDuty } from '../../../cluster/node/node-plugin.t
 import type { OperationsStatus, BlobGauges } from '../../../cluster/operating/operations-status.ts'
 import type { ServedSession } from '../../../cluster/serving/client-session.ts'
 import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
+import type { BackupSource } from '../../../cluster/backup/backup-source.ts'
+import { blockSource } from './held-blocks.ts'
 
 /** The first version of the messages between nodes whose speakers hold blocks. */
 const blocksVersion = 4
@@ -116,8 +117,8 @@ export class BlockDuties implements NodeDuty {
     return { ...this.#files.traffic, damaged: this.#damaged, status: this.keeper.lastStatus() }
   }
 
-  forBackup(): HeldBlocks {
-    return new HeldBlocks({ ...this.#options, catalog: this.#catalog, link: () => this.#openLink() })
+  forBackup(): BackupSource {
+    return blockSource({ ...this.#options, catalog: this.#catalog, link: () => this.#openLink() })
   }
 
   tick(): void {

@@ -8,9 +8,13 @@ import { abandonedAfterMs } from './abandoned-writes.ts'
 import type { BlockCatalog } from './block-catalog.ts'
 import type { BlockLink } from '../adapters/cluster/block-link.ts'
 import { BlockReader, windowChunks } from '../adapters/cluster/block-reader.ts'
-import { type BlockRecord, whole } from './block-record.ts'
+import { type BlockRecord, whole, blobKeys } from './block-record.ts'
 import { itself, type OperatorCalls } from '../../../cluster/operating/operator-calls.ts'
-import { encodeBlockPart } from './backup-blocks.ts'
+import { encodeBlockPart, blocksIn } from './backup-blocks.ts'
+import type { BackupSource, Chunk, HeldData } from '../../../cluster/backup/backup-source.ts'
+import type { StoreState } from '../../../core/model/snapshot.ts'
+import { fileListing } from './restored-files.ts'
+import { hasPrefix } from '../../../cluster/backup/backup-state.ts'
 
 export interface HeldBlocksOptions {
   readonly world: World
@@ -30,9 +34,10 @@ const patience = { timeoutMs: 20_000, backoff: { minMs: 100, maxMs: 1_000 } }
  * The blocks of one backup, on the node that is read. While its hold stands in the store, no node deletes the file of a block. So all
  * blocks of a state that is frozen after `hold()` can still be read, whatever is deleted or moved since.
  */
-export class HeldBlocks {
+class HeldBlocks implements HeldData {
   readonly #options: HeldBlocksOptions
   readonly #id: string
+  #frozen: Iterable<() => Promise<Uint8Array>> = []
   /** Absent while nothing is held. */
   #renewedAtMs: number | undefined
 
@@ -59,8 +64,14 @@ export class HeldBlocks {
   }
 
   /** `mayLack`: a part that cannot be read comes without bytes. */
-  parts(records: readonly BlockRecord[], mayLack: boolean): AsyncGenerator<Uint8Array> {
-    return readAhead(this.#steps(records, mayLack), windowsAhead)
+  freeze(own: StoreState, mayLack: boolean): { blocks: number } {
+    const records = blocksIn(own)
+    this.#frozen = { [Symbol.iterator]: () => this.#steps(records, mayLack) }
+    return { blocks: records.length }
+  }
+
+  async *chunks(): AsyncGenerator<Chunk> {
+    for await (const data of readAhead(this.#frozen, windowsAhead)) yield { data }
   }
 
   *#steps(records: readonly BlockRecord[], mayLack: boolean): Generator<() => Promise<Uint8Array>> {
@@ -109,5 +120,17 @@ export class HeldBlocks {
         error: errorText(error),
       }),
     )
+  }
+}
+
+export function blockSource(options: HeldBlocksOptions): BackupSource {
+  return {
+    ...fileListing,
+    list: () => ({ blocks: 0 }),
+    toHold: ({ keys }) => (hasPrefix(keys.current, blobKeys.block('')) ? new HeldBlocks(options) : undefined),
+    calls: {
+      'backup.blocks': async (argument, backups) =>
+        backups.turnTo(argument, (held) => held instanceof HeldBlocks),
+    },
   }
 }

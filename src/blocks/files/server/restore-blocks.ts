@@ -7,13 +7,15 @@ import type { NodeId } from '../../../protocols/raft/types.ts'
 import { chunkBytes, ChunkFramer } from '../adapters/checked-chunks.ts'
 import { jsonOf, settingsFrom } from './block-catalog.ts'
 import { blobKeys, type BlockRecord, fileName, pieceName, whole } from './block-record.ts'
-import type { PieceFiles } from './piece-files.ts'
+import { PieceFiles } from './piece-files.ts'
 import { blocksIn, decodeBlockPart } from './backup-blocks.ts'
 import type { BackupPart } from '../../../server/backup/backup-reader.ts'
 import { withoutPrefix } from '../../../cluster/backup/backup-state.ts'
 import { replaceJson } from '../../../server/backup/restored-state.ts'
+import type { BlockRestore, RestoreStart } from '../../../server/backup/block-backup.ts'
+import { assertBytesRestored, marksIn, withoutIdleIdentity } from './restored-files.ts'
 
-export interface RestoredBlocks {
+interface RestoredBlocks {
   /** Of the cluster's own group. */
   readonly state: StoreState
   /** The members that get a copy, by the id of each block that the backup holds whole. */
@@ -26,7 +28,7 @@ const copy = { index: whole, generation: 0 }
  * Deals whole copies out to the members, the same way on every machine. The new cluster then spreads them by zone, and codes the cold
  * ones. `saved` is absent for a backup without blocks: the new cluster then lists no blobs.
  */
-export function placeBlocks(
+function placeBlocks(
   state: StoreState,
   saved: ReadonlyMap<string, number> | undefined,
   members: readonly NodeId[],
@@ -51,7 +53,7 @@ function listCopies(tree: BTree<string, KeyValue>, id: string, nodes: readonly N
 }
 
 /** Writes the copies of member `node`, one part at a time: durable when resolved. */
-export async function restoreBlocks(
+async function restoreBlocks(
   files: PieceFiles,
   node: NodeId,
   holders: RestoredBlocks['holders'],
@@ -73,4 +75,23 @@ export async function restoreBlocks(
     }
   }
   if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost blocks since it was checked')
+}
+
+export function planFiles({ backup, own, options }: RestoreStart): BlockRestore {
+  const isWhole = own.group === 1
+  let placed: RestoredBlocks
+  return {
+    adjust({ id, name, state, configuration }) {
+      if (id === 1)
+        placed = placeBlocks(state, isWhole ? backup.blocks?.whole : undefined, configuration.voters)
+      const stores = [[name, marksIn(state)] as const, ...(id === 1 && isWhole ? backup.shardFiles : [])]
+      if (options.blobsElsewhere !== true)
+        for (const [store, marks] of stores) assertBytesRestored(store, marks, placed.state)
+      return withoutIdleIdentity(id === 1 ? placed.state : state)
+    },
+    async writeFiles(world, directory, node, readAgain) {
+      const files = new PieceFiles(world, directory)
+      await restoreBlocks(files, node, placed.holders, readAgain).finally(() => files.close())
+    },
+  }
 }

@@ -7,9 +7,9 @@ import { keyValueBytes } from '../../../core/model/key-space.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
 import { decodeRangeReply, encodeRangeReply } from '../../../core/model/wire.ts'
 import { shardsPrefix } from './shard-catalog.ts'
-import type { BackupShards } from '../../../cluster/backup/backup-format.ts'
+import type { BackupShards, SavedShards } from '../../../cluster/backup/backup-format.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
-import { type FileMarks, withMarksOf } from '../../files/server/restored-files.ts'
+import { type FileMarks, fileIdentityKey, fileUploadsPrefix } from '../../../core/contracts/file-marks.ts'
 
 /** A sharded store as the cluster's own group lists it. */
 export interface ListedShards {
@@ -18,13 +18,6 @@ export interface ListedShards {
   readonly groups: readonly number[]
   readonly isConvergent: boolean
   readonly keepsSiblings: boolean
-}
-
-export interface SavedShards extends BackupShards {
-  /** The greatest at which keys were read. */
-  readonly revision: number
-  /** Siblings count one each. */
-  readonly keys: number
 }
 
 /** With one more value of the greatest size, a block is still within its bound. */
@@ -112,5 +105,13 @@ export class ShardsTally {
     const { saved } = this
     this.files = withMarksOf(kvs, this.files)
     this.saved = { ...saved, revision: Math.max(saved.revision, revision), keys: saved.keys + kvs.length }
+  }
+}
+
+function withMarksOf(kvs: readonly KeyValue[], { identity, hasBytes }: FileMarks): FileMarks {
+  const kv = kvs.find(({ key }) => key === fileIdentityKey)
+  return {
+    identity: kv === undefined ? identity : textFromBytes(kv.value),
+    hasBytes: hasBytes || kvs.some(({ key }) => key.startsWith(fileUploadsPrefix)),
   }
 }

@@ -2,13 +2,23 @@ import { BTree } from '../../../core/base/btree.ts'
 import { isConvergent } from '../../../core/contracts/shards.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { ShardKeys } from '../model/shard-keys.ts'
-import type { MappedShard, ShardMap } from '../model/shard-map.ts'
+import { type MappedShard, type ShardMap, ShardFinder } from '../model/shard-map.ts'
 import { ShardModel } from '../model/shard-model.ts'
 import { shardSnapshot } from '../model/shard-snapshot.ts'
 import { CopyState } from '../../../protocols/convergent/copy-state.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import type { BlockRestore, ReadAgain, RestoreStart } from '../../../server/backup/block-backup.ts'
+import type { GroupBeginning } from '../../../cluster/storage/group-beginning.ts'
+import type { GroupId } from '../../../cluster/replication/group-id.ts'
+import type { NodeStorage } from '../../../cluster/storage/node-storage.ts'
+import { beginWith, replaceJson, restoredState } from '../../../server/backup/restored-state.ts'
+import { fileIdentityKey } from '../../../core/contracts/file-marks.ts'
+import { keysInBlock, shardMapsIn } from './backup-shards.ts'
+import { positionOf } from '../model/division.ts'
+import { shardsPrefix } from './shard-catalog.ts'
 
 /** A sharded store of the new cluster. */
-export interface RestoredShards {
+interface RestoredShards {
   readonly map: ShardMap
   /** At which the clocks of its shards begin. */
   readonly revision: number
@@ -19,7 +29,7 @@ export interface RestoredShards {
 }
 
 /** Makes the first state of one shard. */
-export interface ShardBuilder {
+interface ShardBuilder {
   add(kv: KeyValue): void
   snapshot(): Iterable<Uint8Array>
 }
@@ -28,12 +38,12 @@ export interface ShardBuilder {
 const restoredWriter = 0
 
 /** The map with the boundaries that held when it was saved. Transfers are given up: their keys stay with the shard that served them. */
-export function restoredMap(map: ShardMap, revision: number): ShardMap {
+function restoredMap(map: ShardMap, revision: number): ShardMap {
   const shards = map.shards.filter(({ spans }) => spans.length > 0)
   return { ...map, shards, transfers: [], forgottenRevision: revision }
 }
 
-export function builderOf(store: RestoredShards, shard: MappedShard): ShardBuilder {
+function builderOf(store: RestoredShards, shard: MappedShard): ShardBuilder {
   return isConvergent(shard.replication) ? convergentBuilder(store) : orderedBuilder(store, shard)
 }
 
@@ -69,4 +79,61 @@ function convergentBuilder({ map }: RestoredShards): ShardBuilder {
       return state.snapshot()
     },
   }
+}
+
+export function planShards({ backup, own, bumpRevision }: RestoreStart): BlockRestore {
+  const { nextSession } = restoredState(own.state, bumpRevision).sessions
+  const shards = shardMapsIn(own.state).map((map) => {
+    const saved = backup.shards.find(({ store }) => store === map.settings.name)?.revision ?? 0
+    const revision = Math.max(1, saved, ...map.shards.map(({ since }) => since)) + bumpRevision
+    const hasFileBytes = backup.shardFiles.get(map.settings.name)?.hasBytes === true
+    return { map: restoredMap(map, revision), revision, nextSession, hasFileBytes }
+  })
+  const ids = new Set(shards.flatMap(({ map }) => map.shards.map(({ id }) => id)))
+  return {
+    restores: ({ id }) => ids.has(id),
+    adjust({ id, state }) {
+      if (id !== 1) return state
+      const current = state.keys.current.clone()
+      for (const { map } of shards) replaceJson(current, shardsPrefix + map.settings.name, () => map)
+      return { ...state, keys: { ...state.keys, current } }
+    },
+    writeGroups: (storage, groups, readAgain) => restoreShards(storage, shards, groups, readAgain),
+  }
+}
+
+/** Holds in memory this node's shards of one store at a time. */
+async function restoreShards(
+  storage: NodeStorage,
+  shards: readonly RestoredShards[],
+  shardGroups: ReadonlyMap<GroupId, GroupBeginning>,
+  readAgain: ReadAgain | undefined,
+): Promise<void> {
+  const left = new Map(shards.map((each) => [each.map.settings.name, each]))
+  const builders = new Map<GroupId, ShardBuilder>()
+  let finder: ShardFinder | undefined
+  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
+    const store = part.type === 'shards' ? left.get(part.shards.store) : undefined
+    if (store !== undefined) {
+      finder = new ShardFinder(store.map)
+      for (const shard of store.map.shards)
+        if (shardGroups.has(shard.id)) builders.set(shard.id, builderOf(store, shard))
+    } else if (finder !== undefined && part.type === 'data') {
+      const keepsIdentity = left.get(finder.map.settings.name)?.hasFileBytes === true
+      for (const kv of keysInBlock(part.data).kvs.filter(
+        ({ key }) => keepsIdentity || key !== fileIdentityKey,
+      ))
+        builders.get(finder.at(positionOf(finder.map.settings.by, kv.key)).id)?.add(kv)
+    } else if (finder !== undefined) {
+      for (const [id, builder] of builders) {
+        const beginning = shardGroups.get(id) as GroupBeginning
+        await beginWith(await storage.createGroup(id, beginning), beginning, builder.snapshot())
+      }
+      left.delete(finder.map.settings.name)
+      builders.clear()
+      finder = undefined
+    }
+  }
+  if (left.size > 0)
+    throw new AlthingError('corrupt', 'the backup has lost sharded stores since it was checked')
 }

@@ -13,6 +13,7 @@ import type { ClusterParts, NodeDuty, NodePlugin, PluginNode } from '../../../cl
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import type { ServedSession } from '../../../cluster/serving/client-session.ts'
 import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
+import { shardSource } from './shard-backup-source.ts'
 
 /** A node's part in sharded stores: it hosts shards, serves their clients, and rebalances while it leads group 1. */
 export function shardPlugin({ options: { world }, home }: PluginNode): NodePlugin {
@@ -52,6 +53,7 @@ function shardDuty(options: ClusterParts, catalog: ShardCatalog): NodeDuty {
     nodes: () => groups.places().length,
   })
   return {
+    forBackup: () => shardSource,
     method: methods.shards,
     serve: (request, session) => serve(server, request, session),
     leaderCalls: registry.calls,

@@ -1,13 +1,18 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
-import type { Partition } from '../../../core/contracts/log.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { StoreState } from '../../../core/model/snapshot.ts'
-import { type TopicEntry, topicsPrefix } from './log/topic-catalog.ts'
+import { type TopicEntry, topicsPrefix, logModel } from './log/topic-catalog.ts'
 import { keysWithPrefix } from '../../../cluster/backup/backup-state.ts'
-
-export interface ListedPartition extends Partition {
-  readonly group: number
-}
+import type { BackupSource, Chunk } from '../../../cluster/backup/backup-source.ts'
+import { type FrozenPartition, withCommands } from './log/frozen-partition.ts'
+import type { ListedPartition } from '../../../cluster/backup/backup-format.ts'
+import type { OpenBackups } from '../../../cluster/backup/backup-calls.ts'
+import { PartitionHost } from './log/partition-host.ts'
+import type { Plain } from '../../../cluster/operating/operator-calls.ts'
+import { commandsOf } from '../../../cluster/backup/salvage.ts'
+import { decodeLogCommand } from '../model/commands.ts'
+import { fieldsOf, optionalFlag, requiredWhole } from '../../../cluster/operating/call-fields.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 
 /** The partitions of all topics that a state of the cluster's own group lists. */
 export function partitionsIn({ keys: { current } }: StoreState): ListedPartition[] {
@@ -18,10 +23,50 @@ export function partitionsIn({ keys: { current } }: StoreState): ListedPartition
 }
 
 /** Topics for which `state` has the offsets of consumers, and which the cluster's own group does not list. */
-export function topicsElsewhere(state: StoreState, own: StoreState): string[] {
+function topicsElsewhere(state: StoreState, own: StoreState): string[] {
   const held = new Set(partitionsIn(own).map(({ topic }) => topic))
   const consumed = keysWithPrefix(state.keys.current, '/althing/topics/').flatMap(
     (key) => /^\/althing\/topics\/([^/]+)\/groups\/[^/]+\/offsets\//.exec(key)?.[1] ?? [],
   )
   return [...new Set(consumed)].filter((topic) => !held.has(topic))
+}
+
+/** A partition's snapshot is cut into pieces of this size. */
+const pieceBytes = 256 * 1024
+
+export const topicSource: BackupSource = {
+  // After all stores, so topics have every message that an offset or a transaction in a store refers to.
+  order: 2,
+  models: [logModel],
+  elsewhere: (state, own) => topicsElsewhere(state, own).map((topic) => `the messages of topic ${topic}`),
+  list: (state) => ({ partitions: partitionsIn(state).map((each) => ({ ...each })) }),
+  calls: { 'backup.partition': beginPartition },
+}
+
+async function beginPartition(argument: Plain, backups: OpenBackups): Promise<Plain> {
+  const { nodeId, clusterId } = backups.options
+  const fields = fieldsOf(argument, ['group', 'withoutMessages', 'serializable'])
+  const group = requiredWhole(fields, 'group')
+  const withoutMessages = optionalFlag(fields, 'withoutMessages') ?? false
+  const copy = backups.options.copyOf(group)
+  if (!(copy instanceof PartitionHost))
+    throw refusal('not-found', `node ${nodeId} has no partition in group ${group}`)
+  await backups.admit(copy, fields)
+  const frozen = fields['serializable'] === true ? salvagePartition(copy) : copy.freeze()
+  const { model } = frozen
+  if (withoutMessages) model.apply({ type: 'trim', offset: model.highWatermark })
+  const id = backups.add(partitionChunks(frozen), frozen.release)
+  return { id, clusterId, start: model.start, end: model.highWatermark }
+}
+
+function salvagePartition(copy: PartitionHost): FrozenPartition {
+  const rest = commandsOf(copy).map((data) => decodeLogCommand(data))
+  return withCommands(copy.freeze(), rest)
+}
+
+async function* partitionChunks({ model, frames }: FrozenPartition): AsyncGenerator<Chunk> {
+  const snapshot = Buffer.concat(model.snapshot())
+  for (let at = 0; at < snapshot.length; at += pieceBytes)
+    yield { data: snapshot.subarray(at, at + pieceBytes) }
+  for await (const data of frames) yield { data, frames: true }
 }

@@ -2,8 +2,6 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
 import { checkTopic } from '../../../core/contracts/log-arguments.ts'
-import type { KeyRange, Store } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
 import { readGroup } from '../group-view.ts'
@@ -13,29 +11,12 @@ import { GroupKeys, groupsPrefix, type OffsetRecord, topicPrefix, writerKeys } f
 import { covers } from '../../../server/migration/marker.ts'
 import { PartitionMover } from './partition-mover.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-
-export interface TopicMoverOptions {
-  readonly from: Store
-  readonly to: Store
-  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
-  /** A topic is moved with its keys. */
-  readonly range: KeyRange
-  readonly replace: boolean
-}
-
-/** What a pass has found. */
-export interface TopicsPass {
-  readonly topics: readonly TopicSettings[]
-  /** Differs between two passes when anything was published, trimmed or configured between them. */
-  readonly state: string
-  /** Partitions that were copied only up to an open transaction. */
-  readonly heldUp: readonly Partition[]
-}
+import type { LogMover, TopicMoverOptions, TopicsPass } from '../../../server/migration/log-mover.ts'
 
 const withoutTopics = 'To move only the keys, leave the topics out (--without-topics)'
 
 /** Moves the topics of one engine to another, with their settings, offsets and times. It deletes a topic of the new engine only to replace it. */
-export class TopicMover {
+export class TopicMover implements LogMover {
   readonly #options: TopicMoverOptions
   #logs: { from?: Log | undefined; to?: Log | undefined } = {}
   #hasWarned = false

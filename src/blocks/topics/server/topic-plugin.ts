@@ -10,6 +10,7 @@ import { auditedOperation } from '../../../cluster/operating/audited-operation.t
 import type { OperatorCalls } from '../../../cluster/operating/operator-calls.ts'
 import type { ServedSession } from '../../../cluster/serving/client-session.ts'
 import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
+import { topicSource } from './backup-topics.ts'
 
 /** A node's part in topics: it hosts partitions and serves their clients. */
 export function topicPlugin({ options: { world, log }, address, callsOf }: PluginNode): NodePlugin {
@@ -35,6 +36,7 @@ export function topicPlugin({ options: { world, log }, address, callsOf }: Plugi
       return {
         leaderCalls,
         ownCalls,
+        forBackup: () => topicSource,
         method: methods.topics,
         serve(request, session) {
           session.gate.assertNotDraining()

@@ -1,0 +1,70 @@
+import type { SavedBlocks } from '../../../cluster/backup/backup-format.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import { chunksOf, section } from '../../../server/backup/backup-sections.ts'
+import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
+import type { BegunStore, BlockBackup } from '../../../server/backup/block-backup.ts'
+import type { TakeBackupOptions } from '../../../server/backup/take-backup.ts'
+import type { VerifiedGroup } from '../../../server/backup/verify-backup.ts'
+import { BlocksTally, blocksIn } from './backup-blocks.ts'
+import { planFiles } from './restore-blocks.ts'
+import { fileListing, hasBytesElsewhere, marksIn } from './restored-files.ts'
+
+export const fileBackup: BlockBackup = {
+  ...fileListing,
+  save(store, options) {
+    const blocks = Number(store.answer['blocks'] ?? 0)
+    if (blocks === 0) return undefined
+    if (options.withoutBlobs === true) return { manifest: { withoutBlobs: true } }
+    return {
+      format: 'shards',
+      staysOpen: true,
+      write: (writer) => takeBlocks(writer, store, blocks, options),
+    }
+  },
+  check(fileName) {
+    let blocks: BlocksTally | undefined
+    return {
+      open(head) {
+        if (head.type !== 'blocks') return undefined
+        blocks = new BlocksTally(head.blocks)
+        return { name: 'a block', add: (data) => blocks?.add(data) }
+      },
+      finish(own) {
+        if (blocks !== undefined) assertListed(fileName, own, blocks)
+        return { blocks }
+      },
+    }
+  },
+  plan: planFiles,
+  unreadIn({ name, state }, own, { blocks, shardFiles }) {
+    const marks = (state === undefined ? shardFiles.get(name) : marksIn(state)) ?? { hasBytes: false }
+    // The manifest already names the bytes that are lacking.
+    const lacksBytes = (blocks?.saved.lacking ?? 0) > 0 || hasBytesElsewhere(marks, own)
+    return lacksBytes || (state !== own && !marks.hasBytes) ? ['blobs'] : []
+  },
+}
+
+async function* takeBlocks(
+  writer: BackupWriter,
+  { node, id }: BegunStore,
+  blocks: number,
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], { blocks: SavedBlocks }, undefined> {
+  const tally = new BlocksTally({ blocks })
+  await node.operate('backup.blocks', { id })
+  async function* chunks(): ReturnType<typeof chunksOf> {
+    for await (const [data] of chunksOf(node, id)) {
+      tally.add(data)
+      yield [data, 'data']
+    }
+  }
+  yield* section(writer, { blocks }, chunks(), options)
+  return { blocks: tally.saved }
+}
+
+function assertListed(name: string, own: VerifiedGroup | undefined, { saved, whole }: BlocksTally): void {
+  const listed = own === undefined ? [] : blocksIn(own.state)
+  const found = listed.filter(({ id, size }) => whole.get(id) === size)
+  if (listed.length !== saved.blocks || found.length !== whole.size)
+    throw new AlthingError('corrupt', `${name}: its blocks are not those that its store lists`)
+}

@@ -1,0 +1,50 @@
+import type { OpenBackups } from '../../../cluster/backup/backup-calls.ts'
+import type { BackupSource, Chunk } from '../../../cluster/backup/backup-source.ts'
+import { commandsOf } from '../../../cluster/backup/salvage.ts'
+import { fieldsOf, requiredWhole } from '../../../cluster/operating/call-fields.ts'
+import type { Plain } from '../../../cluster/operating/operator-calls.ts'
+import { runInSlices } from '../../../cluster/replication/in-slices.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { type ShardCommand, decodeShardRequest } from '../model/shard-requests.ts'
+import { restoreShard, shardPackr, shardSnapshot } from '../model/shard-snapshot.ts'
+import { keyBlocks, listShards, shardMapsIn } from './backup-shards.ts'
+import { OrderedHost } from './ordered-host.ts'
+import { allKeys } from './shard-changes.ts'
+import { type FrozenKeys, type ShardCopy, convergentModel, isShardCopy, shardModel } from './shard-copy.ts'
+
+export const shardSource: BackupSource = {
+  order: 1,
+  models: [shardModel, convergentModel],
+  list: (state) => ({ shards: shardMapsIn(state).map((map) => ({ ...listShards(map) })) }),
+  calls: { 'backup.shard': beginShard },
+}
+
+/** Opens the keys of this node's replica of a shard, as they are. */
+async function beginShard(argument: Plain, backups: OpenBackups): Promise<Plain> {
+  const group = requiredWhole(fieldsOf(argument, ['group']), 'group')
+  const copy = backups.options.copyOf(group)
+  if (!isShardCopy(copy))
+    throw refusal('not-found', `node ${backups.options.nodeId} has no copy of shard ${group}`)
+  backups.options.access()?.assertCurrent()
+  return { id: backups.add(shardChunks(await salvageShard(backups.options.world, copy))) }
+}
+
+async function salvageShard(world: World, copy: ShardCopy): Promise<FrozenKeys> {
+  const rest = commandsOf(copy)
+  if (rest.length === 0 || !(copy instanceof OrderedHost)) return copy.freeze()
+  let { model } = copy
+  function* replay(): Generator<void> {
+    model = yield* restoreShard(shardSnapshot(model))
+    for (const data of rest) {
+      model.apply(decodeShardRequest(shardPackr.unpack(data)) as ShardCommand)
+      yield
+    }
+  }
+  await runInSlices(world, replay(), () => true)
+  return { revision: model.clock, kvs: model.keys.keysIn(allKeys) }
+}
+
+function* shardChunks({ kvs, revision }: FrozenKeys): Generator<Chunk> {
+  for (const data of keyBlocks(kvs, revision)) yield { data }
+}

@@ -1,0 +1,113 @@
+import { answerFields } from '../../../cluster/backup/answer-fields.ts'
+import type { SavedShards } from '../../../cluster/backup/backup-format.ts'
+import type { CalledNode } from '../../../cluster/operating/operator-links.ts'
+import { assert } from '../../../core/base/assert.ts'
+import { AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
+import type { StoreState } from '../../../core/model/snapshot.ts'
+import { chunksOf, endBackup, readOf, section, wholeIn } from '../../../server/backup/backup-sections.ts'
+import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
+import type { BlockBackup } from '../../../server/backup/block-backup.ts'
+import type { TakeBackupOptions } from '../../../server/backup/take-backup.ts'
+import { type ListedShards, ShardsTally, shardMapsIn, storeBlocks } from './backup-shards.ts'
+import { planShards } from './restore-shards.ts'
+import { shardSource } from './shard-backup-source.ts'
+
+export const shardBackup: BlockBackup = {
+  ...shardSource,
+  save({ answer }, options) {
+    const listed = (answer['shards'] ?? []) as ListedShards[]
+    if (listed.length === 0) return undefined
+    return {
+      format: 'shards',
+      async *write(writer) {
+        const shards: SavedShards[] = []
+        for (const each of listed) shards.push(yield* takeShards(writer, each, options))
+        return { shards }
+      },
+    }
+  },
+  check(fileName) {
+    const tallies: ShardsTally[] = []
+    return {
+      open(head) {
+        if (head.type !== 'shards') return undefined
+        const tally = new ShardsTally(head.shards)
+        tallies.push(tally)
+        return { name: `sharded store ${head.shards.store}`, add: (data) => tally.add(data) }
+      },
+      finish(own) {
+        const shards = tallies.map(({ saved }) => saved)
+        if (own !== undefined) readOf(fileName, 'group 1', () => assertSaved(own.state, shards))
+        return { shards, shardFiles: new Map(tallies.map(({ saved, files }) => [saved.store, files])) }
+      },
+    }
+  },
+  plan: planShards,
+}
+
+/** Through a client of the store; a `serializable` backup reads one copy of each shard instead, since a client may be refused without a quorum. */
+async function* takeShards(
+  writer: BackupWriter,
+  listed: ListedShards,
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], SavedShards, undefined> {
+  const { nodeOf = async () => options.groups[0]?.node, serializable = false } = options
+  const { store } = listed
+  const groups = serializable ? listed.groups : []
+  const copies = new Map<number, CalledNode>()
+  for (const group of groups) {
+    const node = await nodeOf(group)
+    if (node !== undefined) copies.set(group, node)
+  }
+  const head = { store, lacking: groups.filter((group) => !copies.has(group)) }
+  const tally = new ShardsTally(head)
+  async function* chunks(): ReturnType<typeof chunksOf> {
+    for await (const data of serializable ? copyBlocks(copies) : clientBlocks(listed, options)) {
+      tally.add(data)
+      yield [data, 'data']
+    }
+  }
+  try {
+    yield* section(writer, head, chunks(), options)
+  } catch (error) {
+    const cause = asAlthingError(error)
+    const advice =
+      cause.code === 'compacted'
+        ? 'It has changed too much meanwhile, or a shard was split or merged: try again'
+        : 'Try again. If copies are lost for good, --serializable saves what is left'
+    throw new AlthingError(cause.code, `sharded store ${store} cannot be read: ${cause.message}. ${advice}`, {
+      cause,
+    })
+  }
+  return tally.saved
+}
+
+async function* clientBlocks(
+  listed: ListedShards,
+  { openSharded }: TakeBackupOptions,
+): AsyncGenerator<Uint8Array> {
+  assert(openSharded !== undefined, 'a backup of sharded stores needs a way to open them')
+  const store = await openSharded(listed.store)
+  try {
+    yield* storeBlocks(store, listed)
+  } finally {
+    await store.close()
+  }
+}
+
+async function* copyBlocks(copies: ReadonlyMap<number, CalledNode>): AsyncGenerator<Uint8Array> {
+  for (const [group, node] of copies) {
+    const id = wholeIn(answerFields(await node.operate('backup.shard', { group })))('id')
+    try {
+      for await (const [data] of chunksOf(node, id)) yield data
+    } finally {
+      await endBackup(node, id)
+    }
+  }
+}
+
+function assertSaved(own: StoreState, shards: readonly SavedShards[]): void {
+  for (const { settings } of shardMapsIn(own))
+    if (!shards.some(({ store }) => store === settings.name))
+      throw new Error(`it lists the sharded store ${settings.name}, which the backup lacks`)
+}

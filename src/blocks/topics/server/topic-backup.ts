@@ -1,0 +1,149 @@
+import { answerFields } from '../../../cluster/backup/answer-fields.ts'
+import type { BackupPartition, ListedPartition } from '../../../cluster/backup/backup-format.ts'
+import type { GroupId } from '../../../cluster/replication/group-id.ts'
+import { type NodeStorage, filesOf } from '../../../cluster/storage/node-storage.ts'
+import { AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { Configuration } from '../../../protocols/raft/types.ts'
+import {
+  chunksOf,
+  endBackup,
+  readOf,
+  section,
+  unreadable,
+  wholeIn,
+} from '../../../server/backup/backup-sections.ts'
+import type { BackupWriter } from '../../../server/backup/backup-writer.ts'
+import type { BlockBackup, ReadAgain, SectionCheck } from '../../../server/backup/block-backup.ts'
+import { beginWith } from '../../../server/backup/restored-state.ts'
+import type { TakeBackupOptions, TakenBackup } from '../../../server/backup/take-backup.ts'
+import type { VerifiedPartition } from '../../../server/backup/verify-backup.ts'
+import { PartitionModel } from '../model/partition-model.ts'
+import { partitionsIn, topicSource } from './backup-topics.ts'
+import { framesIn } from './log/frame.ts'
+import { PartitionRestorer } from './log/frozen-partition.ts'
+import { logModel } from './log/topic-catalog.ts'
+
+export const topicBackup: BlockBackup = {
+  ...topicSource,
+  save({ answer }, options) {
+    const listed = (answer['partitions'] ?? []) as ListedPartition[]
+    if (listed.length === 0) return undefined
+    return { format: 'topics', write: (writer) => takePartitions(writer, listed, options) }
+  },
+  check(fileName) {
+    const partitions: VerifiedPartition[] = []
+    return {
+      open: (head) => (head.type === 'partition' ? checkPartition(head.partition, partitions) : undefined),
+      finish(own) {
+        const saved = new Set(partitions.map(({ group }) => group))
+        const listed = own === undefined ? [] : readOf(fileName, 'group 1', () => partitionsIn(own.state))
+        return { partitions, missing: listed.filter(({ group }) => !saved.has(group)) }
+      },
+    }
+  },
+  plan: ({ backup }) => ({
+    restores: ({ model }) => model === logModel,
+    writeGroups(storage, groups, readAgain) {
+      const partitions = [...groups].map(([id, { voters }]) => ({
+        id,
+        snapshot: backup.partitions.find(({ group }) => group === id)?.snapshot,
+        configuration: { voters, model: logModel },
+      }))
+      return restorePartitions(storage, partitions, readAgain)
+    },
+  }),
+  // All stores share the cluster's topics.
+  unreadIn: ({ state }, own) => (state === own ? [] : ['topics']),
+}
+
+async function* takePartitions(
+  writer: BackupWriter,
+  listed: readonly ListedPartition[],
+  options: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], Pick<TakenBackup, 'partitions' | 'missing'>, undefined> {
+  const {
+    nodeOf = async () => options.groups[0]?.node,
+    withoutMessages = false,
+    serializable = false,
+  } = options
+  const partitions: BackupPartition[] = []
+  const missing: ListedPartition[] = []
+  for (const each of listed) {
+    const part = `partition ${each.partition} of topic ${each.topic}`
+    const node = await nodeOf(each.group)
+    if (node === undefined) {
+      if (!serializable) throw unreadable(part, refusal('unavailable', 'no member that answers has a copy'))
+      missing.push(each)
+      continue
+    }
+    const answer = await node
+      .operate('backup.partition', { group: each.group, withoutMessages, serializable })
+      .catch((error: unknown) => Promise.reject(unreadable(part, asAlthingError(error))))
+    const whole = wholeIn(answerFields(answer))
+    try {
+      const partition = { ...each, start: whole('start'), end: whole('end') }
+      partitions.push(partition)
+      yield* section(writer, partition, chunksOf(node, whole('id')), options)
+    } finally {
+      await endBackup(node, whole('id'))
+    }
+  }
+  return { partitions, missing }
+}
+
+function checkPartition(head: BackupPartition, found: VerifiedPartition[]): SectionCheck {
+  const snapshot: Uint8Array[] = []
+  let reached = 0
+  return {
+    name: `group ${head.group}`,
+    add(data, kind) {
+      if (kind === 'data') snapshot.push(data)
+      else
+        for (const { offset, end } of framesIn(data)) {
+          if (offset < reached || end > head.end) throw new Error(`offset ${offset} is out of place`)
+          reached = end
+        }
+    },
+    finish() {
+      const model = new PartitionModel()
+      model.restore(snapshot)
+      if (model.highWatermark !== head.end) throw new Error(`it ends at ${model.highWatermark}`)
+      found.push({ ...head, snapshot })
+    },
+  }
+}
+
+interface RestoredPartition {
+  readonly id: GroupId
+  /** `undefined`: the backup lacks it, and it begins empty. */
+  readonly snapshot: readonly Uint8Array[] | undefined
+  readonly configuration: Configuration
+}
+
+async function restorePartitions(
+  storage: NodeStorage,
+  partitions: readonly RestoredPartition[],
+  readAgain: ReadAgain | undefined,
+): Promise<void> {
+  const left = new Map(partitions.map((each) => [each.id, each]))
+  const open = async ({ id, snapshot, configuration }: RestoredPartition) => {
+    left.delete(id)
+    const opened = await storage.createGroup(id, configuration)
+    const model = new PartitionModel()
+    if (snapshot !== undefined) model.restore(snapshot)
+    const restorer = await PartitionRestorer.open(filesOf(opened), model)
+    return { restorer, finish: async () => await beginWith(opened, configuration, await restorer.finish()) }
+  }
+  for (const each of partitions) if (each.snapshot === undefined) await (await open(each)).finish()
+  let current: Awaited<ReturnType<typeof open>> | undefined
+  for await (const part of left.size === 0 ? [] : (readAgain?.() ?? [])) {
+    const wanted = part.type === 'partition' ? left.get(part.partition.group) : undefined
+    if (wanted !== undefined) current = await open(wanted)
+    else if (part.type === 'frames') await current?.restorer.add(part.data)
+    else if (part.type === 'groupEnd') {
+      await current?.finish()
+      current = undefined
+    }
+  }
+  if (left.size > 0) throw new AlthingError('corrupt', 'the backup has lost partitions since it was checked')
+}

@@ -1,0 +1,63 @@
+import { answerFields } from '../../cluster/backup/answer-fields.ts'
+import type { BackupSection } from '../../cluster/backup/backup-format.ts'
+import { malformed } from '../../cluster/client/protocol.ts'
+import type { CalledNode } from '../../cluster/operating/operator-links.ts'
+import { errorText } from '../../core/base/error-text.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import type { BackupWriter } from './backup-writer.ts'
+import type { TakeBackupOptions } from './take-backup.ts'
+
+export async function* section(
+  writer: BackupWriter,
+  head: BackupSection,
+  chunks: ReturnType<typeof chunksOf>,
+  { onProgress }: TakeBackupOptions,
+): AsyncGenerator<Uint8Array[], void, undefined> {
+  yield writer.beginGroup(head)
+  for await (const [data, kind] of chunks) {
+    yield writer.data(data, kind)
+    onProgress?.(writer.bytes)
+  }
+  yield writer.endGroup()
+}
+
+export async function* chunksOf(
+  node: CalledNode,
+  id: number,
+): AsyncGenerator<[Uint8Array, 'data' | 'frames'], void, undefined> {
+  for (let offset = 0; ; ) {
+    const { data, frames, done } = answerFields(await node.operate('backup.read', { id, offset }))
+    if (!(data instanceof Uint8Array)) throw malformed('answer: data')
+    if (done === true) return
+    yield [data, frames === true ? 'frames' : 'data']
+    offset += data.byteLength
+  }
+}
+
+/** A node that cannot be told closes it by itself after a while. */
+export async function endBackup(node: CalledNode, id: number): Promise<void> {
+  await node.operate('backup.end', { id }).catch(() => {})
+}
+
+export function unreadable(part: string, cause: AlthingError): AlthingError {
+  const advice = 'Try again. If its copies are lost for good, --serializable saves what is left'
+  const problem = `${part} cannot be read: ${cause.message}. ${advice}`
+  return new AlthingError(cause.code, problem, { cause })
+}
+
+export function wholeIn(answer: Readonly<Record<string, unknown>>): (name: string) => number {
+  return (name) => {
+    const value = answer[name]
+    if (typeof value !== 'number' || !Number.isSafeInteger(value)) throw malformed(`answer: ${name}`)
+    return value
+  }
+}
+
+/** Reports any error of `read` as damage to one section of a file. */
+export function readOf<T>(fileName: string, name: string, read: () => T): T {
+  try {
+    return read()
+  } catch (cause) {
+    throw new AlthingError('corrupt', `${fileName}: ${name} cannot be read: ${errorText(cause)}`, { cause })
+  }
+}

@@ -1,0 +1,83 @@
+import type { BackupManifest, backupFormatVersions } from '../../cluster/backup/backup-format.ts'
+import type { BackupListing } from '../../cluster/backup/backup-source.ts'
+import type { GroupDescriptor } from '../../cluster/groups/group-descriptor.ts'
+import type { CalledNode } from '../../cluster/operating/operator-links.ts'
+import type { GroupId } from '../../cluster/replication/group-id.ts'
+import type { GroupBeginning } from '../../cluster/storage/group-beginning.ts'
+import type { NodeStorage } from '../../cluster/storage/node-storage.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { StoreState } from '../../core/model/snapshot.ts'
+import type { NodeId } from '../../protocols/raft/types.ts'
+import type { BackupPart } from './backup-reader.ts'
+import type { BackupWriter } from './backup-writer.ts'
+import type { RestorePlanOptions, RestoredGroup } from './restore-backup.ts'
+import type { TakeBackupOptions, TakenBackup } from './take-backup.ts'
+import type { VerifiedBackup, VerifiedGroup } from './verify-backup.ts'
+
+/** How a block's data outside the stores is saved, verified and restored. Its keys in a store need no declaration. */
+export interface BlockBackup extends BackupListing {
+  /** `undefined`: the node lists none of its data. */
+  save(store: BegunStore, options: TakeBackupOptions): BlockSaving | undefined
+  check(fileName: string): BlockCheck
+  plan(restore: RestoreStart): BlockRestore
+  /** What a trial restore cannot or need not read in a store. `state` is absent unless the store is one group. */
+  unreadIn?(
+    store: { readonly name: string; readonly state: StoreState | undefined },
+    own: StoreState,
+    backup: VerifiedBackup,
+  ): ('topics' | 'blobs')[]
+}
+
+export interface BegunStore {
+  readonly node: CalledNode
+  readonly id: number
+  /** To `backup.begin`. A node of an earlier release lacks the block's fields. */
+  readonly answer: Readonly<Record<string, unknown>>
+}
+
+export interface BlockSaving {
+  /** The oldest format that can hold its sections. */
+  readonly format?: keyof typeof backupFormatVersions
+  readonly manifest?: Partial<BackupManifest>
+  /** The node holds data for it, so the store's backup stays open until the end. */
+  readonly staysOpen?: boolean
+  write?(writer: BackupWriter): AsyncGenerator<Uint8Array[], Partial<TakenBackup>, undefined>
+}
+
+export interface BlockCheck {
+  /** `undefined`: the section is another block's. */
+  open(head: BackupPart): SectionCheck | undefined
+  /** Compares its sections with what group 1 lists. Throws `corrupt`. */
+  finish(own: VerifiedGroup | undefined): Partial<VerifiedBackup>
+}
+
+/** Any error of its methods is reported as `corrupt`, with `name`. */
+export interface SectionCheck {
+  readonly name: string
+  add(data: Uint8Array, kind: 'data' | 'frames'): void
+  finish?(bytes: number): void
+}
+
+export interface RestoreStart {
+  readonly backup: VerifiedBackup
+  /** The saved group that becomes group 1. */
+  readonly own: VerifiedGroup
+  readonly bumpRevision: number
+  readonly options: RestorePlanOptions
+}
+
+export type ReadAgain = () => AsyncIterable<BackupPart>
+
+export interface BlockRestore {
+  /** Whether it restores this group. Groups that nobody restores are forgotten. */
+  restores?(group: GroupDescriptor): boolean
+  /** Changes the first state of each store, group 1 first. Throws to refuse the restore. */
+  adjust?(store: RestoredGroup): StoreState
+  /** `groups`: those of its groups that have a replica on this node. */
+  writeGroups?(
+    storage: NodeStorage,
+    groups: ReadonlyMap<GroupId, GroupBeginning>,
+    readAgain?: ReadAgain,
+  ): Promise<void>
+  writeFiles?(world: World, directory: string, node: NodeId, readAgain: ReadAgain): Promise<void>
+}

@@ -1,0 +1,11 @@
+import { type Declared, declared } from '../../blocks/declared.ts'
+import type { BlockBackup } from './block-backup.ts'
+
+/** In the order of their sections in a file. */
+export function declaredBackups(): BlockBackup[] {
+  // A block that runs on nodes and declares no backup does not compile.
+  const backups: Record<keyof Declared<'node'>, () => BlockBackup> = declared('backup')
+  return Object.values(backups)
+    .map((load) => load())
+    .sort((a, b) => a.order - b.order)
+}

@@ -1,0 +1,30 @@
+import type { Partition, TopicSettings } from '../../core/contracts/log.ts'
+import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+export interface TopicMoverOptions {
+  readonly from: Store
+  readonly to: Store
+  readonly world: Pick<World, 'clock' | 'timers' | 'random'>
+  /** A topic is moved with its keys. */
+  readonly range: KeyRange
+  readonly replace: boolean
+}
+
+/** What a pass has found. */
+export interface TopicsPass {
+  readonly topics: readonly TopicSettings[]
+  /** Differs between two passes when anything was published, trimmed or configured between them. */
+  readonly state: string
+  /** Partitions that were copied only up to an open transaction. */
+  readonly heldUp: readonly Partition[]
+}
+
+/** Moves the data behind `Store.openLog`. The block that keeps offsets and transactions for it declares one. */
+export interface LogMover {
+  check(mustBeNew: boolean): Promise<void>
+  topics(): Promise<readonly TopicSettings[]>
+  pass(signal?: AbortSignal): Promise<TopicsPass>
+  lowerOffsets(topics: readonly TopicSettings[]): Promise<void>
+  rest(): Promise<void>
+}
