@@ -297,7 +297,7 @@ test('a trial restore reads every store, and finds a record that its block canno
 test('after a restore, keys with a TTL expire and fencing tokens keep growing', () =>
   withBackups(async (old, world) => {
     const before = old.store(world)
-    const { id: lease } = await before.leaseGrant(20_000)
+    const { lease } = await before.grantLease({ ttlMs: 20_000 })
     await before.txn({ then: [{ op: 'put', key: 'ttl', value: Buffer.from('x'), lease }] })
     const backup = await backUp(old, world)
     // A lock's token is the revision that creates its key.

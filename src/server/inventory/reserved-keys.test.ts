@@ -13,6 +13,8 @@ test('each key that may use the reserve is declared in the inventory', () => {
   const prefixes = Object.values(declaredData).flatMap(({ keys }) => keys.map(({ prefix }) => prefix))
   const isDeclared = (key: string) =>
     prefixes.some((prefix) => prefix !== '' && (key.startsWith(prefix) || prefix.startsWith(key)))
-  const keys = reservedKeys.flatMap(({ source }) => alternatives(source.replaceAll('[^/]+', '*').replaceAll(/[\\^$]|\?:/g, '')))
+  const keys = reservedKeys.flatMap(({ source }) =>
+    alternatives(source.replaceAll('[^/]+', '*').replaceAll(/[\\^$]|\?:/g, '')),
+  )
   expect([...new Set(keys)].filter((key) => !isDeclared(key))).toEqual([])
 })
