@@ -11,8 +11,8 @@ export const matrixEnd = '<!-- end of what is written -->'
 type Column = readonly [title: string, cell: (capabilities: StoreCapabilities) => string]
 
 const guaranteeColumns: readonly Column[] = [
-  ['guarantees', shownGuarantees],
-  ['durability', (of) => `\`${of.durability}\``],
+  ['`durable`', (of) => (of.durability === 'memory' ? '**no**' : quoted([of.durability]))],
+  ['other guarantees', otherGuarantees],
   ['retries apply once', (of) => (of.exactlyOnce ? 'yes' : '**no**')],
   ['longest lease expiry delay', (of) => `${of.leaseExpiryResolutionMs} ms`],
 ]
@@ -24,8 +24,9 @@ const bounds: readonly Column[] = [
   ['shortest lease', (of) => `${Math.max(limitsOf(of).leaseTtlMsMin, of.leaseTtlStepMs ?? 0)} ms`],
 ]
 
-function shownGuarantees(capabilities: StoreCapabilities): string {
-  const missing = missingGuarantees(capabilities, { recipe: 'any block', needs: guarantees })
+function otherGuarantees(capabilities: StoreCapabilities): string {
+  const needs = guarantees.filter((each) => each !== 'durable')
+  const missing = missingGuarantees(capabilities, { recipe: 'any block', needs })
   return missing.length === 0 ? 'all' : `lacks ${quoted(missing)}`
 }
 
