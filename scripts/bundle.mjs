@@ -138,6 +138,7 @@ const alias = Object.fromEntries(
   entryPoints.map(({ name, folder }) => [`${name}$`, inTree(folder, 'index.ts')]),
 )
 
+const chunkFile = ({ name }) => `chunks/${name.replaceAll(/\W/g, '-')}-[hash].cjs`
 const client = 'src/blocks/sessions/client/index'
 const entries = ['src', 'apps'].flatMap(filesBelow).filter((file) => isEntry(file) && file !== `${client}.ts`)
 const graph = await rolldown({
@@ -151,8 +152,8 @@ const graph = await rolldown({
 const { output } = await graph.write({
   dir: inTree('dist'),
   format: 'esm',
-  entryFileNames: ({ name }) => `chunks/${name.replaceAll('/', '-')}-[hash].cjs`,
-  chunkFileNames: 'chunks/[name]-[hash].cjs',
+  entryFileNames: chunkFile,
+  chunkFileNames: chunkFile,
   comments: { legal: true, annotation: false, jsdoc: false },
   charset: 'ascii',
   codeSplitting: { groups },

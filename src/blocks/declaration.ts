@@ -8,6 +8,7 @@ import type { MemberAnswer } from '../server/diagnosis/member-answer.ts'
 import type { MachineSim } from '../testing/machines/machine-run.ts'
 import type { RunReport } from '../testing/store-simulation/run-report.ts'
 import type { CreateWorkload } from '../testing/recipe-simulation/workload.ts'
+import type { LateCommand, ServerModule } from './late-parts.ts'
 import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
 import type { EngineAdapters } from '../engines/engine-adapters.ts'
@@ -16,9 +17,6 @@ import type { LogMover, TopicMoverOptions } from '../server/migration/log-mover.
 
 type ByName<Value> = Readonly<Record<string, Value>>
 
-/** The type of `plugin` is left open, which keeps the server's libraries out of the published types. */
-export type ServerModule = Promise<{ readonly plugin: object }>
-
 /** Consensus groups that belong together. */
 export interface GroupFamily {
   /** As in "partitions of topic orders". */
@@ -26,9 +24,6 @@ export interface GroupFamily {
   /** A sentence of advice for a group that has lost its majority. */
   readonly hint?: string
 }
-
-/** Adds a command to its parent. The parent's type is left out, because users do not have commander. */
-export type LateCommand = Promise<(parent: never) => void>
 
 /** The command that follows from a table of operations. */
 interface CommandGroup {

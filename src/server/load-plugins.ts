@@ -1,4 +1,4 @@
-import type { ServerModule } from '../blocks/declaration.ts'
+import type { ServerModule } from '../blocks/late-parts.ts'
 
 /** Loads one field of the blocks' declarations, in the order of their list. Each module checks the type of its own export. */
 export function loadPlugins<Plugin>(

@@ -63,7 +63,7 @@ export const parts = {
   writeAheadLog: 'WriteAheadLog',
   clusterClient: 'ClusterStore',
   queues: 'QueueService',
-  gateway: 'Gateway',
+  gateway: 'GatewayExchange',
 } as const
 
 export function partsIn(code: string): string[] {

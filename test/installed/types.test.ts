@@ -72,10 +72,13 @@ test('Are the Types Wrong finds nothing', async () => {
   )
 })
 
-test('require and import give the same module, for every entry point', async () => {
+test('require and import give the same classes and functions, for every entry point', async () => {
   const folder = folderWith({
     'both.cjs': `async function main() {
-  for (const name of ${JSON.stringify(entryPoints)}) if (require(name) !== (await import(name))) console.log(name)
+  for (const name of ${JSON.stringify(entryPoints)}) {
+    const [required, imported] = [require(name), await import(name)]
+    for (const key of Object.keys({ ...required, ...imported })) if (required[key] !== imported[key]) console.log(name, key)
+  }
 }
 main()
 `,

@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { actorInventory } from './actor-inventory.ts'
 import { actorRequirements, ActorService } from './actor-service.ts'
 

@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { cacheInventory } from './cache-inventory.ts'
 import { cacheRequirements, CacheService } from './cache-service.ts'
 

@@ -1,4 +1,5 @@
-import type { Block, LateCommand, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { computeInventory } from './compute-inventory.ts'
 import { computeRequirements, ComputeService } from './compute-service.ts'
 

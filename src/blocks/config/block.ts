@@ -1,4 +1,5 @@
-import type { Block, LateCommand } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand } from '../late-parts.ts'
 import { configInventory } from './config-inventory.ts'
 import { configRequirements, ConfigService } from './config.ts'
 import { nodeSecrets } from './adapters/config-keys.ts'

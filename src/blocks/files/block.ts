@@ -1,4 +1,5 @@
-import type { Block, LateCommand, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { fileInventory } from './file-inventory.ts'
 import { fileRequirements, FileService } from './file-service.ts'
 import { blobAdapters } from './adapters/blob-adapters.ts'

@@ -1,4 +1,5 @@
-import type { Block, LateCommand, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { gatewayInventory } from './gateway-inventory.ts'
 
 export const gateway = {

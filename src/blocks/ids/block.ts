@@ -1,4 +1,5 @@
-import type { Block, LateCommand } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand } from '../late-parts.ts'
 import { idInventory } from './id-inventory.ts'
 import { idRequirements, IdService } from './id-service.ts'
 

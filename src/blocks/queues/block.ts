@@ -1,4 +1,5 @@
-import type { Block, LateCommand, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 

@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { callRequirements, CallService } from './calls/call-service.ts'
 import { resilienceInventory } from './resilience-inventory.ts'
 import { resilienceRequirements, ResilienceService } from './resilience-service.ts'

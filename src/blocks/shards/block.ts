@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { shardRequirements, ShardService } from './shard-service.ts'
 import { shardAdapters } from './adapters/shard-adapters.ts'
 import { shardPlugin } from './server/shard-duties.ts'

@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { streamInventory } from './stream-inventory.ts'
 import { streamRequirements, StreamService } from './stream-service.ts'
 

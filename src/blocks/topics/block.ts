@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { topicInventory } from './topic-inventory.ts'
 import { topicRequirements, TopicService } from './topic-service.ts'
 import { topicAdapters } from './adapters/topic-adapters.ts'

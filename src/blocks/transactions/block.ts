@@ -1,4 +1,5 @@
-import type { Block, ServerModule } from '../declaration.ts'
+import type { Block } from '../declaration.ts'
+import type { ServerModule } from '../late-parts.ts'
 import { transactionInventory } from './transaction-inventory.ts'
 import { transactionRequirements, TransactionService } from './transaction-service.ts'
 

@@ -1,0 +1,7 @@
+// The published types of the blocks name these, so this file imports nothing.
+
+/** The type of `plugin` is left open, which keeps the server's libraries out of the published types. */
+export type ServerModule = Promise<{ readonly plugin: object }>
+
+/** Adds a command to its parent. The parent's type is left out, because users do not have commander. */
+export type LateCommand = Promise<(parent: never) => void>
