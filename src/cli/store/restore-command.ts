@@ -34,7 +34,8 @@ const takes = {
   '--members <list>': ['members of the new cluster: 1=127.0.0.1:7401,2=127.0.0.1:7402', required],
   '--cluster <name>': 'name of the new cluster (default: the old name)',
   '--protocol <name>': ['its consensus protocol, whatever the old one ran', 'raft', consensusProtocols],
-  '--cluster-id <id>': 'its full id, if you create folders on several machines',
+  '--cluster-id <id>':
+    'its full id, if you create folders on several machines; use a new one for each restore',
   '--id <number>': 'create only the folder of this member; needs --cluster-id',
   '--advertise <address>':
     'instead of --id: restore the member with this address into --data itself, for `althing node --advertise`',

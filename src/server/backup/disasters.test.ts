@@ -57,10 +57,12 @@ function restore(
   const members = starts.map((_, i) => ({ id: i + 1, address: `new${i + 1}:7400` }))
   const keys = simulatedKeys(protocol, starts.length)
   const nodes = new Map<number, ClusterNode>()
+  const folders = members.map(({ id }) => `node-${id}`)
   const processes = members.map(({ id }) =>
     simulation.process(`new${id}`, async (world) => {
       const backup = starts[id - 1]
-      const storage = await openNodeStorage(world, `node-${id}`, {
+      const directory = folders[id - 1] as string
+      const storage = await openNodeStorage(world, directory, {
         identity: { clusterId: 'new', nodeId: id },
       })
       const plan = backup && planRestore(backup, { members, protocol, bumpRevision: backup.bumpRevision })
@@ -68,11 +70,19 @@ function restore(
       await storage.close()
       nodes.set(
         id,
-        await openClusterNode({ world, id, members, clusterId: 'new', protocol, keys: keys.get(id) }),
+        await openClusterNode({
+          world,
+          id,
+          directory,
+          members,
+          clusterId: 'new',
+          protocol,
+          keys: keys.get(id),
+        }),
       )
     }),
   )
-  return { nodes, processes }
+  return { nodes, processes, folders }
 }
 
 /** A serializable read by a client that reaches only this member. */
@@ -314,3 +324,25 @@ test('after a restore, keys with a TTL expire and fencing tokens keep growing', 
     expect(await get(after, 'ttl')).toBeUndefined()
     await after.close()
   }))
+
+// To the survivor, these members have lost their disks. A second restore needs a new cluster id to keep running.
+test.each([0, 5_000])(
+  'members restored again under one id stop when they meet a survivor: after %d ms',
+  (awayMs) =>
+    withBackups(async (old, world, _, late) => {
+      const { nodes, processes, folders } = restore(old, [late, late, late])
+      await sleep(world, 5_000)
+      const store = openClusterStore(world, { endpoints: ['new1:7400'] })
+      await put(store, 'balance', '7')
+      await store.close()
+      await sleep(world, 1_000)
+      for (const each of processes) each.crash()
+      folders.fill('again', 0, 2)
+      for (const each of processes.slice(0, 2)) each.start()
+      await sleep(world, awayMs)
+      processes[2]?.start()
+      await sleep(world, 10_000)
+      expect(await Promise.all([1, 2].map((id) => balanceAt(world, id)))).toEqual(['refused', 'refused'])
+      expect(nodes.get(3)?.status().problem).toMatch(/no leader/)
+    }),
+)
