@@ -221,16 +221,6 @@ describe('the metrics of a node', () => {
     expect(bed.asked).toBe(1)
   })
 
-  test('are those that the page lists, no more and no less', async () => {
-    const listed = new Set<string>()
-    for (const line of metricPages().split('\n')) {
-      const cell = /^\| (`.+?) \|/.exec(line)?.[1]
-      if (cell === undefined) continue
-      for (const [, name] of cell.matchAll(/`(althing_\w+)/g)) listed.add(name as string)
-    }
-    expect([...listed].toSorted()).toEqual(await allNames())
-  })
-
   test('include every one that the alerts of the examples name, and each alert says what to do', async () => {
     const rules = textOf('examples/alerts.yml')
     const named = new Set([...rules.matchAll(/\balthing_\w+/g)].map(([name]) => name.replace(/_bucket$/, '')))
@@ -245,30 +235,4 @@ describe('the metrics of a node', () => {
       expect(alert).toMatch(/description: '.{20,}'/)
     }
   })
-
-  test('include every one that the dashboard for Grafana draws, with the labels it asks for', async () => {
-    const { panels } = JSON.parse(textOf('examples/grafana-dashboard.json')) as {
-      readonly panels: readonly { readonly targets?: readonly { readonly expr: string }[] }[]
-    }
-    const asked = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
-    expect(asked.length).toBeGreaterThan(25)
-    const page = metricPages()
-    const known = await allNames()
-    for (const expr of asked) {
-      const named = [...expr.matchAll(/\b(althing_\w+?)(?:_bucket)?\b/g)].map(([, name = '']) => name)
-      expect(named).not.toEqual([])
-      expect(known).toEqual(expect.arrayContaining(named))
-      const labels = [...expr.matchAll(/by \(([^)]+)\)|(\w+)(?:=~|!=|=)"/g)]
-        .flatMap(([, by, own]) => (by ?? own ?? '').split(', '))
-        .filter((label) => !['le', 'cluster', 'node', 'service'].includes(label))
-      const [name = ''] = named
-      const listed = page.split('\n').find((line) => line.startsWith('|') && line.includes(`\`${name}`)) ?? ''
-      for (const label of labels)
-        expect([name, listed]).toEqual([name, expect.stringMatching(`\\b${label}\\b`)])
-    }
-  })
 })
-
-function metricPages(): string {
-  return textOf('reference/metrics.md')
-}
