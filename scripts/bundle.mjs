@@ -69,6 +69,18 @@ const lateRequires = {
   },
 }
 
+/** undici's entry point also loads fetch, WebSocket, caches and mocks, and no bundler can drop those. */
+const onlyAgent = {
+  name: 'only-agent',
+  load: {
+    filter: { id: /world.http-agent\.ts$/ },
+    handler: () => `import Base from 'undici/lib/dispatcher/agent.js'
+      import api from 'undici/lib/api/index.js'
+      export class Agent extends Base {}
+      Object.assign(Agent.prototype, api)`,
+  },
+}
+
 /** Users' bundlers refuse an import of a package that is not installed, unless it has a `catch`. */
 const optionalImports = {
   name: 'optional-imports',
@@ -147,7 +159,7 @@ const graph = await rolldown({
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
-  plugins: [deferredBlocks, lateRequires, ownUrls, optionalImports, finalForm],
+  plugins: [deferredBlocks, onlyAgent, lateRequires, ownUrls, optionalImports, finalForm],
 })
 const { output } = await graph.write({
   dir: inTree('dist'),

@@ -58,7 +58,7 @@ export class NodeHttpClient implements HttpClient {
 }
 
 async function createAgent(): Promise<Agent> {
-  const undici = await import('undici')
+  const undici = await import('./http-agent.ts')
   return new undici.Agent({
     keepAliveTimeout: idleMs,
     connect: { timeout: 2_000 },

@@ -76,7 +76,7 @@ export class HttpReceiver implements Receiver {
 }
 
 async function createAgent(ca: string | undefined): Promise<Agent> {
-  const undici = await import('undici')
+  const undici = await import('../../../world/http-agent.ts')
   return new undici.Agent({
     connections: 2,
     connect: { timeout: 2_000, ...(ca === undefined ? {} : { ca }) },
