@@ -10,6 +10,8 @@ export const introduction = 'README.md'
 export const contents = 'docs/README.md'
 export const gettingStarted = 'docs/start/tutorial.md'
 export const guide = 'docs/start/which-block.md'
+/** Holds a generated page for each import path. */
+export const apiFolder = 'docs/reference/api/'
 
 const special: Readonly<Record<string, string>> = {
   [home]: 'index.html',

@@ -1,14 +1,10 @@
 // A page of Markdown as HTML.
-import path from 'node:path'
 import type { Token } from 'markdown-it'
 import { codeBlock, isExample, languageOf } from './code-block.ts'
 import { type Document, markdown, textOf } from './markdown.ts'
 import type { Place } from './place.ts'
 
 const { escapeHtml } = markdown.utils
-
-/** Tables of guarantees name their tests like this. */
-const testFile = /^[\w-]+(\/[\w-]+)+(\.\w+)?\.test\.ts$/
 
 export function article(place: Place, document: Document): string {
   const headings = document.headings.values()
@@ -42,10 +38,8 @@ export function article(place: Place, document: Document): string {
           : usual()
       case 'link_open':
         return link(place, document, token)
-      case 'code_inline':
-        return tokens[index - 1]?.type === 'link_open'
-          ? usual()
-          : linkedToTest(place, token, tokens[index + 1], usual())
+      case 'image':
+        return image(place, document, token)
       default:
         return usual()
     }
@@ -64,9 +58,8 @@ function link(place: Place, document: Document, token: Token): string {
   return `<a href="${escapeHtml(href)}"${title === undefined ? '' : ` title="${escapeHtml(title)}"`}>`
 }
 
-function linkedToTest(place: Place, { content }: Token, next: Token | undefined, html: string): string {
-  if (!testFile.test(content) || place.edition.library.repository.find(content) === undefined) return html
-  const name = /^[:：] ?(.+)/.exec(next?.content ?? '')?.[1]
-  const href = escapeHtml(place.rewrite('', content, name))
-  return `<a href="${href}" title="${content}"><code>${path.posix.basename(content)}</code></a>`
+function image(place: Place, document: Document, token: Token): string {
+  const file = place.edition.library.image(document.file, String(token.attrGet('src')))
+  const description = escapeHtml(textOf(token.children))
+  return file === undefined ? description : `<img src="${place.asset(file)}" alt="${description}">`
 }

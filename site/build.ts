@@ -1,16 +1,19 @@
 // Writes the documentation site: plain files that load nothing from other hosts.
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { rolldown } from 'rolldown'
+import { type OutputChunk, rolldown } from 'rolldown'
+import { licencesOf } from '../scripts/licences.mjs'
 import { languages } from './addresses.ts'
 import { isExample } from './code-block.ts'
 import { contentOf } from './content.ts'
-import { type TypedExample, typeExamples } from './example-types.ts'
+import { type TypedExamples, typeExamples } from './example-types.ts'
 import { layout } from './layout.ts'
 import { Library } from './library.ts'
 import { navigationOf } from './navigation.ts'
 import { passagesOf } from './passages.ts'
 import { Place } from './place.ts'
+import { redirectsOf } from './redirects.ts'
+import { referencesOf } from './reference/references.ts'
 import { Repository } from './repository.ts'
 
 export interface BuiltSite {
@@ -31,7 +34,8 @@ export async function buildSite(root: string, folder: string): Promise<BuiltSite
     mkdirSync(path.dirname(path.join(folder, address)), { recursive: true })
     writeFileSync(path.join(folder, address), text)
   }
-  const examples = checkedExamples(library)
+  const { examples, program } = checkedExamples(library)
+  for (const [file, text] of await referencesOf(repository, program)) library.append(file, text)
   const editions = languages.map((language) => ({
     language,
     library,
@@ -40,45 +44,51 @@ export async function buildSite(root: string, folder: string): Promise<BuiltSite
   }))
   rmSync(folder, { recursive: true, force: true })
   const written = new Map<string, string>()
+  const writePage = (address: string, origin: string, page: string) => {
+    const rival = written.get(address)
+    if (rival !== undefined)
+      library.problems.add(`${origin} and ${rival} are both shown as ${address}: rename one`)
+    written.set(address, origin)
+    write(address, page)
+  }
+  for (const { address, page } of redirectsOf(repository)) writePage(address, 'a redirect', page)
   for (const file of library.files) {
     for (const edition of editions) {
       const place = new Place(edition, file)
-      const rival = written.get(place.address)
-      if (rival !== undefined)
-        library.problems.add(`${file} and ${rival} are both shown as ${place.address}: rename one`)
-      written.set(place.address, file)
-      write(place.address, layout(place, contentOf(place)))
+      writePage(place.address, file, layout(place, contentOf(place)))
     }
   }
+  for (const file of library.images) cpSync(path.join(root, file), path.join(folder, 'assets', file))
   // A script, because browsers fetch no JSON for a page that was opened as a file.
   for (const edition of editions)
     write(`assets/search-${edition.language}.js`, `self.passages = ${JSON.stringify(passagesOf(edition))}`)
-  for (const name of scripts)
-    write(`assets/${name}.js`, await bundle(path.join(root, `site/client/${name}.ts`)))
+  const chunks = await Promise.all(scripts.map((name) => bundle(path.join(root, `site/client/${name}.ts`))))
+  for (const { fileName, code } of chunks) write(`assets/${fileName}`, code)
+  write('assets/licenses.txt', licencesOf(chunks.flatMap(({ moduleIds }) => moduleIds)))
   write('assets/site.css', styles.map((name) => repository.read(`site/style/${name}.css`)).join('\n'))
   write('assets/icon.svg', repository.read('console/public/icon.svg'))
   return { pages: written.size, examples: examples.size, problems: [...library.problems] }
 }
 
-function checkedExamples(library: Library): Map<string, TypedExample> {
+function checkedExamples(library: Library): TypedExamples {
   const shown = [...library.files]
     .filter((file) => file.endsWith('.md'))
     .flatMap((file) => languages.map((language) => library.document(file, language)))
     .flatMap(({ file, tokens }) => tokens.filter(isExample).map((token) => ({ file, token })))
-  const examples = typeExamples(library.repository.root, new Set(shown.map(({ token }) => token.content)))
+  const typed = typeExamples(library.repository, new Set(shown.map(({ token }) => token.content)))
   for (const { file, token } of shown) {
-    for (const error of examples.get(token.content)?.errors ?? [])
+    for (const error of typed.examples.get(token.content)?.errors ?? [])
       library.problems.add(
         `${file}:${(token.map?.[0] ?? 0) + 1}: the example does not compile, in its ${error}`,
       )
   }
-  return examples
+  return typed
 }
 
-async function bundle(input: string): Promise<string> {
+async function bundle(input: string): Promise<OutputChunk> {
   const build = await rolldown({ input })
   try {
-    return (await build.generate({ format: 'iife', minify: true })).output[0].code
+    return (await build.generate({ format: 'iife', minify: true })).output[0]
   } finally {
     await build.close()
   }

@@ -2,6 +2,8 @@
 import path from 'node:path'
 import ts from 'typescript-5'
 import { entryPoints } from '../scripts/entry-points.mjs'
+import { hoversOfExcerpt, lineOfExcerpt } from './excerpt.ts'
+import type { Repository } from './repository.ts'
 
 export interface Hover {
   readonly start: number
@@ -21,11 +23,28 @@ const { Alias, Class, Interface, Module, TypeAlias, TypeParameter, Value, Variab
 const format =
   ts.TypeFormatFlags.UseAliasDefinedOutsideCurrentScope | ts.TypeFormatFlags.WriteTypeArgumentsOfSignature
 
-/** The answers, by the code of each example. */
-export function typeExamples(root: string, examples: ReadonlySet<string>): Map<string, TypedExample> {
+export interface TypedExamples {
+  /** Also has every import path of the package. */
+  readonly program: ts.Program
+  /** By the code that a page shows. */
+  readonly examples: ReadonlyMap<string, TypedExample>
+}
+
+export function typeExamples(repository: Repository, shown: ReadonlySet<string>): TypedExamples {
+  const { root } = repository
   const inRoot = (file: string) => path.join(root, file).replaceAll(path.sep, '/')
-  // Beside the real examples, whose relative imports they share.
-  const files = new Map([...examples].map((code, index) => [inRoot(`docs/examples/shown-${index}.ts`), code]))
+  const written = repository
+    .filesBelow('docs/examples')
+    .filter((file) => file.endsWith('.ts'))
+    .map((file) => ({ file: inRoot(file), whole: repository.read(file) }))
+  const origins = [...shown].map((code, index) => ({
+    code,
+    // Code that is in no example is compiled beside them, and shares their relative imports.
+    file: inRoot(`docs/examples/shown-${index}.ts`),
+    whole: code,
+    ...written.find(({ whole }) => lineOfExcerpt(whole, code) !== undefined),
+  }))
+  const files = new Map(origins.map(({ file, whole }) => [file, whole]))
   const options: ts.CompilerOptions = {
     ...ts.convertCompilerOptionsFromJson(
       ts.readConfigFile(inRoot('tsconfig.json'), ts.sys.readFile).config.compilerOptions,
@@ -37,13 +56,20 @@ export function typeExamples(root: string, examples: ReadonlySet<string>): Map<s
   }
   const host = ts.createCompilerHost(options)
   host.readFile = (file) => files.get(file) ?? ts.sys.readFile(file)
-  const program = ts.createProgram([...files.keys()], options, host)
-  return new Map(
-    [...files].map(([file, code]) => {
-      const source = program.getSourceFile(file) as ts.SourceFile
-      return [code, { errors: errorsOf(program, source), hovers: hoversOf(program.getTypeChecker(), source) }]
-    }),
+  const program = ts.createProgram(
+    [...files.keys(), ...Object.values(options.paths ?? {}).flat()],
+    options,
+    host,
   )
+  const known = new Map<string, Hover[]>()
+  const examples = origins.map(({ code, file, whole }): [string, TypedExample] => {
+    const source = program.getSourceFile(file) as ts.SourceFile
+    const errors = errorsOf(program, source)
+    const hovers = known.get(file) ?? hoversOf(program.getTypeChecker(), source)
+    known.set(file, hovers)
+    return [code, { errors, hovers: hoversOfExcerpt(whole, code, hovers) }]
+  })
+  return { program, examples: new Map(examples) }
 }
 
 function errorsOf(program: ts.Program, source: ts.SourceFile): string[] {

@@ -34,7 +34,7 @@ ${example && html`<figure>${raw(code(place, example))}<figcaption>${text.hoverHi
 <div class="problems">${problems(place)}</div>
 <a class="button" href="${place.linkTo(guide)}">${text.allProblems}</a></section>
 <section class="band"><h2>${text.explore}</h2><div class="groups">${groups}</div></section>
-<footer class="colophon">${text.translated}</footer>`
+<footer class="colophon">${text.translated} <a href="${place.asset('licenses.txt')}">${text.licences}</a></footer>`
   return { kind: 'landing', title: `Althing: ${text.slogan}`, body }
 }
 

@@ -1,6 +1,6 @@
 // The frame of every page: head, top bar, sidebar, outline and search dialog.
 import { html, raw } from 'hono/html'
-import { guide, home, introduction } from './addresses.ts'
+import { apiFolder, guide, home, introduction } from './addresses.ts'
 import type { Heading } from './markdown.ts'
 import type { Place } from './place.ts'
 import { texts } from './texts.ts'
@@ -62,7 +62,7 @@ function topBar(place: Place): Html {
 <nav aria-label="${text.start}">
 <a href="${place.linkTo(introduction)}">${text.documentation}</a>
 <a href="${place.linkTo(guide)}">${text.guide}</a>
-<a href="${place.linkTo('docs/reference/errors.md')}">${text.errors}</a>
+<a href="${place.linkTo('docs/reference/api.md')}">${text.reference}</a>
 <a href="${place.rewrite('', 'bench/README.md')}">${text.benchmarks}</a>
 </nav>
 <a class="tool language" lang="${other}" hreflang="${other}" href="${place.linkTo(place.file, other)}">${texts[other].name}</a>
@@ -71,11 +71,12 @@ function topBar(place: Place): Html {
 }
 
 function sidebar(place: Place, groupsMax: number): Html {
+  const current = place.file.startsWith(apiFolder) ? 'docs/reference/api.md' : place.file
   const groups = place.edition.navigation.slice(0, groupsMax).map(({ title, items }, index) => {
-    const isOpen = index === 0 || items.some(({ file }) => file === place.file)
+    const isOpen = index === 0 || items.some(({ file }) => file === current)
     const links = items.map(
       ({ file, label }) =>
-        html`<a href="${place.linkTo(file)}"${file === place.file && raw(' aria-current="page"')}>${label}</a>`,
+        html`<a href="${place.linkTo(file)}"${file === current && raw(' aria-current="page"')}>${label}</a>`,
     )
     return html`<details${isOpen && ' open'}><summary>${title}</summary>${links}</details>`
   })

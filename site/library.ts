@@ -18,11 +18,33 @@ export class Library {
   /** It grows while pages are written. */
   readonly files: Set<string>
   readonly problems = new Set<string>()
+  /** The images that pages show. */
+  readonly images = new Set<string>()
+  readonly #generated = new Map<string, string>()
   readonly #documents = new Map<string, Document>()
 
   constructor(repository: Repository) {
     this.repository = repository
     this.files = new Set([home, introduction, ...repository.pages()])
+  }
+
+  /** Appends generated Markdown to a page, which need not have a file. */
+  append(file: string, text: string): void {
+    const written = this.repository.find(file) === undefined ? '' : this.repository.read(file)
+    this.#generated.set(file, `${written}\n${text}`)
+    this.#documents.delete(file)
+    this.files.add(file)
+  }
+
+  /** Only images of the repository are shown, so the site loads nothing from other hosts. */
+  image(from: string, source: string): string | undefined {
+    const file = this.repository.find(path.posix.join(path.posix.dirname(from), unescape(source)))
+    if (file === undefined || !/\.(png|jpe?g|gif|webp|svg)$/.test(file)) {
+      this.problems.add(`${from}: ${source} is no image of the repository`)
+      return undefined
+    }
+    this.images.add(file)
+    return file
   }
 
   /** The English page, where there is none in this language. */
@@ -38,7 +60,7 @@ export class Library {
     const [relative = '', anchor] = href.split('#')
     const beside = (file: string) =>
       relative === '' ? file : path.posix.join(path.posix.dirname(file), unescape(relative))
-    const found = this.repository.find(beside(from)) ?? this.repository.find(beside(originalOf(from)))
+    const found = this.#find(beside(from)) ?? this.#find(beside(originalOf(from)))
     if (found === undefined) {
       this.problems.add(`${from}: the link ${href} leads to no file of the repository`)
       return undefined
@@ -48,6 +70,10 @@ export class Library {
     const hash = anchor === undefined ? this.#lineWith(file, title) : `#${anchor}`
     if (found === from || file !== originalOf(from)) return { file, hash }
     return { file, hash, language: found === file ? 'en' : 'zh-CN' }
+  }
+
+  #find(file: string): string | undefined {
+    return this.#generated.has(file) ? file : this.repository.find(file)
   }
 
   #lineWith(file: string, title: string | undefined): string {
@@ -60,7 +86,9 @@ export class Library {
   }
 
   #parsed(file: string, original?: Document): Document {
-    const document = this.#documents.get(file) ?? parse(file, this.repository.read(file), original)
+    const document =
+      this.#documents.get(file) ??
+      parse(file, this.#generated.get(file) ?? this.repository.read(file), original)
     this.#documents.set(file, document)
     return document
   }

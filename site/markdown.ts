@@ -16,8 +16,7 @@ export interface Document {
   readonly headings: readonly Heading[]
 }
 
-/** Without images: they could come from other hosts. */
-export const markdown = new MarkdownIt().disable('image')
+export const markdown = new MarkdownIt()
 markdown.block.ruler.before('table', 'comment', skipComment, { alt: ['paragraph', 'blockquote'] })
 
 function skipComment(state: StateBlock, line: number, _end: number, isProbe: boolean): boolean {

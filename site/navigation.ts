@@ -1,4 +1,4 @@
-// The sidebar follows from docs/README.md: a group for each heading, with the pages that its table or list names.
+// The sidebar follows from docs/README.md: a group for each heading, with the pages that its list names.
 import { contents, introduction, type Language } from './addresses.ts'
 import type { Library } from './library.ts'
 import { type Document, sectionsOf } from './markdown.ts'
@@ -15,9 +15,9 @@ export interface Group {
 }
 
 export function navigationOf(library: Library, language: Language): Group[] {
-  const english = groupsOf(library, library.document(contents, 'en'), language)
+  const english = groupsOf(library, library.document(contents, 'en'))
   // The English index decides what is listed. A translation that lags behind only lends its words.
-  const translated = groupsOf(library, library.document(contents, language), language)
+  const translated = groupsOf(library, library.document(contents, language))
   const labels = new Map(translated.flatMap(({ items }) => items.map(({ file, label }) => [file, label])))
   const groups = english.map(({ title, items }) => ({
     title:
@@ -30,24 +30,22 @@ export function navigationOf(library: Library, language: Language): Group[] {
     ...(groups[0]?.items ?? []),
     { file: contents, label: text.allPages },
   ]
-  return [{ title: text.start, items: start }, ...groups.slice(1).filter(({ items }) => items.length > 0)]
+  return [{ title: text.start, items: start }, ...groups.slice(1)]
 }
 
-function groupsOf(library: Library, index: Document, language: Language): Group[] {
+function groupsOf(library: Library, index: Document): Group[] {
   const listed = new Set([introduction])
-  return sectionsOf(index).map(({ heading, entries }) => ({
-    title: heading.text,
-    items: entries.flatMap(({ text, links }) =>
-      links.flatMap((link, position) => {
-        const file = /^[a-z]+:/.test(link.href) ? undefined : library.follow(index.file, link.href)?.file
-        if (file === undefined || listed.has(file)) return []
-        listed.add(file)
-        // Only the first link of a row names its page. The others are words of a sentence.
-        const isName = (position === 0 && text.includes(link.text)) || !file.endsWith('.md')
-        const page = isName ? undefined : library.document(file, language)
-        const lacksTranslation = index.file !== contents && page?.file === file
-        return [{ file, label: page === undefined || lacksTranslation ? link.text : page.title }]
-      }),
-    ),
-  }))
+  return sectionsOf(index)
+    .map(({ heading, entries }) => ({
+      title: heading.text,
+      items: entries
+        .flatMap(({ links }) => links)
+        .flatMap(({ href, text }) => {
+          const file = /^[a-z]+:/.test(href) ? undefined : library.follow(index.file, href)?.file
+          if (file === undefined || listed.has(file)) return []
+          listed.add(file)
+          return [{ file, label: text }]
+        }),
+    }))
+    .filter(({ items }) => items.length > 0)
 }

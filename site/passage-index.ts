@@ -10,6 +10,8 @@ export interface Passage {
   /** Empty in the first passage of a page. */
   readonly heading: string
   readonly text: string
+  /** Guides rank above references, internals and the changelog. */
+  readonly isGuide: boolean
 }
 
 export interface Hit extends Passage {
@@ -27,6 +29,13 @@ function pairsOf(run: string): string[] {
   return characters.slice(1).map((character, index) => `${characters[index]}${character}`)
 }
 
+const fillers = /^(a|an|the|how|do|i|my|to|of|from|in|on|for|with|is|and)$/i
+
+/** Makes "retries" meet "retry", and "rotating" meet "rotate". */
+function stemOf(word: string): string {
+  return word.toLowerCase().replace(/(?<=[a-z]{3})(ie[sd]|ing|e[sd]|[ey]|(?<!s)s)$/, '')
+}
+
 function termsOfText(text: string): string[] {
   return (text.match(words) ?? []).flatMap((word) =>
     chinese.test(word) ? [...Array.from(word), ...pairsOf(word)] : word,
@@ -34,7 +43,9 @@ function termsOfText(text: string): string[] {
 }
 
 function termsOfQuery(query: string): string[] {
-  return (query.match(words) ?? []).flatMap((word) =>
+  const all = query.match(words) ?? []
+  const telling = all.filter((word) => !fillers.test(word))
+  return (telling.length > 0 ? telling : all).flatMap((word) =>
     chinese.test(word) && word.length > 1 ? pairsOf(word) : word,
   )
 }
@@ -44,7 +55,11 @@ export class PassageIndex {
   readonly #index = new MiniSearch<Passage & { id: number }>({
     fields: ['name', 'heading', 'page', 'text'],
     tokenize: termsOfText,
+    // The whole word stays, for queries that are still being typed.
+    processTerm: (word) => [...new Set([word.toLowerCase(), stemOf(word)])],
     searchOptions: {
+      processTerm: stemOf,
+      boostDocument: (id: number) => (this.#passages[id]?.isGuide ? 1 : 0.3),
       tokenize: termsOfQuery,
       boost: { name: 6, heading: 3 },
       prefix: (term) => !chinese.test(term),
@@ -69,11 +84,26 @@ export class PassageIndex {
     const all = this.#index.search(query, { combineWith: 'AND' })
     const found =
       all.length > 0 ? all : this.#index.search(query, { fuzzy: (term) => term.length > 4 && 0.2 })
-    const hits = found.map(({ id, terms }) => ({ ...(this.#passages[id as number] as Passage), terms }))
-    // A page of exactly this name comes first, and so does the section of an error code.
-    const wanted = query.trim().toLowerCase()
-    const isNamed = ({ name, page, heading, address }: Hit) =>
-      name === '' ? address.includes('errors.html#') && heading === wanted : page.toLowerCase() === wanted
-    return [...hits.filter(isNamed), ...hits.filter((hit) => !isNamed(hit))].slice(0, hitsMax)
+    return found
+      .map(({ id, terms }) => {
+        const passage = this.#passages[id as number] as Passage
+        return { ...passage, terms, tier: tierOf(passage, query) }
+      })
+      .toSorted((a, b) => a.tier - b.tier)
+      .slice(0, hitsMax)
   }
+}
+
+/** A lower tier comes first, whatever the scores. */
+function tierOf({ name, page, heading, address, isGuide }: Passage, query: string): number {
+  const wanted = termsOfQuery(query).map(stemOf)
+  const isExact =
+    termsOfQuery(heading || page)
+      .map(stemOf)
+      .join() === wanted.join()
+  if (name === '' ? address.includes('errors.html#') && heading === query.trim() : isExact) return 0
+  const title = termsOfText(heading || name).map(stemOf)
+  if (isGuide && wanted.every((term) => title.includes(term))) return isExact ? 1 : 2
+  // The name of a command or of an export, as it is written.
+  return heading === query.trim() && /^althing |[a-z][A-Z]/.test(heading) ? 3 : 4
 }

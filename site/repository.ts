@@ -1,7 +1,7 @@
 // The files that the site may show. Nothing outside the root is ever read.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import path from 'node:path'
-import { contents, originalOf } from './addresses.ts'
+import { originalOf } from './addresses.ts'
 
 /** What is not committed, and so must not be published. */
 const unpublished = /^(\.\.|\.git|\.cache|dist|data)(\/|$)|(^|\/)node_modules(\/|$)/
@@ -33,10 +33,20 @@ export class Repository {
 
   /** Every English page below docs/. */
   pages(): string[] {
-    const folder = path.posix.dirname(contents)
+    return this.filesBelow('docs').filter((file) => file.endsWith('.md') && originalOf(file) === file)
+  }
+
+  filesBelow(folder: string): string[] {
     return readdirSync(path.join(this.root, folder), { recursive: true, encoding: 'utf8' })
       .map((file) => `${folder}/${file.replaceAll(path.sep, '/')}`)
-      .filter((file) => file.endsWith('.md') && originalOf(file) === file)
       .toSorted()
+  }
+
+  /** All of src/ but the tests, as one text. */
+  productCode(): string {
+    return this.filesBelow('src')
+      .filter((file) => file.endsWith('.ts') && !file.includes('.test'))
+      .map((file) => this.read(file))
+      .join('\n')
   }
 }

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import path from 'node:path'
 import { expect, test } from 'vitest'
-import { readText, root } from './architecture/source-tree.ts'
+import { filesBelow, readText, root } from './architecture/source-tree.ts'
 
 const pages = [
   'README.md',
@@ -48,4 +48,25 @@ test('every link of a page leads to a file, and to a heading of it', () => {
   expect(links.map(({ page, link }) => problemOf(page, link)).filter((each) => each !== undefined)).toEqual(
     [],
   )
+})
+
+test('every page and section that the product mentions exists', () => {
+  const files = ['src', 'console', 'apps', 'deploy', 'docs/examples']
+    .flatMap((folder) => filesBelow(folder))
+    .filter((file) => !/\.test|testdata|node_modules/.test(file))
+  // A section is an anchor, or stands in quotes before or after its page.
+  const mention =
+    /(?:"([^"\n]+)" in `?)?(?<!https?:\S*)\b(docs\/[\w/.-]*\w)(#[\w-]+)?(?:`?,? \(?"([A-Z][^"\n]+)")?/g
+  const problems = files.flatMap((file) => {
+    const lines = readText(file)
+      .split('\n')
+      .filter((line) => line.includes('docs/'))
+    return [...lines.join('\n').matchAll(mention)].map(([, before, page = '', anchor = '', after]) => {
+      const section = before ?? after
+      const link = path.posix.relative(path.posix.dirname(file), page)
+      return problemOf(file, `${link}${section === undefined ? anchor : `#${anchorOf(section)}`}`)
+    })
+  })
+  expect(problems.length).toBeGreaterThan(50)
+  expect(problems.filter((each) => each !== undefined)).toEqual([])
 })

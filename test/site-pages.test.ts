@@ -4,6 +4,7 @@ import path from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Language } from '../site/addresses.ts'
 import { contentOf } from '../site/content.ts'
+import { hoversOfExcerpt } from '../site/excerpt.ts'
 import { layout } from '../site/layout.ts'
 import { Library } from '../site/library.ts'
 import { navigationOf } from '../site/navigation.ts'
@@ -16,7 +17,8 @@ import { readText } from './architecture/source-tree.ts'
 const always = {
   'README.md': '# Althing',
   'bench/README.md': '# Benchmarks',
-  'docs/README.md': '# Index\n\n## Blocks\n\n- [First](a.md)\n- [Second](b.md)',
+  'docs/README.md':
+    '# Index\n\n## Start\n\n- [Speed](../bench/README.md)\n\n## Blocks\n\n- [First](a.md)\n- [Second](b.md)',
   'docs/a.md': '# A',
   'docs/b.md': '# B',
 }
@@ -101,8 +103,53 @@ test('the search finds Chinese words within a sentence, beginnings of words, and
 })
 
 test('"Which block do I need?" names every block of the index', () => {
-  const tables = readText('docs/README.md').match(/^\| block \|.*\n(\|.*\n)+/gm) ?? []
-  const blocks = [...tables.join('').matchAll(/^\| \[.+?\]\((.+?)\)/gm)].map(([, page]) => page)
-  expect(blocks.length).toBeGreaterThan(50)
-  expect(blocks.filter((page) => !readText('docs/start/which-block.md').includes(`](${page}`))).toEqual([])
+  const blocks = readText('docs/README.md').match(/guides\/[\w-]+\.md/g) ?? []
+  expect(blocks.length).toBeGreaterThan(30)
+  expect(blocks.filter((page) => !readText('docs/start/which-block.md').includes(`](../${page}`))).toEqual([])
+})
+
+test("a guide's task ranks above reference entries, in any form of its words", async () => {
+  const { edition } = siteOf({
+    'docs/guides/queues.md': '# Queues\n\n## Retry a failed job with backoff\n\nSet attempts.',
+    'docs/reference/jobs.md':
+      '# Failed jobs\n\n## Retry failed job\n\nRetry a failed job. Retry failed jobs.',
+  })
+  const index = await PassageIndex.of(passagesOf(edition))
+  for (const query of ['retry failed job', 'how do I retry failing jobs', 'job retries'])
+    expect(
+      index.search(query).map(({ page }) => page),
+      query,
+    ).toEqual(['Queues', 'Failed jobs'])
+})
+
+test('images of the repository are shown, and any other is a problem', () => {
+  const { page, library } = siteOf({
+    'docs/a.md': '![A "chart"](a.png) ![](../../b.png)',
+    'docs/a.png': '',
+    '../b.png': '',
+  })
+  expect(page('docs/a.md')).toContain('<img src="assets/docs/a.png" alt="A &quot;chart&quot;">')
+  expect([...library.images]).toEqual(['docs/a.png'])
+  expect([...library.problems]).toEqual(['docs/a.md: ../../b.png is no image of the repository'])
+})
+
+test('an excerpt has the types of its own lines, whatever their indentation', () => {
+  const whole = 'before(() => {\n  first()\n\n    second()\n})\nafter()\n'
+  const excerpt = 'first()\n\n  second()\n'
+  const hovers = [...whole.matchAll(/\w+/g)].map(({ 0: signature, index: start }) => ({
+    start,
+    end: start + signature.length,
+    signature,
+    documentation: '',
+    kind: 'call' as const,
+  }))
+  expect(
+    hoversOfExcerpt(whole, excerpt, hovers).map(({ start, end, signature }) => [
+      excerpt.slice(start, end),
+      signature,
+    ]),
+  ).toEqual([
+    ['first', 'first'],
+    ['second', 'second'],
+  ])
 })

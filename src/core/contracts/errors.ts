@@ -1,60 +1,143 @@
 import { errorText } from '../base/error-text.ts'
-/**
- * Every code that an Althing error can carry, and whether the same call may be tried again as it is. `docs/reference/errors.md`
- * has a section for each; a test compares the two.
- */
+/** Every error code, and whether a retry may succeed. The error reference is generated from these comments. */
 export const errorCodes = {
-  /** An argument, option or field is not allowed. The message names it, the value given and what is allowed. */
+  /**
+   * `details.field` names the argument or option that is not allowed.
+   * Remedy: Correct the call as the message says.
+   */
   'invalid-argument': { retryable: false },
-  /** The caller's `AbortSignal` fired. */
+  /**
+   * Your `AbortSignal` has fired.
+   * Remedy: Check `outcome` before you write again.
+   */
   aborted: { retryable: false },
-  /** No answer within the time given. */
+  /**
+   * No answer came within `timeoutMs` (by default 5 seconds, for blobs 30).
+   * Remedy: Check `outcome`, then try again.
+   */
   timeout: { retryable: true },
-  /** No node can serve the call now: no leader, no quorum, or nothing reachable. */
+  /**
+   * There is no leader or quorum, or no node can be reached.
+   * Remedy: Retry with backoff. If it lasts, run `althing status`. A node without a quorum still serves
+   * `serializable` reads.
+   */
   unavailable: { retryable: true },
-  /** A bound was reached (queue, window, uncommitted bytes). */
+  /**
+   * A limit was reached, such as a queue or a caller's rate. The message names it.
+   * Remedy: Slow down. A cluster's client waits for `details.retryAfterMs` by itself.
+   */
   overloaded: { retryable: true },
-  /** The object on which the call was made has been closed. */
+  /**
+   * The client, store, node or lock is closed.
+   * Remedy: Open a new one. If your program did not close it, its `closed` promise gives the reason.
+   */
   closed: { retryable: false },
-  /** A key, value, transaction or message is over its limit. */
+  /**
+   * A key, value, transaction or message is over the limit in `details`.
+   * Remedy: Split it, or store the data elsewhere and its address here.
+   */
   'too-large': { retryable: false },
-  /** The revision asked for has been compacted away. `details.compactRevision` tells the oldest that can be read. */
+  /**
+   * The revision has been compacted. `details.compactRevision` is the oldest that you can still read.
+   * Remedy: Read at the newest revision. Watches do this by themselves.
+   */
   compacted: { retryable: false },
-  /** The revision asked for lies in the future of the store. */
+  /**
+   * The store has not reached the requested revision.
+   * Remedy: Use a revision that this store has returned.
+   */
   'future-revision': { retryable: false },
-  /** The lease does not exist: never granted, revoked, or expired. */
+  /**
+   * The lease has ended or never existed. Its keys are gone.
+   * Remedy: Grant a new lease. Another process may already hold what the old one protected.
+   */
   'lease-not-found': { retryable: false },
-  /** The client's session is not known to the store (it was evicted), so a retry could be applied twice. */
+  /**
+   * The client's session was evicted, so the store cannot tell whether a retry was already applied.
+   * Remedy: Read whether the change happened. If not, call again.
+   */
   'session-expired': { retryable: false },
-  /** The fencing token is older than the one the store has seen: the right has passed to another holder. */
+  /**
+   * The fencing token is outdated: the lock or leadership has passed to another holder.
+   * Remedy: Stop the work, then acquire it again.
+   */
   'stale-token': { retryable: false },
-  /** A lock, leadership or registration that was held is held no more. The message names the cause. */
+  /**
+   * You no longer hold a lock, a leadership or a registration.
+   * Remedy: Stop the work, then acquire it again. The `lost` signal tells you earliest.
+   */
   lost: { retryable: false },
-  /** The work that was asked for was tried, and failed for good. `details.reason` and the message say why. */
+  /**
+   * The awaited work has failed for good: a job is in the dead-letter queue, or a replier threw. The message
+   * is its error. `details.reason` says more.
+   * Remedy: Replay a dead job once the cause is gone.
+   */
   failed: { retryable: false },
-  /** What was asked for exists already with another content or owner. */
+  /**
+   * The resource exists with other content or another owner, or another process uses the folder.
+   * Remedy: Read what is there. For a folder, end the process that the message names.
+   */
   conflict: { retryable: false },
-  /** There is nothing of that name. */
+  /**
+   * Nothing has this name.
+   * Remedy: Check the name, or create it first.
+   */
   'not-found': { retryable: false },
-  /** The engine does not give a guarantee that the recipe needs, and the caller did not accept the weaker one. */
+  /**
+   * The engine lacks a guarantee that the block needs. Or the cluster's protocol lacks a capability:
+   * `details` names both.
+   * Remedy: Use another engine, or accept this by name in the options of `open`.
+   */
   'missing-guarantee': { retryable: false },
-  /** The peer speaks another protocol or version, or belongs to another cluster. */
+  /**
+   * The other side has another version, protocol, member key or cluster, or is not Althing. Or a message is
+   * too new for this program.
+   * Remedy: Check the address, version and cluster name. For a message, update the program: the message
+   * waits.
+   */
   'incompatible-peer': { retryable: false },
-  /** Data on disk or from the wire fails its checksum or its form. Nothing was skipped and nothing was deleted. */
+  /**
+   * Data is damaged. For a file, the message names the file and the offset. Nothing was skipped or deleted.
+   * Remedy: Keep the folder and replace the node. For a backup, use another one.
+   */
   corrupt: { retryable: false },
-  /** A write or sync of the node's disk failed. Fatal for the node: it stops and must be restarted. */
+  /**
+   * A disk write failed, so the node has stopped.
+   * Remedy: Make room or repair the disk, then start the node again.
+   */
   'disk-failed': { retryable: false },
-  /** The node has failed and serves nothing any more; `cause` says why. Other nodes are not concerned. */
+  /**
+   * This node has failed and serves nothing more. Other nodes are not affected.
+   * Remedy: Fix the `cause` and start the node again.
+   */
   'node-failed': { retryable: false },
-  /** The caller may not do this. */
+  /**
+   * The caller may not do this.
+   * Remedy: Use a token whose role allows it. Keys that begin with the byte 0x00 are for the cluster only.
+   */
   'permission-denied': { retryable: false },
-  /** The caller has not shown who it is, or what it showed (a token, a password, a certificate) is not valid, or valid no more. */
+  /**
+   * The token, password or certificate is missing, wrong or expired.
+   * Remedy: Pass a valid token, as the option `token` or in `ALTHING_TOKEN`, never in a URL.
+   */
   unauthenticated: { retryable: false },
-  /** The store has reached its quota, or the node's disk is all but full: only reads and what makes room (deletes, compaction) are served. */
+  /**
+   * The store, a shard, the leases or the leader's disk are full. Reads, deletes and clean-up still work.
+   * Remedy: Ask `althing doctor` which limit it is. Then delete keys, keep less history (`--keep`,
+   * `--keep-revisions`), raise the quota (`althing quota 4GiB`), or free disk space. Writes resume by
+   * themselves.
+   */
   'no-space': { retryable: false },
-  /** The node has been removed from the cluster: it stops and must not come back under the same id. */
+  /**
+   * The node was removed from the cluster, or its data folder was emptied.
+   * Remedy: Add it as a new node with an empty folder (`althing member add`). If its old folder is lost, use
+   * `althing member replace`.
+   */
   'not-member': { retryable: false },
-  /** The answer does not have the form the protocol states: a defect of Althing, please report it. */
+  /**
+   * An answer breaks the protocol: a defect of Althing.
+   * Remedy: Report it, with the cause and both versions.
+   */
   internal: { retryable: false },
 } as const satisfies Readonly<Record<string, { readonly retryable: boolean }>>
 
