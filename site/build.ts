@@ -35,7 +35,7 @@ export async function buildSite(root: string, folder: string): Promise<BuiltSite
     writeFileSync(path.join(folder, address), text)
   }
   const { examples, program } = checkedExamples(library)
-  for (const [file, text] of await referencesOf(repository, program)) library.append(file, text)
+  for (const [file, text] of referencesOf(repository, program)) library.append(file, text)
   const editions = languages.map((language) => ({
     language,
     library,

@@ -4,7 +4,9 @@ import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { entryPoints } from '../../scripts/entry-points.mjs'
 import { type BuiltSite, buildSite } from '../../site/build.ts'
+import { PassageIndex } from '../../site/passage-index.ts'
 import { serveSite, type SiteServer } from '../../site/serve.ts'
 import { root } from '../architecture/source-tree.ts'
 import { TestBrowser } from './browser.test-support.ts'
@@ -67,11 +69,8 @@ describe('the built files', () => {
       .flatMap((file) => valuesOf(read(file), /aria-label="(?:Example|示例)[^"]*"><code>([^]*?)<\/code>/g))
     expect(examples.length).toBeGreaterThanOrEqual(2 * built.examples)
     expect(examples.filter((example) => !example.includes('class="typed'))).toEqual([])
-    const tips = valuesOf(
-      read('blocks/gateway.html').replaceAll(/<\/?span.*?>/g, ''),
-      /<template><pre>(.*?)</g,
-    )
-    expect(tips).toContain('Althing.raw: Store')
+    const tips = valuesOf(read('guides/locks.html').replaceAll(/<\/?span.*?>/g, ''), /<template><pre>(.*?)</g)
+    expect(tips).toContain('Althing.store: TypedStore')
   })
 
   test('every link and anchor leads somewhere, and nothing is loaded from another host', () => {
@@ -98,11 +97,41 @@ describe('the built files', () => {
     expect(broken).toEqual([])
   })
 
+  test('the API reference has every import path, with options and their defaults', () => {
+    const text = entryPoints
+      .map((entry) => read(`reference/api/${entry.name.replaceAll('/', '-')}.html`))
+      .join('')
+    expect(text).toMatch(/<strong>waitersMax\?<\/strong>.*\n.*Default/)
+    expect(text).toContain('<strong>tryAcquire</strong>')
+    expect(text).not.toContain('<strong>#')
+  })
+
+  test('the bundled packages come with their licences', () => {
+    expect(read('assets/licenses.txt')).toMatch(/^highlight\.js \d[^]*^minisearch \d/m)
+  })
+
+  test('the address of a moved page leads to the same section', async () => {
+    await visit('zh-CN/errors.html#stale-token')
+    await page.waitForURL('**/zh-CN/reference/errors.html#stale-token')
+  })
+
+  test('the first hit for a common task is its section in a guide', async () => {
+    const index = await PassageIndex.of(
+      JSON.parse(read('assets/search-en.js').replace('self.passages = ', '')),
+    )
+    for (const [task, address] of Object.entries({
+      'retry a failed job': 'guides/queues.html#retry',
+      'rotate certificates': 'operations/security.html#rotate',
+      'recover from a lost quorum': 'operations/backup-and-recovery.html#recover',
+    }))
+      expect(index.search(task)[0]?.address).toContain(address)
+  })
+
   test('the site works without a server', async () => {
     await page.goto(pathToFileURL(path.join(folder, 'index.html')).href)
     await search('semaphore')
     await page.keyboard.press('Enter')
-    await page.waitForURL(/^file:.*\/blocks\/semaphore\.html$/)
+    await page.waitForURL(/^file:.*\/guides\/semaphores\.html$/)
     expect(browser.foreign.splice(0).filter((url) => !url.startsWith('file:'))).toEqual([])
   })
 })
@@ -115,11 +144,13 @@ describe.each([390, 1280])('at %i pixels', (width) => {
     const addresses = [
       '',
       'zh-CN',
-      'comparison.html',
-      'blocks/command-line.html',
+      'introduction.html',
+      'start/comparison.html',
+      'reference/commands.html',
+      'reference/api/althing.html',
       'zh-CN/engines/',
       'repository/bench/',
-      'repository/site/texts.ts.html',
+      'repository/docs/examples/alerts.yml.html',
     ]
     for (const address of addresses) {
       await visit(address)
@@ -135,19 +166,15 @@ describe.each([390, 1280])('at %i pixels', (width) => {
     await page.locator('.hero').getByRole('link', { name: 'Which block do I need?' }).click()
     await page.waitForURL('**/which-block.html')
     if (width < 900) await page.getByRole('button', { name: 'Menu' }).click()
-    await page.locator('.sidebar').getByText('Coordinate', { exact: true }).click()
-    await page.locator('.sidebar').getByRole('link', { name: 'Lock', exact: true }).click()
-    await page.waitForURL('**/blocks/lock.html')
-    await page.getByRole('link', { name: 'lock.test.ts' }).first().click()
-    await page.waitForURL(/lock\.test\.ts\.html#L\d+$/)
-    const lines = (await page.locator('.code code').innerText()).split('\n')
-    expect(lines[Number(await page.locator(':target').innerText()) - 1]).toContain('is held by one at a time')
+    await page.locator('.sidebar').getByText('Coordination', { exact: true }).click()
+    await page.locator('.sidebar').getByRole('link', { name: 'Locks', exact: true }).click()
+    await page.waitForURL('**/guides/locks.html')
   })
 
   test('the search finds error codes, options and Chinese words', async () => {
-    await visit('blocks/lock.html')
+    await visit('guides/locks.html')
     await search('waitersMax')
-    expect(await page.getByRole('listbox').innerText()).toContain('Lock › Limits')
+    expect(await page.getByRole('listbox').innerText()).toContain('locks › Limits')
     await page.keyboard.press('Escape')
     await search('stale-token')
     await page.keyboard.press('Enter')
@@ -158,13 +185,13 @@ describe.each([390, 1280])('at %i pixels', (width) => {
     await page.getByRole('combobox').dispatchEvent('keydown', { key: 'Enter', isComposing: true })
     expect(await page.getByRole('dialog').isVisible()).toBe(true)
     await page.getByRole('option').first().click()
-    await page.waitForURL('**/zh-CN/blocks/semaphore.html')
+    await page.waitForURL('**/zh-CN/guides/semaphores.html')
   })
 
   test('dark mode follows the system until the reader chooses, and is remembered', async () => {
     const ground = () => page.evaluate<string>('getComputedStyle(document.body).backgroundColor')
     await page.emulateMedia({ colorScheme: 'dark' })
-    await visit('sizing.html')
+    await visit('operations/sizing.html')
     expect(await ground()).toBe('rgb(20, 23, 28)')
     await page.getByRole('button', { name: 'Dark mode', pressed: true }).click()
     await visit('zh-CN/')
@@ -173,9 +200,9 @@ describe.each([390, 1280])('at %i pixels', (width) => {
   })
 
   test('the other language opens at the same section, and says what is translated', async () => {
-    await visit('blocks/lock.html#limits')
+    await visit('guides/locks.html#limits')
     await page.getByRole('link', { name: '中文' }).click()
-    await page.waitForURL('**/zh-CN/blocks/lock.html#limits')
+    await page.waitForURL('**/zh-CN/guides/locks.html#limits')
     expect(await page.locator('h2:target').innerText()).toBe('限制')
     expect(await page.locator('.notice').innerText()).toContain('由模型翻译')
     await visit('zh-CN/repository/bench/')
@@ -184,7 +211,7 @@ describe.each([390, 1280])('at %i pixels', (width) => {
   })
 
   test('a name shows its type to the mouse, a finger and the keyboard, and the copy has only the code', async () => {
-    await visit('blocks/lock.html')
+    await visit('guides/locks.html')
     await name('acquire').hover()
     expect(await tip().innerText()).toMatch(/^LockService\.acquire\(name: string, .*\): Promise<Lock>/)
     const box = await tip().boundingBox()
