@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vite'
 import { operationPlaces } from '../src/server/http/operation-places.ts'
 import { labAliases } from '../src/testing/lab/browser/aliases.ts'
+import { runbookPage } from './runbook-page.ts'
 
 const fromHere = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 
@@ -9,7 +10,7 @@ const fromHere = (path: string) => fileURLToPath(new URL(path, import.meta.url))
 export default defineConfig({
   root: fromHere('.'),
   base: '/',
-  plugins: [labAliases()],
+  plugins: [labAliases(), runbookPage()],
   define: { 'import.meta.env.OPERATIONS': JSON.stringify(await operationPlaces()) },
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {

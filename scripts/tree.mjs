@@ -14,6 +14,7 @@ const buildInputs = [
   'bench',
   'test',
   'console',
+  'docs/operations/runbook.md',
   'package.json',
   'tsconfig.json',
   'tsconfig.build.json',
@@ -23,6 +24,7 @@ const buildInputs = [
   'scripts/common-js.mjs',
   'scripts/deferred-blocks.mjs',
   'scripts/entry-points.mjs',
+  'scripts/licences.mjs',
 ]
 
 /** All files below `folder` (or `folder` itself when it is a file), as paths relative to the root. */

@@ -1,6 +1,7 @@
 # Rules for Prometheus. Load it with `rule_files` and scrape /metrics of every node. Thresholds suit a cluster on one site with local SSDs: change what does
 # not suit yours. `severity: page` is worth a person's night, `severity: ticket` a look on the next day. The nodes judge by the same rules themselves: see
 # docs/operations/monitoring.md.
+# Each runbook_url is a path in the package. Prefix it with the address at which you host the docs.
 groups:
   - name: althing
     rules:
@@ -10,18 +11,21 @@ groups:
         annotations:
           summary: 'Two nodes lead in one term'
           description: 'This must never happen. Stop all writers, take a backup of each node, and compare them: althing doctor names the nodes.'
+          runbook_url: 'docs/operations/runbook.md#althingtwoleaders'
       - alert: AlthingReplicasDiffer
         expr: max by (cluster) (althing_replicas_unsound) > 0
         labels: { severity: page }
         annotations:
-          summary: 'Copies of a group differ'
-          description: 'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.'
+          summary: 'Replicas of a group differ'
+          description: 'althing doctor names the node; where most replicas agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.'
+          runbook_url: 'docs/operations/runbook.md#althingreplicasdiffer'
       - alert: AlthingTokenRefused
         expr: min by (cluster) (time() - althing_fencing_refused_timestamp_seconds) < 600
         labels: { severity: ticket }
         annotations:
           summary: 'A program wrote under a lock that it had lost, and was refused'
           description: 'Nothing was harmed in the store. Find out what stopped that program for so long: althing_event_loop_delay_seconds, swapping, a paused machine.'
+          runbook_url: 'docs/operations/runbook.md#althingtokenrefused'
       - alert: AlthingProblem
         expr: max by (cluster, check) (althing_findings{severity="problem"}) > 0
         for: 120s
@@ -29,6 +33,7 @@ groups:
         annotations:
           summary: 'The doctor finds a problem: {{ $labels.check }}'
           description: 'althing doctor says what is wrong, since when, and what to do.'
+          runbook_url: 'docs/operations/runbook.md#althingproblem'
       - alert: AlthingNodeSilent
         expr: min by (cluster, instance) (up{job="althing"}) < 1
         for: 60s
@@ -36,6 +41,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} does not answer'
           description: 'See whether its process runs and read its log. Started again, it catches up by itself. If its machine is lost: althing member replace ID. On pbft, restore a backup instead.'
+          runbook_url: 'docs/operations/runbook.md#althingnodesilent'
       - alert: AlthingNotReady
         expr: min by (cluster, node) (althing_ready) < 1
         for: 120s
@@ -43,6 +49,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} is not ready'
           description: 'Its /ready says why. Without a quorum: bring the other nodes back; do not restart this one.'
+          runbook_url: 'docs/operations/runbook.md#althingnotready'
       - alert: AlthingNoLeader
         expr: max by (cluster) (althing_raft_leader) < 1
         for: 30s
@@ -50,19 +57,22 @@ groups:
         annotations:
           summary: 'The cluster has no leader: nothing can be written'
           description: 'althing status shows which nodes answer. A quorum of the voters must run and reach each other: a majority, or over two thirds with pbft.'
+          runbook_url: 'docs/operations/runbook.md#althingnoleader'
       - alert: AlthingLeaderChanges
         expr: max by (cluster) (increase(althing_raft_leader_changes_total[3600s])) > 5
         labels: { severity: ticket }
         annotations:
           summary: 'The leader changed more than five times in an hour'
           description: 'Look at althing_event_loop_delay_seconds, althing_disk_sync_seconds and the network between the nodes; althing doctor compares them.'
+          runbook_url: 'docs/operations/runbook.md#althingleaderchanges'
       - alert: AlthingGroupWithoutLeader
         expr: max by (cluster) (althing_groups_leaderless) > 0
         for: 60s
         labels: { severity: page }
         annotations:
           summary: 'A group has no leader'
-          description: 'althing doctor names it. Most of its copies must run: bring their nodes back.'
+          description: 'althing doctor names it. Most of its replicas must run: bring their nodes back.'
+          runbook_url: 'docs/operations/runbook.md#althinggroupwithoutleader'
       - alert: AlthingFollowerLags
         expr: max by (cluster) (althing_findings{check="lag",severity="warning"}) > 0
         for: 300s
@@ -70,6 +80,7 @@ groups:
         annotations:
           summary: 'A node is far behind the leader'
           description: 'If that grows, its disk or network is too slow for this load. althing doctor names it.'
+          runbook_url: 'docs/operations/runbook.md#althingfollowerlags'
       - alert: AlthingClockOff
         expr: max by (cluster) (althing_findings{check="clock",severity="warning"}) > 0
         for: 300s
@@ -77,6 +88,7 @@ groups:
         annotations:
           summary: 'The clocks of the nodes differ by more than half a second'
           description: 'Run NTP or chrony on every machine. The times in locks, logs and traces are wrong, but no decision depends on them.'
+          runbook_url: 'docs/operations/runbook.md#althingclockoff'
       - alert: AlthingDiskSlow
         expr: max by (cluster) (althing_findings{check="disk",severity="problem"}) > 0
         for: 300s
@@ -84,6 +96,7 @@ groups:
         annotations:
           summary: 'A durable write takes more than 100 ms (p99)'
           description: 'Every write waits for it. See what else writes to that disk; drain the node if it stays so: althing drain ID.'
+          runbook_url: 'docs/operations/runbook.md#althingdiskslow'
       - alert: AlthingDiskFillsUp
         expr: min by (cluster, node) (althing_disk_free_bytes) < 1073741824
         for: 300s
@@ -91,12 +104,14 @@ groups:
         annotations:
           summary: 'The disk of node {{ $labels.node }} has less than 1 GiB free'
           description: 'Make room: the log and two snapshots must fit.'
+          runbook_url: 'docs/operations/runbook.md#althingdiskfillsup'
       - alert: AlthingDiskFull
         expr: max by (cluster, node) (althing_disk_low) > 0
         labels: { severity: page }
         annotations:
           summary: 'The disk of node {{ $labels.node }} is almost full: it does not lead, and refuses writes that need space'
-          description: 'Make room on it now; deletes are still let in. See docs/operations/backup-and-recovery.md, "A full disk".'
+          description: 'Make room on it now; deletes are still let in. See docs/operations/troubleshooting.md, "A full disk".'
+          runbook_url: 'docs/operations/runbook.md#althingdiskfull'
       - alert: AlthingBlocksUnreadable
         expr: max by (cluster) (althing_blob_blocks_unreadable) > 0
         for: 60s
@@ -104,26 +119,30 @@ groups:
         annotations:
           summary: '{{ $value }} blocks of files and blobs cannot be read'
           description: 'Bring back the nodes that do not answer, with their disks. If all answer, the bytes are lost: althing fs fsck names the files.'
+          runbook_url: 'docs/operations/runbook.md#althingblocksunreadable'
       - alert: AlthingBlocksDegraded
         expr: max by (cluster) (althing_blob_blocks_degraded) > 0
         for: 1800s
         labels: { severity: ticket }
         annotations:
-          summary: 'Blocks have lacked a copy for half an hour: {{ $value }} now'
-          description: 'If althing_blob_pending_bytes falls, repair is under way. If it is 0, no node can take the copies: bring nodes back, add one, or make room.'
+          summary: 'Blocks have lacked a replica for half an hour: {{ $value }} now'
+          description: 'If althing_blob_pending_bytes falls, repair is in progress. If it is 0, no node can take the replicas: bring nodes back, add one, or make room.'
+          runbook_url: 'docs/operations/runbook.md#althingblocksdegraded'
       - alert: AlthingBlocksDamaged
         expr: sum by (cluster, node) (increase(althing_blob_damaged_total[3600s])) > 0
         labels: { severity: ticket }
         annotations:
           summary: 'Node {{ $labels.node }} found damaged or missing blocks on its disk'
-          description: 'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.'
+          description: 'They are replaced from other replicas. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.'
+          runbook_url: 'docs/operations/runbook.md#althingblocksdamaged'
       - alert: AlthingBlocksFillDisk
         expr: max by (cluster, member) (althing_member_blob_fill_ratio) > 0.85
         for: 300s
         labels: { severity: ticket }
         annotations:
           summary: 'Blocks take more than 85 % of the room that node {{ $labels.member }} has for them'
-          description: 'Delete files, or add a node. The copies of a lost node need room on the others.'
+          description: 'Delete files, or add a node. The replicas of a lost node need room on the others.'
+          runbook_url: 'docs/operations/runbook.md#althingblocksfilldisk'
       - alert: AlthingLoopHeldUp
         expr: max by (cluster, node) (althing_event_loop_delay_seconds{stat="p99"}) > 0.2
         for: 300s
@@ -131,6 +150,7 @@ groups:
         annotations:
           summary: 'The event loop of node {{ $labels.node }} runs late'
           description: 'Give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election.'
+          runbook_url: 'docs/operations/runbook.md#althingloopheldup'
       - alert: AlthingStoreNearlyFull
         expr: max by (cluster) (althing_findings{check="quota",severity="warning"}) > 0
         for: 300s
@@ -138,6 +158,7 @@ groups:
         annotations:
           summary: 'The store has used most of its quota'
           description: 'Delete what is not needed, or raise the quota: althing quota SIZE. At 100 % whatever grows is refused (no-space).'
+          runbook_url: 'docs/operations/runbook.md#althingstorenearlyfull'
       - alert: AlthingGroupNearlyFull
         expr: max by (cluster) (althing_groups_crowded) > 0
         for: 300s
@@ -145,13 +166,15 @@ groups:
         annotations:
           summary: 'A group is nearly full'
           description: 'althing doctor names it: delete from it, or althing quota SIZE --group NAME.'
+          runbook_url: 'docs/operations/runbook.md#althinggroupnearlyfull'
       - alert: AlthingWatchersLag
         expr: max by (cluster, node) (althing_watchers_set_aside) > 0
         for: 600s
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} watches of node {{ $labels.node }} have not been read for ten minutes'
-          description: 'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range anew.'
+          description: 'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range again.'
+          runbook_url: 'docs/operations/runbook.md#althingwatcherslag'
       - alert: AlthingRateLimited
         expr: sum by (cluster, node) (rate(althing_rate_limited_total[300s])) > 1
         for: 900s
@@ -159,6 +182,7 @@ groups:
         annotations:
           summary: 'Node {{ $labels.node }} refuses requests of callers past their rate limit'
           description: 'Find the caller in its log, and slow it down, or raise the limit.'
+          runbook_url: 'docs/operations/runbook.md#althingratelimited'
       - alert: AlthingNoBackup
         expr: max by (cluster) (althing_findings{check="backup",severity="warning"}) > 0
         for: 3600s
@@ -166,24 +190,28 @@ groups:
         annotations:
           summary: 'The last backup is more than a week old, or there is none'
           description: 'althing backup FILE --all, then althing backup verify FILE; keep it on another machine.'
+          runbook_url: 'docs/operations/runbook.md#althingnobackup'
       - alert: AlthingReplicasUnchecked
         expr: min by (cluster, group) (time() - althing_replicas_checked_timestamp_seconds) > 86400
         labels: { severity: ticket }
         annotations:
-          summary: 'The copies of group {{ $labels.group }} have not been compared for a day'
+          summary: 'The replicas of group {{ $labels.group }} have not been compared for a day'
           description: 'althing check replicas says what is in the way.'
+          runbook_url: 'docs/operations/runbook.md#althingreplicasunchecked'
       - alert: AlthingCertificateEnds
         expr: max by (cluster, node, file) (time() - althing_certificate_end_timestamp_seconds) > -1209600
         labels: { severity: ticket }
         annotations:
-          summary: 'The certificate {{ $labels.file }} of node {{ $labels.node }} ends in less than two weeks'
+          summary: 'The certificate {{ $labels.file }} of node {{ $labels.node }} expires in less than two weeks'
           description: 'Put a renewed one in its place: it is read again without a restart.'
+          runbook_url: 'docs/operations/runbook.md#althingcertificateends'
       - alert: AlthingAuditFails
         expr: max by (cluster, node) (althing_audit_failing) > 0
         labels: { severity: page }
         annotations:
           summary: 'Node {{ $labels.node }} cannot write its audit log'
           description: 'What operators do is refused there until it can. Look at its disk.'
+          runbook_url: 'docs/operations/runbook.md#althingauditfails'
       - alert: AlthingWorkerStrained
         expr: max by (cluster, worker, resource) (althing_compute_worker_alarm) > 0
         for: 900s
@@ -191,6 +219,7 @@ groups:
         annotations:
           summary: 'Worker {{ $labels.worker }} has been short of {{ $labels.resource }} for a quarter of an hour'
           description: 'althing compute status shows its use. Add workers, or let tasks ask for what they really need.'
+          runbook_url: 'docs/operations/runbook.md#althingworkerstrained'
       - alert: AlthingInstancesMissing
         expr: max by (cluster, service) (althing_compute_instances_missing) > 0
         for: 300s
@@ -198,12 +227,14 @@ groups:
         annotations:
           summary: '{{ $value }} instances of service {{ $labels.service }} do not run'
           description: 'althing compute status shows why they wait.'
+          runbook_url: 'docs/operations/runbook.md#althinginstancesmissing'
       - alert: AlthingTransactionsParked
         expr: max by (cluster, name) (althing_transactions{state="parked"}) > 0
         labels: { severity: ticket }
         annotations:
           summary: 'Transactions of {{ $labels.name }} wait for an operator: {{ $value }} now'
           description: 'althing tx list shows them. Remove the cause, then retry them.'
+          runbook_url: 'docs/operations/runbook.md#althingtransactionsparked'
       - alert: AlthingTransactionsFailing
         expr: max by (cluster, name) (althing_transactions{state="failing"}) > 0
         for: 600s
@@ -211,6 +242,7 @@ groups:
         annotations:
           summary: 'Steps of {{ $labels.name }} have been failing for ten minutes'
           description: 'althing tx list shows which. A party in doubt may be holding locks meanwhile.'
+          runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900
         for: 120s
@@ -218,6 +250,7 @@ groups:
         annotations:
           summary: 'A job of queue {{ $labels.queue }} is due for a quarter of an hour and has not ended'
           description: 'althing queues list shows whether the queue is paused, has no workers, or gets more jobs than it can do.'
+          runbook_url: 'docs/operations/runbook.md#althingjobswait'
       - alert: AlthingQueueGrows
         expr: max by (cluster, queue) (althing_queue_jobs{state="waiting"}) > 5000
         for: 300s
@@ -225,13 +258,15 @@ groups:
         annotations:
           summary: '{{ $value }} jobs wait in queue {{ $labels.queue }}'
           description: 'Run more workers, or find out why they are slow. At its bound (10,000 jobs unless you set another) the queue refuses new ones.'
+          runbook_url: 'docs/operations/runbook.md#althingqueuegrows'
       - alert: AlthingJobsDead
         expr: max by (cluster, queue) (althing_queue_jobs{state="dead"}) > 0
         for: 300s
         labels: { severity: ticket }
         annotations:
-          summary: 'Jobs of queue {{ $labels.queue }} have failed for good'
+          summary: 'Queue {{ $labels.queue }} has jobs in its dead-letter queue'
           description: 'althing queues jobs {{ $labels.queue }} --state dead shows why. Then replay or purge them.'
+          runbook_url: 'docs/operations/runbook.md#althingjobsdead'
       - alert: AlthingBreakerOpen
         expr: max by (cluster, policy) (althing_policy_instances{state="open"}) > 0
         for: 600s
@@ -239,6 +274,7 @@ groups:
         annotations:
           summary: 'Calls under the policy {{ $labels.policy }} have been refused for ten minutes'
           description: 'althing resilience list shows who saw the dependency fail, and what it said.'
+          runbook_url: 'docs/operations/runbook.md#althingbreakeropen'
       - alert: AlthingVersionsDiffer
         expr: max by (cluster) (althing_findings{check="version",severity="warning"}) > 0
         for: 86400s
@@ -246,6 +282,7 @@ groups:
         annotations:
           summary: 'The nodes have run different versions for a day'
           description: 'Finish the upgrade: run the same version everywhere.'
+          runbook_url: 'docs/operations/runbook.md#althingversionsdiffer'
   # What only Prometheus can say.
   - name: althing-more
     rules:
@@ -256,3 +293,4 @@ groups:
         annotations:
           summary: 'One more failure stops all writes of {{ $labels.cluster }}'
           description: 'Bring the missing nodes back, or replace them: althing member replace ID. On pbft, restore a backup instead.'
+          runbook_url: 'docs/operations/runbook.md#althingquorumatrisk'

@@ -73,7 +73,7 @@ function Answer({ overview: { alerts, silences, problems }, onSilence, onChange 
 }
 
 function Firing({ alert, onSilence }: { readonly alert: Alert; readonly onSilence: () => void }) {
-  const { rule, severity, summary, advice, sinceMs, isSilenced } = alert
+  const { rule, severity, summary, advice, runbook, sinceMs, isSilenced } = alert
   const time = formatDuration(clusterNowMs.value - sinceMs, locale.value)
   return (
     <li data-alert={rule}>
@@ -83,6 +83,11 @@ function Firing({ alert, onSilence }: { readonly alert: Alert; readonly onSilenc
         </Badge>
         <strong class="break">{summary}</strong>
         <span class="dim nowrap">{t('since', { time })}</span>
+        {runbook === undefined ? null : (
+          <a href={`/${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
+            {t('runbook')}
+          </a>
+        )}
         {isSilenced ? null : (
           <button class="button small" type="button" onClick={onSilence}>
             {t('silence')}

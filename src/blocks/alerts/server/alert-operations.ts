@@ -13,6 +13,7 @@ import type { Labels } from './alert-readings.ts'
 import { alertRuleForm } from './alert-rule.ts'
 import { AlertBook, isSilenced, type Silence } from './alert-book.ts'
 import { type AlertSettings, readAlertSettings } from './alert-settings.ts'
+import { runbookOf } from './ready-rules.ts'
 
 export const about = 'show what is wrong, and silence what is known'
 
@@ -25,6 +26,7 @@ const alert = z
     severity: z.enum(['page', 'ticket']),
     summary: z.string(),
     advice: z.string().optional(),
+    runbook: z.string().optional().describe('for built-in rules: a path in the package'),
     state: z.enum(['pending', 'firing', 'ended']).describe('pending: not for long enough yet'),
     value: z.number().optional(),
     sinceMs: z.number(),
@@ -32,7 +34,9 @@ const alert = z
     told: z.enum(['firing', 'ended']).optional().describe('the last that the webhook was told'),
     isSilenced: z.boolean(),
   })
-  .meta({ id: 'Alert' }) satisfies Describes<Omit<Alert, 'replaced'> & { isSilenced: boolean }>
+  .meta({ id: 'Alert' }) satisfies Describes<
+  Omit<Alert, 'replaced'> & { isSilenced: boolean; runbook?: string | undefined }
+>
 
 const silence = z
   .object({
@@ -69,7 +73,12 @@ class AlertDesk {
       this.settings(call),
     ])
     const shown = [...alerts.values()]
-      .map((each) => ({ ...each, replaced: undefined, isSilenced: isSilenced(each, silences) }))
+      .map((each) => ({
+        ...each,
+        replaced: undefined,
+        runbook: runbookOf(each.rule),
+        isSilenced: isSilenced(each, silences),
+      }))
       .toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || b.sinceMs - a.sinceMs)
     return { alerts: shown, silences, problems }
   }
@@ -158,11 +167,12 @@ function labelsFrom(given: string | undefined): Labels {
   return Object.fromEntries(pairs.map((pair) => [pair?.[1] ?? '', pair?.[2] ?? '']))
 }
 
-function formatOverview({ alerts, silences, problems }: Overview, nowMs: number): string {
+export function formatOverview({ alerts, silences, problems }: Overview, nowMs: number): string {
   const ago = (atMs: number): string => formatDurationMs(Math.max(0, nowMs - atMs))
-  const isQuiet = !alerts.some(({ state }) => state === 'firing')
+  const firing = alerts.filter(({ state }) => state === 'firing')
+  const runbooks = new Set(firing.flatMap(({ runbook }) => runbook ?? []))
   return [
-    isQuiet ? 'no alert fires\n' : '',
+    firing.length === 0 ? 'no alert fires\n' : '',
     alerts.length === 0
       ? ''
       : formatTable([
@@ -175,6 +185,7 @@ function formatOverview({ alerts, silences, problems }: Overview, nowMs: number)
             each.summary,
           ]),
         ]),
+    textLines([...runbooks].map((runbook) => `runbook: ${runbook}`)),
     textLines(
       silences.map(
         ({ id, rule, untilMs, by, reason }) =>

@@ -204,7 +204,9 @@ test('one node tells that there is no leader, though nothing can be stored then'
     await sleep(world, 20_000)
     expect(cluster.requests).toEqual([])
     await sleep(world, 60_000)
-    expect(cluster.texts).toEqual(['PAGE AlthingNoLeader: node 1 knows no leader: nothing can be written'])
+    expect(cluster.texts).toEqual([
+      'PAGE AlthingNoLeader: node 1 knows no leader: nothing can be written (docs/operations/runbook.md#althingnoleader)',
+    ])
     cluster.leader = 2
     await sleep(world, 5_000)
     expect(cluster.texts.slice(1)).toEqual([

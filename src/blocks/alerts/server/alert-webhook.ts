@@ -2,6 +2,7 @@ import { createHash, createHmac } from 'node:crypto'
 import { AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Alert } from './alert-judge.ts'
+import { runbookOf } from './ready-rules.ts'
 
 const timeoutMs = 5_000
 
@@ -25,7 +26,7 @@ export async function tellWebhook(
     // Chat programs show this.
     text: alerts.map(lineOf).join('\n'),
     cluster,
-    alerts: alerts.map((alert) => ({ ...alert, told: undefined })),
+    alerts: alerts.map((alert) => ({ ...alert, told: undefined, runbook: runbookOf(alert.rule) })),
   })
   const id = `msg_${createHash('sha256').update(body).digest('hex').slice(0, 32)}`
   const timestamp = String(Math.floor(world.clock.wallMs() / 1_000))
@@ -57,5 +58,7 @@ function signatureOf(secret: string, text: string): string {
 }
 
 function lineOf({ state, severity, rule, summary }: Alert): string {
-  return state === 'ended' ? `ENDED ${rule}: ${summary}` : `${severity.toUpperCase()} ${rule}: ${summary}`
+  if (state === 'ended') return `ENDED ${rule}: ${summary}`
+  const runbook = runbookOf(rule)
+  return `${severity.toUpperCase()} ${rule}: ${summary}${runbook === undefined ? '' : ` (${runbook})`}`
 }

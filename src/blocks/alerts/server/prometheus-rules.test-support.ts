@@ -1,4 +1,5 @@
 import { type AlertRule, planRule } from './alert-rule.ts'
+import { runbookOf } from './ready-rules.ts'
 
 /** The same condition in Prometheus' words. Not for what is unusual: Prometheus has no such thing. */
 export function prometheusExpression(rule: AlertRule): string {
@@ -34,6 +35,7 @@ export function prometheusRule(rule: AlertRule): string {
     '        annotations:',
     `          summary: ${text(rule.summary)}`,
     `          description: ${text(rule.advice ?? rule.summary)}`,
+    `          runbook_url: '${runbookOf(rule.name)}'`,
     '',
   ].join('\n')
 }

@@ -26,9 +26,9 @@ export const readyRules: readonly AlertRule[] = [
     severity: 'page',
     metric: 'althing_replicas_unsound',
     above: 0,
-    summary: 'Copies of a group differ',
+    summary: 'Replicas of a group differ',
     advice:
-      'althing doctor names the node; where most copies agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.',
+      'althing doctor names the node; where most replicas agree it has stopped itself. Replace it: althing member replace ID. On pbft, restore a backup instead.',
   },
   {
     name: 'AlthingTokenRefused',
@@ -102,7 +102,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     for: '1m',
     summary: 'A group has no leader',
-    advice: 'althing doctor names it. Most of its copies must run: bring their nodes back.',
+    advice: 'althing doctor names it. Most of its replicas must run: bring their nodes back.',
   },
   {
     name: 'AlthingFollowerLags',
@@ -146,7 +146,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'The disk of node {node} is almost full: it does not lead, and refuses writes that need space',
     advice:
-      'Make room on it now; deletes are still let in. See docs/operations/backup-and-recovery.md, "A full disk".',
+      'Make room on it now; deletes are still let in. See docs/operations/troubleshooting.md, "A full disk".',
   },
   {
     name: 'AlthingBlocksUnreadable',
@@ -163,9 +163,9 @@ export const readyRules: readonly AlertRule[] = [
     metric: 'althing_blob_blocks_degraded',
     above: 0,
     for: '30m',
-    summary: 'Blocks have lacked a copy for half an hour: {value} now',
+    summary: 'Blocks have lacked a replica for half an hour: {value} now',
     advice:
-      'If althing_blob_pending_bytes falls, repair is under way. If it is 0, no node can take the copies: bring nodes back, add one, or make room.',
+      'If althing_blob_pending_bytes falls, repair is in progress. If it is 0, no node can take the replicas: bring nodes back, add one, or make room.',
   },
   {
     name: 'AlthingBlocksDamaged',
@@ -176,7 +176,7 @@ export const readyRules: readonly AlertRule[] = [
     above: 0,
     summary: 'Node {node} found damaged or missing blocks on its disk',
     advice:
-      'They are replaced from other copies. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.',
+      'They are replaced from other replicas. If it happens again, replace the disk: althing member replace ID. On pbft, restore a backup instead.',
   },
   {
     name: 'AlthingBlocksFillDisk',
@@ -186,7 +186,7 @@ export const readyRules: readonly AlertRule[] = [
     recovers: 0.8,
     for: '5m',
     summary: 'Blocks take more than 85 % of the room that node {member} has for them',
-    advice: 'Delete files, or add a node. The copies of a lost node need room on the others.',
+    advice: 'Delete files, or add a node. The replicas of a lost node need room on the others.',
   },
   {
     name: 'AlthingLoopHeldUp',
@@ -224,7 +224,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '10m',
     summary: '{value} watches of node {node} have not been read for ten minutes',
     advice:
-      'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range anew.',
+      'Their clients are stuck or too slow. They harm nobody else; one that falls behind a compaction is sent its whole range again.',
   },
   {
     name: 'AlthingRateLimited',
@@ -250,7 +250,7 @@ export const readyRules: readonly AlertRule[] = [
     combine: 'min',
     by: ['group'],
     above: day,
-    summary: 'The copies of group {group} have not been compared for a day',
+    summary: 'The replicas of group {group} have not been compared for a day',
     advice: 'althing check replicas says what is in the way.',
   },
   {
@@ -259,7 +259,7 @@ export const readyRules: readonly AlertRule[] = [
     measure: 'age',
     by: ['node', 'file'],
     above: -14 * day,
-    summary: 'The certificate {file} of node {node} ends in less than two weeks',
+    summary: 'The certificate {file} of node {node} expires in less than two weeks',
     advice: 'Put a renewed one in its place: it is read again without a restart.',
   },
   {
@@ -338,7 +338,7 @@ export const readyRules: readonly AlertRule[] = [
     by: ['queue'],
     above: 0,
     for: '5m',
-    summary: 'Jobs of queue {queue} have failed for good',
+    summary: 'Queue {queue} has jobs in its dead-letter queue',
     advice: 'althing queues jobs {queue} --state dead shows why. Then replay or purge them.',
   },
   {
@@ -359,3 +359,10 @@ export const readyRules: readonly AlertRule[] = [
     advice: 'Finish the upgrade: run the same version everywhere.',
   },
 ]
+
+/** The runbook entry of a built-in rule, as a path in the package. Users' rules have none. */
+export function runbookOf(rule: string): string | undefined {
+  return readyRules.some(({ name }) => name === rule)
+    ? `docs/operations/runbook.md#${rule.toLowerCase()}`
+    : undefined
+}
