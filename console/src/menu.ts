@@ -105,11 +105,19 @@ export const menu = {
   lab: { page: LazyLab, title: () => t('nav.lab') },
   /** For clusters that a supervisor on this machine runs. */
   faults: { page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
-} satisfies Readonly<Record<string, MenuItem>>
+} satisfies Readonly<Record<View, MenuItem>>
 
-export type View = keyof typeof menu
+/** In the order of the manual's groups, after the cluster's own state. */
+export const menuGroups = [
+  ['nav.operations', ['overview', 'health', 'alerts', 'members', 'groups']],
+  ['nav.coordination', ['locks', 'services', 'schedules']],
+  ['nav.data', ['keys', 'shards', 'caches', 'config', 'files']],
+  ['nav.messaging', ['queues', 'topics', 'streams', 'transactions', 'actors', 'compute']],
+  ['nav.traffic', ['traffic', 'resilience']],
+  ['nav.tracing', ['traces', 'latency', 'logs', 'lab', 'faults']],
+] as const
 
-export const menuItems = Object.entries(menu) as readonly (readonly [View, MenuItem])[]
+export type View = (typeof menuGroups)[number][1][number]
 
 /** Of an unknown place: the overview. */
 export function itemAt(view: string): MenuItem {

@@ -25,7 +25,7 @@ test('an operator finds an actor with its host and parts, and learns when no pro
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(375)
 
   await host.close()
-  await page.getByText('Start a program that calls host()').waitFor()
+  await page.getByText('Start an application that calls host()').waitFor()
   await actor.getByText('No host').waitFor()
   const show = Child.command(['actors', 'show', 'shop carts', 'eu/李', '--url', cluster.url])
   expect((await show.ending()).code, show.errors).toBe(0)

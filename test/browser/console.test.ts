@@ -312,7 +312,7 @@ test('a lock shows its holder and who waits, and is taken by force only when its
 test('a cache shows where its answers come from; an entry is looked up and deleted, and then loaded again', async () => {
   const { page } = browser
   await page.getByRole('link', { name: 'Caches' }).click()
-  await page.getByText('No program has opened a cache').waitFor()
+  await page.getByText('No application has opened a cache').waitFor()
   const name = 'users/<b>bold</b>'
   const loaded: string[] = []
   const users = althing.caches.open<{ readonly name: string }>(name, {
@@ -351,7 +351,7 @@ test('a cache shows where its answers come from; an entry is looked up and delet
 test('a policy shows what it refuses and why, and an operator stops its calls and lets them go on', async () => {
   const { page } = browser
   await page.getByRole('link', { name: 'Resilience' }).click()
-  await page.getByText('No program has a policy').waitFor()
+  await page.getByText('No application has a policy').waitFor()
   const orders = althing.resilience.policy('orders', {
     breaker: { failures: 2, openFor: '1m' },
     limit: { calls: 100, shared: true },
@@ -359,7 +359,7 @@ test('a policy shows what it refuses and why, and an operator stops its calls an
   for (let i = 0; i < 4; i++)
     await orders.run(() => Promise.reject(new Error('<b>refused</b>'))).catch(() => {})
   const panel = page.locator('[data-policy=orders]')
-  await panel.getByText(/^The breaker refuses calls on 1 instances/).waitFor()
+  await panel.getByText(/^The circuit breaker refuses calls on 1 instances/).waitFor()
   await panel.getByText('The last failure said: <b>refused</b>').waitFor()
 
   const dialog = page.getByRole('dialog')
@@ -368,8 +368,8 @@ test('a policy shows what it refuses and why, and an operator stops its calls an
   await dialog.getByRole('button', { name: 'Allow all calls' }).click()
   await panel.getByText(/^ada has all calls made/).waitFor()
   await expect.poll(() => orders.run(() => 'done').catch(() => 'refused')).toBe('done')
-  await panel.getByRole('button', { name: 'Let breakers decide' }).click()
-  await dialog.getByRole('button', { name: 'Let breakers decide' }).click()
+  await panel.getByRole('button', { name: 'Let circuit breakers decide' }).click()
+  await dialog.getByRole('button', { name: 'Let circuit breakers decide' }).click()
   await expect.poll(() => orders.run(() => 'done').catch(() => 'refused')).toBe('refused')
   await page.getByRole('button', { name: 'Change level' }).click()
   await dialog.getByLabel('Level').fill('3')
@@ -380,7 +380,7 @@ test('a policy shows what it refuses and why, and an operator stops its calls an
 test('a queue shows what becomes of its jobs; dead ones are looked into, replayed with other data and deleted', async () => {
   const { page } = browser
   await page.getByRole('link', { name: 'Queues' }).click()
-  await page.getByText('No program has added a job').waitFor()
+  await page.getByText('No application has added a job').waitFor()
   const name = 'mails/<b>bold</b>'
   const queue = althing.queues.open<{ readonly to: string }>(name, { attempts: 1 })
   const sent: string[] = []
@@ -433,7 +433,7 @@ test('a queue shows what becomes of its jobs; dead ones are looked into, replaye
 test('a schedule shows when it is due, what runs where and how it ended; it is run, paused and resumed when confirmed', async () => {
   const { page } = browser
   await page.getByRole('link', { name: /^Schedules/ }).click()
-  await page.getByText('No program has registered a schedule').waitFor()
+  await page.getByText('No application has registered a schedule').waitFor()
   const ends: ((failure: string) => void)[] = []
   const run = (): Promise<never> =>
     new Promise((_resolve, reject) => ends.push((failure) => reject(new Error(failure))))

@@ -14,7 +14,7 @@ test('an operator browses, downloads, sets a quota, and finds the file whose byt
   await Promise.all(Array.from({ length: 50 }, (_, i) => files.mkdir(`/${directory}/${i}`)))
   const { page } = browser
   await page.goto(`${cluster.consoleOf(1)}#/files`)
-  await page.getByText('Each block has only one copy').waitFor()
+  await page.getByText('Each block has only one replica').waitFor()
 
   await page.getByRole('link', { name: directory }).click()
   await page.getByRole('button', { name: 'Next' }).click()

@@ -53,7 +53,7 @@ test('opens with a token, stays open over a reload, and changes what the user ma
   await page.getByRole('button', { name: 'New group' }).click()
   const dialog = page.getByRole('dialog')
   await dialog.getByLabel('Name').fill('mine')
-  await dialog.getByLabel('Copies').fill('1')
+  await dialog.getByLabel('Replicas').fill('1')
   await dialog.getByRole('button', { name: 'New group' }).click()
   await page.locator('[data-group=mine] .badge.accent').waitFor()
   await page

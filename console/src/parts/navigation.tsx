@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { itemAt, menuItems } from '../menu.ts'
+import { itemAt, menuGroups, type View } from '../menu.ts'
 import { view } from '../route.ts'
 import { formatCount } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
@@ -23,22 +23,32 @@ export function Navigation() {
       >
         {itemAt(view.value).title()}
       </button>
-      <ul id="views" onClick={close}>
-        {menuItems
-          .filter(([, { isShown }]) => isShown?.() ?? true)
-          .map(([name, { title, tally }]) => (
-            <li key={name}>
-              <a href={`#/${name}`} aria-current={view.value === name ? 'page' : undefined}>
-                {title()}
-                <span class="tally">{shownTally(tally?.() ?? 0)}</span>
-              </a>
-            </li>
-          ))}
-        <li class="apart">
+      <div id="views" class="views" onClick={close}>
+        {menuGroups.map(([title, views]) => (
+          <Group key={title} title={t(title)} views={views} />
+        ))}
+        <p class="apart">
           <a href="/docs">{t('nav.docs')}</a>
-        </li>
-      </ul>
+        </p>
+      </div>
     </nav>
+  )
+}
+
+function Group({ title, views }: { readonly title: string; readonly views: readonly View[] }) {
+  return (
+    <ul aria-label={title}>
+      {views
+        .filter((name) => itemAt(name).isShown?.() ?? true)
+        .map((name) => (
+          <li key={name}>
+            <a href={`#/${name}`} aria-current={view.value === name ? 'page' : undefined}>
+              {itemAt(name).title()}
+              <span class="tally">{shownTally(itemAt(name).tally?.() ?? 0)}</span>
+            </a>
+          </li>
+        ))}
+    </ul>
   )
 }
 

@@ -5,6 +5,11 @@ export const en = {
   'app.servedBy': 'served by node {node}',
   'app.dismiss': 'Dismiss',
 
+  'nav.operations': 'Operations',
+  'nav.coordination': 'Coordination',
+  'nav.data': 'Data',
+  'nav.messaging': 'Jobs and messaging',
+  'nav.tracing': 'Tracing and testing',
   'nav.overview': 'Overview',
   'nav.health': 'Health',
   'nav.members': 'Members',
@@ -78,7 +83,7 @@ export const en = {
     'Writes wait, usually for less than two seconds. {answering} of {total} nodes answer; {quorum} are enough.',
   'health.noQuorum': '{answering} of {total} nodes answer, {quorum} are needed',
   'health.noQuorumMeaning':
-    'Writes fail, but no acknowledged write is lost. Each node can still read its own copy.',
+    'Writes fail, but no acknowledged write is lost. Each node can still read its own replica.',
   'health.state.healthy': 'Healthy',
   'health.state.unhealthy': 'Unhealthy',
   'health.state.unknown': 'Not checked yet',
@@ -105,7 +110,7 @@ export const en = {
   'member.inStep': 'up to date',
   'member.lagMeaning': '{lag} entries behind',
 
-  'doors.title': 'Front doors',
+  'doors.title': 'etcd and ZooKeeper APIs',
   'doors.note': 'Clients of etcd and ZooKeeper connect here.',
   'doors.protocol': 'Protocol',
   'doors.clients': 'Connections',
@@ -158,7 +163,7 @@ export const en = {
   'membership.remove': 'Remove',
   'membership.removeTitle': 'Remove node {node}?',
   'membership.removeMeaning':
-    'Node {node} hands over its leaderships, deletes its copies and stops. Its number cannot be used again. The cluster refuses this if no safe quorum would remain.',
+    'Node {node} hands over its leaderships, deletes its replicas and stops. Its number cannot be used again. The cluster refuses this if no safe quorum would remain.',
   'membership.removed': 'Node {node} is removed.',
   'membership.removing': 'Node {node} is leaving. You need to do nothing more.',
   'membership.did.drain': 'Node {node} is draining. You can stop it when it leads nothing.',
@@ -190,15 +195,15 @@ export const en = {
   'groups.own': 'the cluster’s own',
   'groups.protocol': 'Protocol',
   'groups.leader': 'Leader',
-  'groups.copies': 'Copies on',
+  'groups.copies': 'Replicas on',
   'groups.moving': 'moving',
   'groups.size': 'Size',
   'groups.quota': 'Quota used',
   'groups.create': 'New group',
   'groups.createMeaning':
-    'Its copies go to the members that have the fewest. Leaders are spread over the nodes.',
+    'Its replicas go to the members that have the fewest. Leaders are spread over the nodes.',
   'groups.newName': 'Name: a–z, 0–9, dots, dashes',
-  'groups.replicas': 'Copies, 1 to 9',
+  'groups.replicas': 'Replicas, 1 to 9',
   'groups.created': 'Created group {name} on nodes {members}.',
   'groups.remove': 'Remove',
   'groups.removeNamed': 'Remove {name}',
@@ -239,7 +244,7 @@ export const en = {
   'check.certificates': 'Certificates',
   'check.audit': 'Audit log',
   'check.backup': 'Backup',
-  'check.replicas': 'Copies',
+  'check.replicas': 'Replicas',
 
   'state.ready': 'Ready',
   'state.notReady': 'Not ready',
@@ -282,10 +287,11 @@ export const en = {
   'keys.prefix': 'only at the beginning',
   'keys.prefixMeaning':
     'Finds keys that start with the text. This is fast in a store of any size, and works if you may read only these keys.',
-  'keys.serializable': 'this node’s own copy',
+  'keys.serializable': 'this node’s own replica',
   'keys.serializableMeaning':
     'Reads only from this node. This works without a quorum, but the data can be old.',
-  'keys.trySerializable': 'Without a quorum, you can still read the copy of this node. Tick the box above.',
+  'keys.trySerializable':
+    'Without a quorum, you can still read the replica of this node. Tick the box above.',
   'keys.none': 'The store has no keys yet.',
   'keys.noneFor': 'No key starts with “{text}”.',
   'keys.noneWith': 'No key contains “{text}”.',
@@ -374,10 +380,10 @@ export const en = {
   'semaphores.setLimit': 'Set limit',
   'semaphores.limitTitle': 'Set the limit of {name}',
   'semaphores.limitMeaning':
-    'This limit overrides that of all programs. Leave the field empty to remove it. Holders keep their permits under a lower limit, until they release them. The change is recorded.',
+    'This limit overrides that of all applications. Leave the field empty to remove it. Holders keep their permits under a lower limit, until they release them. The change is recorded.',
   'semaphores.limit': 'Permits in all, 1 to 1,000,000',
   'semaphores.limitIsSet': 'The limit of {name} is {limit}.',
-  'semaphores.limitTakenBack': 'The programs set the limit of {name} again.',
+  'semaphores.limitTakenBack': 'The applications set the limit of {name} again.',
 
   'elections.title': 'Elections',
   'elections.none': 'No election has a leader or candidates.',
@@ -535,7 +541,7 @@ export const en = {
 
   'config.title': 'Scopes',
   'config.about':
-    'Versioned settings of services. You can check them with a schema, release them in stages and roll them back. Programs get changes at once.',
+    'Versioned settings of services. You can check them with a schema, release them in stages and roll them back. Applications get changes at once.',
   'config.new': 'Open a scope',
   'config.newMeaning':
     'The name of a service, or * for settings that all services share. The scope exists from its first value on.',

@@ -6,6 +6,11 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'app.servedBy': '由节点 {node} 提供',
   'app.dismiss': '关闭',
 
+  'nav.operations': '运维',
+  'nav.coordination': '协调',
+  'nav.data': '数据',
+  'nav.messaging': '作业与消息',
+  'nav.tracing': '追踪与测试',
   'nav.overview': '概览',
   'nav.health': '健康检查',
   'nav.members': '成员',
@@ -101,7 +106,7 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'member.inStep': '同步',
   'member.lagMeaning': '落后 {lag} 条日志',
 
-  'doors.title': '协议入口',
+  'doors.title': 'etcd 与 ZooKeeper API',
   'doors.note': 'etcd 和 ZooKeeper 的客户端从这里连接。',
   'doors.protocol': '协议',
   'doors.clients': '连接数',

@@ -92,7 +92,7 @@ export const operations = {
   }),
   pause: change({
     id: 'pauseSchedule',
-    summary: 'start no more runs until you resume it; those under way go on',
+    summary: 'start no more runs until you resume it; runs in progress continue',
     input: {
       name,
       by: text(256).describe('your name, shown to others'),

@@ -155,7 +155,7 @@ export const operations = {
       })),
   }),
   scrub: change({
-    summary: 'have every node check all its blocks now; damaged copies are replaced afterwards',
+    summary: 'have every node check all its blocks now; damaged replicas are replaced afterwards',
     access: 'operator',
     answer: z.array(scrubReport),
     run: (desk) => withBlockAdmin(desk, (admin) => admin.scrub()),
@@ -165,9 +165,9 @@ export const operations = {
     summary: 'change the given settings of the block storage, and show all',
     access: 'operator',
     input: {
-      replicas: wholeFrom(1, 9).optional().describe('copies of each block'),
+      replicas: wholeFrom(1, 9).optional().describe('replicas of each block'),
       blockSize: optionalText('of new blocks: a multiple of 64KiB, at most 64MiB'),
-      deadAfter: optionalText('replace the copies of a node that is silent for so long, such as 10m'),
+      deadAfter: optionalText('replace the replicas of a node that is silent for so long, such as 10m'),
       repairRate: optionalText('bytes a second for repair, balancing and erasure coding, such as 64MiB'),
       coldAfter: optionalText('erasure-code blocks of this age, such as 7d; 0: never'),
       scrubEvery: optionalText('each node checks all its blocks so often'),

@@ -182,7 +182,7 @@ export const operations = {
     show: (_, { name }) => textLines([`${name} goes on`]),
   }),
   replay: change({
-    summary: 'have dead jobs done again, with all their attempts',
+    summary: 'retry jobs from the dead-letter queue, with all their attempts',
     input: {
       ...selection,
       data: z.string().optional().describe('new data as JSON, for the job of that id'),
@@ -197,7 +197,7 @@ export const operations = {
     show: (answer, { dryRun }) => said(dryRun === true ? 'would replay' : 'replayed', answer),
   }),
   purge: change({
-    summary: 'delete dead jobs for good, or cancel many others',
+    summary: 'empty the dead-letter queue, or cancel many other jobs',
     input: {
       ...selection,
       state: z

@@ -13,7 +13,7 @@ import {
   type Signed,
 } from './cluster/policy-overview.ts'
 
-export const about = 'see which calls are refused and why; open breakers, change limits, shed load'
+export const about = 'see which calls are refused and why; open circuit breakers, change limits, shed load'
 
 const refuser = z.enum(['breaker', 'limit', 'bulkhead', 'level', 'operator'])
 
@@ -32,7 +32,9 @@ const policySummary = z
     refusing: z
       .array(z.object({ by: refuser, instances: whole, sinceMs: z.number() }))
       .describe('what refuses calls now'),
-    seenBy: z.array(z.string()).describe('programs that saw the dependency fail, while its breaker is open'),
+    seenBy: z
+      .array(z.string())
+      .describe('programs that saw the dependency fail, while its circuit breaker is open'),
     alone: z.array(z.string()).describe('programs that cannot reach it while others can'),
     problem: z.string().optional().describe('what the last failure said'),
     calls: whole,
@@ -86,7 +88,7 @@ export const operations = {
     show: (answer, _, nowMs) => formatState(answer, nowMs),
   }),
   force: change({
-    summary: 'open a breaker for all instances, or keep it closed, for a while',
+    summary: 'open a circuit breaker for all instances, or keep it closed, for a while',
     input: {
       name,
       state: z.enum(['open', 'closed']).describe('open: no call is made; closed: all are'),
@@ -103,7 +105,7 @@ export const operations = {
       textLines([`${name} is ${state} for ${formatDurationMs(untilMs - nowMs)}`]),
   }),
   release: change({
-    summary: 'let the breakers decide again',
+    summary: 'let the circuit breakers decide again',
     input: { name, ...signature },
     commandDefaults,
     answer: done,

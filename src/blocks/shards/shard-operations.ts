@@ -29,7 +29,7 @@ const name = text(40).describe('of the sharded store')
 const shard = wholeFrom(1).describe('the id of a shard')
 const copies = (about: string) => wholeFrom(1).optional().describe(about)
 const tuning = {
-  onPartition: oneOf(partitionPolicies, 'what a copy does while it is cut off'),
+  onPartition: oneOf(partitionPolicies, 'what a replica does while it is cut off'),
   splitCallsPerSecond: wholeFrom(0).optional().describe('split a shard that serves more; 0: never'),
   splitSize: text(32).optional().describe('split a shard that holds more, such as 256MiB; 0: never'),
   leaderRegion: z
@@ -75,7 +75,7 @@ export const operations = {
   }),
   show: read({
     http: 'GET /shards/{name}',
-    summary: 'show the shards of a store: what each holds, where its copies are, and what they serve',
+    summary: 'show the shards of a store: what each holds, where its replicas are, and what they serve',
     input: { name },
     answer: shardsStatus,
     run: (desk, { name }, call) => serve(desk, (shards) => shards.describe(name, call)),
@@ -89,11 +89,11 @@ export const operations = {
       by: oneOf(divisions, 'how keys are divided'),
       count: wholeFrom(1).optional().describe('shards to begin with (default: 4)'),
       boundary: z.array(text(4_096)).optional().describe('by range: the keys at which later shards begin'),
-      replication: oneOf(replications, 'how copies are kept equal'),
-      replicas: copies('copies of each shard'),
-      minInSync: copies('primary-backup and chain: refuse writes with fewer copies in sync'),
-      r: copies('quorum: the copies that a read waits for'),
-      w: copies('quorum: the copies that a write waits for'),
+      replication: oneOf(replications, 'how replicas are kept equal'),
+      replicas: copies('replicas of each shard'),
+      minInSync: copies('primary-backup and chain: refuse writes with fewer replicas in sync'),
+      r: copies('quorum: the replicas that a read waits for'),
+      w: copies('quorum: the replicas that a write waits for'),
       conflicts: oneOf(conflictPolicies, 'quorum and multi-primary'),
       ...tuning,
     },
@@ -155,7 +155,7 @@ export const operations = {
     show: (_, { name, directory, shard }) => underWay(`shard ${shard} takes the keys of ${directory}`, name),
   }),
   move: change({
-    summary: 'move the copies of a shard to other nodes',
+    summary: 'move the replicas of a shard to other nodes',
     input: {
       name,
       shard,
@@ -169,7 +169,7 @@ export const operations = {
     show: (_, { name, shard, nodes }) => underWay(`shard ${shard} moves to nodes ${nodes}`, name),
   }),
   wait: read({
-    summary: 'wait until no keys and no copies of a store are on their way',
+    summary: 'wait until no keys and no replicas of a store are on their way',
     input: { name, timeout: text(32).default('5m').describe('give up after this time; the cluster goes on') },
     answer: shardsStatus,
     run: (desk, { name, timeout }, { signal }) =>
@@ -192,16 +192,16 @@ export const operations = {
   explain: read({
     // Not below /shards, where it would hide a store of that name.
     http: 'GET /quorum',
-    summary: 'say what a read may return with N copies, if reads wait for R of them and writes for W',
+    summary: 'say what a read may return with N replicas, if reads wait for R of them and writes for W',
     input: {
-      n: wholeFrom(1).describe('copies'),
-      r: wholeFrom(1).describe('the copies that a read waits for'),
-      w: wholeFrom(1).describe('the copies that a write waits for'),
+      n: wholeFrom(1).describe('replicas'),
+      r: wholeFrom(1).describe('the replicas that a read waits for'),
+      w: wholeFrom(1).describe('the replicas that a write waits for'),
       onPartition: tuning.onPartition,
     },
     answer: z.object({
       readsSeeWrites: z.boolean().describe('every read returns the last acknowledged write, or a later one'),
-      readsSurvive: whole.describe('reads go on with so many copies down'),
+      readsSurvive: whole.describe('reads go on with so many replicas down'),
       writesSurvive: whole,
       lostDisksSurvived: whole.describe('so many disks can be lost without losing an acknowledged write'),
       text: z.string(),

@@ -27,9 +27,9 @@ interface ListedRole {
 
 /** `althing access role …` */
 export function registerAccessRoleCommand(access: Command): void {
-  const role = access.command('role').description('manage roles, which give users rights on keys')
+  const role = access.command('role').description('manage roles, which give users permissions on keys')
   addOperatorCommand(role, 'list', {
-    about: 'show the roles and their rights',
+    about: 'show the roles and their permissions',
     call: 'access.role.list',
     show: (roles: readonly ListedRole[]) =>
       formatTable([
@@ -43,7 +43,7 @@ export function registerAccessRoleCommand(access: Command): void {
       ]),
   })
   addOperatorCommand(role, 'add', {
-    about: 'add a role without rights',
+    about: 'add a role without permissions',
     takes: { '<name>': 'the role' },
     call: 'access.role.add',
     progress: 'Adding the role',
@@ -51,14 +51,14 @@ export function registerAccessRoleCommand(access: Command): void {
       `role ${name} is added. To give it rights: althing access role grant ${name} read --prefix …\n`,
   })
   addOperatorCommand(role, 'remove', {
-    about: 'remove a role; its users lose its rights',
+    about: 'remove a role; its users lose its permissions',
     takes: { '<name>': 'the role' },
     call: 'access.role.remove',
     progress: 'Removing the role',
     show: (_, { name }) => `role ${name} is removed\n`,
   })
   addOperatorCommand(role, 'grant', {
-    about: 'grant rights on keys; replaces earlier rights on exactly these keys',
+    about: 'grant permissions on keys; replaces earlier permissions on exactly these keys',
     takes: {
       '<name>': 'the role',
       '<rights>': 'read, write, lease or admin, separated by commas',
@@ -71,7 +71,7 @@ export function registerAccessRoleCommand(access: Command): void {
       textLines([`role ${name} grants ${listed(rights).join(', ')} on ${shown(rangeOf(keys))}`]),
   })
   addOperatorCommand(role, 'revoke', {
-    about: 'remove the rights on exactly these keys',
+    about: 'remove the permissions on exactly these keys',
     takes: { '<name>': 'the role', ...range },
     call: 'access.role.revoke',
     progress: 'Revoking',

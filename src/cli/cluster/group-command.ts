@@ -17,7 +17,7 @@ export function registerGroupCommand(program: Command): void {
     .description('list, create, move and remove groups, which are separate stores')
   addOperatorCommand(group, 'list', {
     about:
-      'show the groups and where their copies are; topic:NAME:N is a partition of a topic, shard:STORE:ID a shard',
+      'show the groups and where their replicas are; topic:NAME:N is a partition of a topic, shard:STORE:ID a shard',
     call: 'group.list',
     show: (groups: readonly Listed[]) =>
       formatTable([
@@ -29,10 +29,10 @@ export function registerGroupCommand(program: Command): void {
     about: 'create a group; clients open it as althing://HOST:PORT/NAME',
     takes: {
       '<name>': 'a-z, 0-9, dots, dashes',
-      '--replicas <number>': ['how many members have a copy', '3'],
+      '--replicas <number>': ['how many members have a replica', '3'],
       '--protocol <name>': 'raft, paxos, zab, primary-backup or chain (default: raft)',
       '--min-in-sync <number>':
-        'primary-backup and chain: with fewer copies in sync, writes are refused (default: 2)',
+        'primary-backup and chain: with fewer replicas in sync, writes are refused (default: 2)',
     },
     call: 'group.create',
     progress: 'Creating the group',
@@ -57,7 +57,7 @@ export function registerGroupCommand(program: Command): void {
 
 function registerPlacement(group: Command): void {
   addOperatorCommand(group, 'move', {
-    about: 'move the copies of a group to other members, and pin them there',
+    about: 'move the replicas of a group to other members, and pin them there',
     takes: { '<name>': 'the group', '<nodes>': 'the members, such as 4,5,6; the first is to lead' },
     call: 'group.move',
     argument: ({ name, nodes }) => ({ name, nodes: nodes.split(',').map((id) => wholeNumber('nodes', id)) }),

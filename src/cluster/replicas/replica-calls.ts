@@ -68,7 +68,7 @@ function condemn(options: ReplicaCallsOptions, argument: Plain): Plain {
   const fault = faultOf(own, requiredText(fields, 'hash'), requiredText(fields, 'sessionsHash'))
   if (fault === undefined) return { isStopped: false }
   const advice =
-    "replace this node with 'althing member replace', or on pbft restore a backup (docs/operations/backup-and-recovery.md)"
+    "replace this node with 'althing member replace', or on pbft restore a backup (docs/operations/cluster.md)"
   options.fail(
     new AlthingError(
       'corrupt',

@@ -101,7 +101,7 @@ function replicaFindings({ id, status }: MemberAnswer): Finding[] {
       const advice =
         faulty.length === 0
           ? 'no majority agrees. Back up each copy first, then compare again'
-          : 'that node has stopped: replace it (docs/operations/backup-and-recovery.md)'
+          : 'that node has stopped: replace it (docs/operations/cluster.md)'
       const command = faulty.length === 0 ? 'althing check replicas' : `althing member replace ${faulty[0]}`
       return [problem('replicas', message, advice, { ...about, command })]
     },

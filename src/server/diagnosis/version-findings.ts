@@ -17,8 +17,7 @@ function programFinding(members: readonly MemberAnswer[]): Finding[] {
   if (versions.size === 1) return [ok('version', `all answering nodes run version ${first}`)]
   const list = [...versions].map(([version, ids]) => `${version} on ${ids.join(', ')}`).join('; ')
   const message = `the nodes run different versions: ${list}`
-  const advice =
-    'finish the upgrade: run the same version everywhere (docs/operations/backup-and-recovery.md)'
+  const advice = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
   return [warning('version', message, advice)]
 }
 

@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Actors',
     about: 'Which process hosts which actors, and what each actor has stored.',
-    none: 'No program has used actors yet.',
+    none: 'No application has used actors yet.',
     back: 'All actors',
     kinds: 'Kinds',
     name: 'Name',
@@ -15,11 +15,11 @@ export const t = textsOf(
     movingMeaning:
       'Some partitions have no host just now. Calls to their actors wait until another host takes them.',
     hostlessMeaning:
-      'No process hosts these actors, so calls wait and then time out. Start a program that calls host().',
+      'No process hosts these actors, so calls wait and then time out. Start an application that calls host().',
     hosts: 'Hosts',
     oldestFirst: 'oldest first',
     host: 'Host',
-    program: 'Program',
+    program: 'Application',
     address: 'Address',
     partitions: 'Partitions',
     unowned: 'Partitions without a host',

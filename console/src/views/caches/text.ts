@@ -5,7 +5,7 @@ export const t = textsOf(
     title: 'Caches',
     about:
       'How often each cache has the answer, and how old its answers are. Counts are those of the processes that have it open.',
-    none: 'No program has opened a cache. Try:',
+    none: 'No application has opened a cache. Try:',
     cache: 'Cache',
     back: 'All caches',
     unknown: 'No process has this cache open, and it has no entry.',

@@ -19,7 +19,7 @@ export const tourText = textsOf<MarkId | `${TourId}.${'title' | 'about' | 'try'}
       'A leader that is cut off does not know it at once. It still takes requests, but it can finish none without a majority.',
     'stale-leader.try': 'Compare with the bully election. It counts no majority, and gets two leaders.',
     'stale-leader.split': 'The network splits. The leader and one follower are on the smaller side.',
-    'stale-leader.takes-write': 'The old leader accepts x=2. Two copies of five cannot commit it.',
+    'stale-leader.takes-write': 'The old leader accepts x=2. Two replicas of five cannot commit it.',
     'stale-leader.steps-down':
       'It hears no majority and steps down. It refuses the waiting read, which could be stale.',
     'stale-leader.new-leader': 'The other three elect a leader in a higher term.',
@@ -80,13 +80,13 @@ export const tourText = textsOf<MarkId | `${TourId}.${'title' | 'about' | 'try'}
 
     'stale-read.title': 'Stale read',
     'stale-read.about':
-      'A write waits for W of N copies, and a read asks R of them. The read is sure to meet the write only if R + W is more than N.',
+      'A write waits for W of N replicas, and a read asks R of them. The read is sure to meet the write only if R + W is more than N.',
     'stale-read.try': 'Go to 1.300 s, remove that read, and read through node 3 from a majority.',
     'stale-read.slow': 'Messages to node 3 now take 400 ms longer.',
-    'stale-read.written': 'Two of three copies hold x=2, so the write is done.',
+    'stale-read.written': 'Two of three replicas hold x=2, so the write is done.',
     'stale-read.stale': 'A read asks only node 3, and gets the old value 1.',
     'stale-read.catches-up': 'The write reaches node 3 at last.',
-    'stale-read.fresh': 'The same read now returns 2. The copies agree, but a client has seen the past.',
+    'stale-read.fresh': 'The same read now returns 2. The replicas agree, but a client has seen the past.',
 
     'chain-repair.title': 'Repairing a chain',
     'chain-repair.about':

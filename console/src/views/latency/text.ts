@@ -4,9 +4,9 @@ export const t = textsOf(
   {
     title: 'Latency',
     about:
-      'How long requests take by route, what the slow ones waited for, and which service calls which. The figures come from the newest traces, so slow and failed requests are overrepresented.',
+      'How long requests take by route, what the slow ones waited for, and which service calls which. The metrics come from the newest traces, so slow and failed requests are overrepresented.',
     service: 'Service',
-    none: 'No trace is kept yet. Programs send theirs if they are told to:',
+    none: 'No trace is kept yet. Applications send theirs if they are told to:',
     noneMatches: 'No trace matches.',
     routes: 'Routes',
     route: 'Route',
@@ -23,8 +23,8 @@ export const t = textsOf(
     from: 'Caller',
     to: 'Called',
     calls: 'Calls',
-    figures: 'Business figures',
-    figure: 'Figure',
+    figures: 'Application metrics',
+    figure: 'Metric',
     lastMinute: 'Last minute',
     total: 'Total',
   },

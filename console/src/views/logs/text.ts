@@ -3,7 +3,7 @@ import { textsOf } from '../../text/language.ts'
 export const t = textsOf(
   {
     title: 'Logs',
-    about: 'What all nodes and programs have written, the newest first.',
+    about: 'What all nodes and applications have written, the newest first.',
     text: 'Text',
     textHint: 'part of the message or of a field',
     service: 'Service',

@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Queues',
     about: 'Jobs that wait, are at work or have failed, and how fast they are done.',
-    none: 'No program has added a job. Try:',
+    none: 'No application has added a job. Try:',
     queue: 'Queue',
     'state.waiting': 'Waiting',
     'state.delayed': 'Delayed',

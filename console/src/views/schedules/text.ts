@@ -5,7 +5,7 @@ export const t = textsOf(
     title: 'Schedules',
     about:
       'Scheduled work that runs once for all instances of a service: when it is due, what runs now and where, and how the last runs ended.',
-    none: 'No program has registered a schedule. Try:',
+    none: 'No application has registered a schedule. Try:',
     next: 'next {moment}, in {time}',
     due: 'due since {moment}: no instance has taken it yet',
     paused: 'Paused',

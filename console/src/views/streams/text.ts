@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Streams',
     about: 'Stream jobs: how fast each stage runs, how far behind it is, and what holds it back.',
-    none: 'No program has run a stream job. Try:',
+    none: 'No application has run a stream job. Try:',
     back: 'All jobs',
     job: 'Job',
     status: 'Status',

@@ -4,7 +4,7 @@ export const t = textsOf(
   {
     title: 'Topics',
     about: 'Streams of messages, the consumer groups that read them, and how far behind they are.',
-    none: 'No program has published to a topic. Try:',
+    none: 'No application has published to a topic. Try:',
     back: 'All topics',
     topic: 'Topic',
     partitions: 'Partitions',
@@ -37,11 +37,11 @@ export const t = textsOf(
     'badge.behind': 'Behind',
     'badge.missed': 'Missed',
     'what.silent': 'Partitions that do not answer: {partitions}.',
-    'do.silent': 'Most copies of a partition must run. The Health page shows which nodes to start.',
+    'do.silent': 'Most replicas of a partition must run. The Health page shows which nodes to start.',
     'what.held':
       'An open transaction has held up the readers of partition {partitions} for {time}, at offset {offset}.',
     'do.held':
-      'Readers go on when its writer ({producer}) ends it. If the writer hangs, stop that program. The next reader then ends the transaction.',
+      'Readers go on when its writer ({producer}) ends it. If the writer hangs, stop that application. The next reader then ends the transaction.',
     'what.stopped': 'Group {group} has no members. Unread messages: {lag}. The oldest has waited {time}.',
     'do.stopped': 'Start its consumers. If nobody needs the group any more, remove it.',
     'what.unowned': 'Group {group} has partitions that no member reads: {partitions}.',
@@ -87,7 +87,7 @@ export const t = textsOf(
     resetDone: 'The offsets of group {group} are reset.',
     remove: 'Remove',
     removeTitle: 'Remove group {group}?',
-    removeMeaning: 'This deletes its offsets. The messages stay. A consumer that joins it later starts anew.',
+    removeMeaning: 'This deletes its offsets. The messages stay. A consumer that joins it later starts over.',
     removed: 'Group {group} is removed.',
   },
   {

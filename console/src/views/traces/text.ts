@@ -16,7 +16,7 @@ export const t = textsOf(
     attribute: 'Attribute',
     attributeHint: 'user.id=7',
     atLeast: 'Took at least (ms)',
-    noneKept: 'No trace is kept yet. Programs send theirs if they are told to:',
+    noneKept: 'No trace is kept yet. Applications send theirs if they are told to:',
     noneMatches: 'No trace matches.',
     noneRemarkable: 'None failed, and none took unusually long. Of the newest, the longest first:',
     began: 'Began',

@@ -19,7 +19,7 @@ export const t = textsOf(
     refused: 'Refused',
     status: 'Status',
     took: 'Took',
-    open: 'still under way',
+    open: 'still in flight',
     after: 'after {time}',
     gateway: 'Gateway',
     trace: 'Where its time went',

@@ -22,7 +22,7 @@ export function registerMapReduceCommand(compute: Command): void {
     takes: {
       '<job>': "its name in the workers' module",
       '<files...>': 'files or folders that the workers see at the same path',
-      '--stored': 'the paths are those of `althing fs`; tasks run where the blocks lie',
+      '--stored': 'the paths are those of `althing fs`; tasks run where the blocks are stored',
       '--save <path>': 'write the results to this path of `althing fs` instead',
       '--params <json>': 'for map and reduce',
       '--partitions <number>': 'how many reduce tasks',
