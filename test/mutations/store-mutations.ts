@@ -104,7 +104,7 @@ export const storeMutations: readonly Mutation[] = [
   },
   {
     name: 'snapshot-named-one-too-high',
-    file: 'cluster/replication/group-shell.ts',
+    file: 'cluster/replication/snapshot-flow.ts',
     find: 'return { index, term, configuration',
     replace: 'return { index: index + 1, term, configuration',
     source: 'etcd postmortem v3.5: index and data saved apart',

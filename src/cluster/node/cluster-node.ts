@@ -1,31 +1,23 @@
 import type { AccessControl } from '../access/access-control.ts'
 import { anonymous } from '../access/principal.ts'
-import { AlthingError, asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import { locationOf, type NodeLocation } from '../../core/contracts/location.ts'
-import type { Connection, Timer, World } from '../../core/contracts/world.ts'
+import type { Connection, World } from '../../core/contracts/world.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
-import type { SyncSet } from '../../protocols/machine.ts'
 import { type Configuration, type NodeId, raftDefaults } from '../../protocols/raft/types.ts'
 import type { GroupId } from '../replication/group-id.ts'
 import { peerVersion } from '../transport/message-codec.ts'
 import { type NodeStorage, type OpenedGroup, spaceLowBytesOf } from '../storage/node-storage.ts'
 import { type Member, PeerTransport } from '../transport/peer-transport.ts'
-import { machineOf } from '../replication/machines.ts'
-import { openCopy } from '../replication/replicated-group.ts'
-import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
+import type { GroupCopy } from '../store/group-copy.ts'
 import { StoreHost, storeOf } from '../store/store-host.ts'
 import { ClusterDuties } from './cluster-duties.ts'
-import {
-  addressOf,
-  type ClusterNodeOptions,
-  machineOptionsOf,
-  storeOptionsOf,
-} from './cluster-node-options.ts'
+import { addressOf, type ClusterNodeOptions } from './cluster-node-options.ts'
 import { type ClusterProtocol, clusterProtocolOf, namedProtocol } from './cluster-protocol.ts'
 import { ClusterServer } from '../serving/cluster-server.ts'
 import { describeConsensus, describeGroups, describeMembers, describeStore } from './describe-node.ts'
 import { Eligibility } from '../operating/drain.ts'
-import { ownGroupName, storeModel } from '../groups/group-descriptor.ts'
+import { ownGroupName } from '../groups/group-descriptor.ts'
 import { GroupHost, ownGroup } from '../groups/group-host.ts'
 import { AddressBook } from '../members/address-book.ts'
 import { MemberWatch } from '../members/member-watch.ts'
@@ -38,13 +30,11 @@ import { OperatorCalls } from '../operating/operator-calls.ts'
 import { type CalledNode, OperatorLinks } from '../operating/operator-links.ts'
 import { encodeHello } from '../client/protocol.ts'
 import type { CreateNodePlugin, NodePlugin } from './node-plugin.ts'
+import { CopyOpener } from './copy-opener.ts'
+import { Readiness } from './readiness.ts'
 import { OwnMembership } from './own-membership.ts'
-import type { GroupObserver } from '../replication/group-shell-options.ts'
 import type { BlobGauges } from '../operating/operations-status.ts'
 
-/** Entries that a ready node may be behind what it knows to be committed. */
-const readyLagMax = 1_000
-const catchUpRetryMs = 100
 const diskLow =
   'the disk of the node that leads is all but full: delete keys, compact, or make room on the disk'
 
@@ -66,7 +56,8 @@ export class ClusterNode {
   readonly #known: KnownMembers
   readonly #startedMs: number
   readonly #book: AddressBook
-  readonly #models: Readonly<Record<string, OpenCopy>>
+  readonly #opener: CopyOpener
+  readonly #readiness: Readiness
   readonly #plugins: readonly NodePlugin[]
   readonly #groupHost: GroupHost
   readonly #links: OperatorLinks
@@ -78,8 +69,6 @@ export class ClusterNode {
   #duties: ClusterDuties | undefined
   #server: ClusterServer | undefined
   #address = ''
-  #isCaughtUp = false
-  #catchUpTimer: Timer | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -121,13 +110,10 @@ export class ClusterNode {
       callsOf: this.callsOf.bind(this),
     }
     this.#plugins = plugins.map((create) => create(node))
-    this.#models = {
-      [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
-      ...Object.fromEntries(this.#plugins.flatMap(({ models = {} }) => Object.entries(models))),
-      ...options.models,
-    }
+    this.#opener = this.#makeOpener()
     this.#groupHost = this.#makeGroupHost()
     this.#eligibility = this.#makeEligibility()
+    this.#readiness = this.#makeReadiness()
     this.#own = new OwnMembership(this, options, (reason) => this.#close(reason))
     this.#links = this.#makeLinks()
     this.#operations = this.#makeOperations()
@@ -220,7 +206,7 @@ export class ClusterNode {
   }
 
   async #start(own: OpenedGroup): Promise<void> {
-    this.#groupHost.add(ownGroup, await this.#openCopy(ownGroup, own))
+    this.#groupHost.add(ownGroup, await this.#opener.open(ownGroup, own))
     await this.#groupHost.openAll()
     const { host } = this
     const { listen = this.#advertised, raft, leaderStableMs } = this.#options
@@ -248,7 +234,7 @@ export class ClusterNode {
         ownDoors: this.#options.doors ?? (() => []),
         groupsChanged: () => this.#reconcileGroups(),
         sightOf: (member) => this.#watch.sightOf(member),
-        knowsModel: (name) => this.#models[name] !== undefined,
+        knowsModel: (name) => this.#opener.knowsModel(name),
         leaderStableMs,
       },
       this.#plugins,
@@ -265,14 +251,14 @@ export class ClusterNode {
     this.#eligibility.start()
     this.#operations.start()
     this.#watch.start()
-    this.#catchUp()
+    this.#readiness.catchUp()
     this.#own.joinWhenNew(this.#storageId, this.#advertised)
   }
 
   status(): NodeStatus {
     const { host } = this
     const raft = host.group.status()
-    const problem = this.#problem()
+    const problem = this.#readiness.problem()
     const { httpAddress, vitals, clusterId, version = '' } = this.#options
     const doors = this.#options.doors?.() ?? []
     return {
@@ -360,12 +346,43 @@ export class ClusterNode {
     })
   }
 
+  #makeOpener(): CopyOpener {
+    return new CopyOpener(this.#options, this.#plugins, {
+      protocol: this.#protocol,
+      transport: this.transport,
+      opened: (id, copy) => {
+        this.#duties?.showView(id, copy.group)
+        this.#eligibility.apply(copy)
+        if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)
+        if (copy instanceof StoreHost) this.#operations.opened(id, copy)
+      },
+      changeView: (group, revision, sync) => this.#duties?.changeView(group, revision, sync),
+      leaderChanged: (group, leader) => {
+        this.#server?.leaderChanged(group, leader)
+        if (group === ownGroup) this.#operations.leaderChanged(leader)
+      },
+      configurationChanged: (configuration) => this.#configurationChanged(configuration),
+      configurationCommitted: (configuration, index) => this.#own.committed(configuration, index),
+      failed: (error) => void this.#close(error),
+    })
+  }
+
+  #makeReadiness(): Readiness {
+    return new Readiness({
+      world: this.#world,
+      node: this,
+      eligibility: this.#eligibility,
+      misfit: () => this.#duties?.admission.misfit,
+      caughtUp: () => this.#reconcileGroups(),
+    })
+  }
+
   #makeGroupHost(): GroupHost {
     return new GroupHost({
       world: this.#world,
       self: this.id,
       storage: this.#storage,
-      open: (group, opened) => this.#openCopy(group, opened),
+      open: (group, opened) => this.#opener.open(group, opened),
       closing: (group) => {
         this.#server?.closeGroup((route) => route.id() === group)
         this.#operations.closing(group)
@@ -466,78 +483,6 @@ export class ClusterNode {
     for (const copy of this.copies.values()) copy.refuseGrowth(isLow ? diskLow : undefined)
   }
 
-  async #openCopy(id: GroupId, opened: OpenedGroup): Promise<GroupCopy> {
-    const { snapshotEntries, snapshotBytes, snapshotAgeMs, keepEntries } = this.#options
-    const beginning = opened.restored.initialConfiguration
-    const { model = storeModel } = beginning
-    const open = this.#models[model]
-    if (open === undefined) {
-      const problem = `group ${id} holds the model ${model}, which this node does not have`
-      throw refusal('incompatible-peer', problem)
-    }
-    const replication = {
-      world: this.#world,
-      raft: machineOptionsOf(this.#options, beginning, id === ownGroup ? this.#protocol.keyring : undefined),
-      transport: this.transport.group(id),
-      observer: id === ownGroup ? this.#observeOwn() : this.#observe(id),
-      changeView: (revision: number, sync: SyncSet) => this.#duties?.changeView(id, revision, sync),
-      snapshotEntries,
-      snapshotBytes,
-      snapshotAgeMs,
-      keepEntries,
-      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
-    }
-    const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
-    this.#duties?.showView(id, copy.group)
-    this.#eligibility.apply(copy)
-    if (this.#storage.space.isLow) copy.refuseGrowth(diskLow)
-    if (copy instanceof StoreHost) this.#operations.opened(id, copy)
-    return copy
-  }
-
-  #observe(
-    group: GroupId,
-    observer: GroupObserver = this.#options.groupObserver?.(group) ?? {},
-  ): GroupObserver {
-    return {
-      ...observer,
-      stateChanged: (status) => {
-        const { role, term, leader } = status
-        this.#world.logger.log('info', 'raft state changed', { node: this.id, group, role, term, leader })
-        this.#server?.leaderChanged(group, leader)
-        if (group === ownGroup) this.#operations.leaderChanged(leader)
-        observer.stateChanged?.(status)
-      },
-      lostData: (peer, matchIndex) => {
-        this.#world.logger.log('error', 'a member has lost what it had acknowledged: replace it', {
-          group,
-          member: peer,
-          matchIndex,
-        })
-        observer.lostData?.(peer, matchIndex)
-      },
-      failed: (error) => {
-        observer.failed?.(error)
-        void this.#close(error)
-      },
-    }
-  }
-
-  #observeOwn(): GroupObserver {
-    const observer = this.#options.observer ?? {}
-    return {
-      ...this.#observe(ownGroup, observer),
-      configurationChanged: (configuration, index) => {
-        this.#configurationChanged(configuration)
-        observer.configurationChanged?.(configuration, index)
-      },
-      configurationCommitted: (configuration, index) => {
-        this.#own.committed(configuration, index)
-        observer.configurationCommitted?.(configuration, index)
-      },
-    }
-  }
-
   #configurationChanged(configuration: Configuration): void {
     this.#book.configurationChanged(configuration)
     this.#server?.membersChanged()
@@ -550,37 +495,8 @@ export class ClusterNode {
     for (const gone of this.#duties.routes.prune()) this.#server?.closeGroup((route) => route === gone)
     this.#duties.showViews()
     // A copy of group 1 that is behind may lack the descriptor of a group whose copy lies here.
-    if (this.#isCaughtUp) this.#groupHost.reconcile(this.#duties.groups.all)
+    if (this.#readiness.isCaughtUp) this.#groupHost.reconcile(this.#duties.groups.all)
     this.#duties.membership.wake()
-  }
-
-  #problem(): string | undefined {
-    const { group } = this.host
-    if (group.failure !== undefined) return group.failure.message
-    if (this.#closing !== undefined) return 'closing'
-    const { leader, commitIndex, appliedIndex, configuration } = group.status()
-    if (configuration.voters.length === 0) return 'waiting to be admitted to the cluster'
-    const misfit = this.#duties?.admission.misfit
-    if (leader === 0) return misfit ?? 'no leader is known: a quorum of the members is needed'
-    if (!this.#isCaughtUp) return misfit ?? 'catching up with the leader'
-    if (commitIndex - appliedIndex > readyLagMax)
-      return `${commitIndex - appliedIndex} committed entries are not yet applied`
-    if (this.#eligibility.hindrances.has('no-space'))
-      return 'the disk is almost full: this node does not lead; make room, or delete and compact'
-    if (this.#eligibility.hindrances.has('draining'))
-      return 'draining: it leads nothing and takes no new clients'
-    return undefined
-  }
-
-  /** A read index that has been applied shows that this copy holds all that was committed when the node started. */
-  #catchUp(): void {
-    this.host.group.readBarrier((error) => {
-      if (this.#closing !== undefined) return
-      if (error === undefined) {
-        this.#isCaughtUp = true
-        this.#reconcileGroups()
-      } else this.#catchUpTimer = this.#world.timers.after(catchUpRetryMs, () => this.#catchUp())
-    })
   }
 
   #close(reason: AlthingError | undefined): Promise<void> {
@@ -589,7 +505,7 @@ export class ClusterNode {
   }
 
   async #shutDown(reason: AlthingError | undefined): Promise<void> {
-    this.#catchUpTimer?.cancel()
+    this.#readiness.close()
     this.#eligibility.close()
     this.#watch.close()
     this.#duties?.close()

@@ -23,22 +23,17 @@ import {
   type SnapshotMeta,
 } from '../../protocols/raft/types.ts'
 import { Applier } from './applier.ts'
-import { type ChangeCallback, ConfigurationChanges } from './configuration-changes.ts'
-import type { GroupModel } from './group-model.ts'
-import { GroupSnapshots } from './group-snapshots.ts'
+import type { ChangeCallback } from './configuration-changes.ts'
 import type { GroupTransport } from '../transport/group-transport.ts'
 import { PersistQueue } from './persist-queue.ts'
-import { type ProposalCallback, Proposals } from './proposals.ts'
-import { type ReadCallback, Readers } from './readers.ts'
+import type { ProposalCallback } from './proposals.ts'
+import type { ReadCallback } from './readers.ts'
 import { SlowDisk } from './slow-disk.ts'
-import { SnapshotInbox } from './snapshot-inbox.ts'
-import { SnapshotOutbox } from './snapshot-outbox.ts'
 import type { RaftStorage } from '../storage/storage.ts'
 import type { GroupObserver, GroupShellOptions } from './group-shell-options.ts'
+import { type AnswerCallback, GroupCalls } from './group-calls.ts'
+import { SnapshotFlow } from './snapshot-flow.ts'
 import { TickTimer } from './tick-timer.ts'
-
-/** Called once, with one of the two. */
-export type AnswerCallback = (error: AlthingError | undefined, answer: unknown) => void
 
 /** In place of the machine's own default: the next write of a client that waits for each tells the followers what is committed. */
 const announceDelayMs = 1
@@ -51,21 +46,14 @@ export class GroupShell {
   readonly #machine: GroupMachine
   readonly #changeView: GroupShellOptions['changeView']
   readonly #world: World
-  readonly #model: GroupModel
   readonly #storage: RaftStorage
   readonly #transport: GroupTransport | undefined
   readonly #observer: GroupObserver
-  readonly #keepEntries: number
-  readonly #proposals: Proposals
-  readonly #readers: Readers
-  readonly #changes = new ConfigurationChanges()
-  readonly #asked = new Map<number, AnswerCallback>()
+  readonly #calls: GroupCalls
   readonly #disk: PersistQueue
   readonly #slowDisk: SlowDisk
   readonly #applier: Applier
-  readonly #snapshots: GroupSnapshots
-  readonly #inbox: SnapshotInbox
-  readonly #outbox: SnapshotOutbox
+  readonly #snapshots: SnapshotFlow
 
   #failure: AlthingError | undefined
   #closed = false
@@ -75,8 +63,6 @@ export class GroupShell {
   #isStepping = false
   #isTicking = false
   readonly #tickTimer: TickTimer
-  #flushArmed = false
-  #nextId = 1
 
   #role: Role
   #term: number
@@ -89,17 +75,15 @@ export class GroupShell {
     const { world, storage, restored } = options
     this.#world = world
     this.#tickTimer = new TickTimer(world, () => this.#tick())
-    this.#model = options.model
     this.#storage = storage
     this.#transport = options.transport
     this.#observer = options.observer ?? {}
-    this.#keepEntries = options.keepEntries ?? 10_000
     const electionTimeoutMs = options.raft.electionTimeoutMs ?? raftDefaults.electionTimeoutMs
-    this.#proposals = new Proposals(
-      options.waitingProposalsMax ?? 50_000,
-      options.unwrittenBytesMax ?? 64 * 1024 * 1024,
-    )
-    this.#readers = new Readers(options.readersMax ?? 100_000, 2 * electionTimeoutMs)
+    this.#calls = new GroupCalls(options, electionTimeoutMs, {
+      refusal: () => this.#refusal(),
+      unwrittenBytes: () => this.#disk.unwrittenBytes,
+      step: (event) => this.#step(event),
+    })
     this.#changeView = options.changeView
     this.#machine = (options.machine ?? makeRaft)(
       { announceDelayMs, ...options.raft },
@@ -114,13 +98,18 @@ export class GroupShell {
     this.#disk = this.#createDisk(restored.hardState)
     this.#slowDisk = this.#createSlowDisk(electionTimeoutMs)
     this.#applier = this.#createApplier(options)
-    this.#snapshots = this.#createSnapshots(options)
-    this.#inbox = this.#createInbox()
-    this.#outbox = this.#createOutbox()
+    this.#snapshots = new SnapshotFlow(options, {
+      machine: this.#machine,
+      applier: this.#applier,
+      readers: this.#calls.readers,
+      isServing: () => this.#isServing,
+      step: (event) => this.#step(event),
+      fail: (cause) => this.fail(cause),
+    })
   }
 
   start(): void {
-    this.#storage.onPinned(() => this.#freeLog())
+    this.#storage.onPinned(() => this.#snapshots.freeLog())
     this.#transport?.start({
       receive: (message) => this.#step({ type: 'receive', message }),
       unreachable: (peer, isGone = false) => this.#step({ type: 'peerUnreachable', peer, isGone }),
@@ -182,16 +171,12 @@ export class GroupShell {
    * tells whether it may yet be applied. A node that does not lead refuses (`unavailable`, outcome none).
    */
   propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void {
-    const refusal = this.#refusal()
-    if (refusal !== undefined) done({ ok: false, error: refusal })
-    else if (this.#proposals.add(data, hint, done, this.#disk.unwrittenBytes)) this.#armFlush()
+    this.#calls.propose(data, hint, done)
   }
 
   /** Calls `done` when a read of the model made then is linearizable (thesis section 6.4). */
   readBarrier(done: ReadCallback): void {
-    const refusal = this.#refusal()
-    if (refusal !== undefined) done(refusal)
-    else if (this.#readers.add(done)) this.#armFlush()
+    this.#calls.readBarrier(done)
   }
 
   /**
@@ -200,25 +185,12 @@ export class GroupShell {
    * `not-ready` or `transferring` where nothing was changed; `node-failed`; `closed`.
    */
   changeConfiguration(target: Configuration, done: ChangeCallback): void {
-    const refusal = this.#refusal()
-    if (refusal !== undefined) {
-      done(refusal)
-      return
-    }
-    const id = this.#nextId++
-    if (this.#changes.add(id, target, done)) this.#step({ type: 'changeConfiguration', id, target })
+    this.#calls.changeConfiguration(target, done)
   }
 
   /** Gives the machine a request in its own terms. If the copy stops before it has answered, the error's outcome is `unknown`. */
   ask(request: unknown, done: AnswerCallback): void {
-    const refusal = this.#refusal()
-    if (refusal !== undefined) {
-      done(refusal, undefined)
-      return
-    }
-    const id = this.#nextId++
-    this.#asked.set(id, done)
-    this.#step({ type: 'request', id, request })
+    this.#calls.ask(request, done)
   }
 
   /** What group 1 says of this group. One that is not newer than the last is passed over. */
@@ -243,8 +215,8 @@ export class GroupShell {
    * Keeps all that is applied in a snapshot, and cuts the log to `keepEntries` before it (default: as in the options). Resolves when the snapshot is durable. Rejects
    * with `unavailable` when there is nothing to keep, or a snapshot is just being installed, and with what the storage says. Not for groups whose members may lie.
    */
-  takeSnapshot(keepEntries: number = this.#keepEntries): Promise<SnapshotMeta> {
-    return this.#snapshots.take(keepEntries)
+  takeSnapshot(keepEntries: number = this.#snapshots.keepEntries): Promise<SnapshotMeta> {
+    return this.#snapshots.own.take(keepEntries)
   }
 
   /** Closes the copy for good. Returns what a later one must know of it, and a storage keeps: where its log ends, written or not. */
@@ -292,11 +264,11 @@ export class GroupShell {
     })
   }
 
-  #createApplier({ restored, slicesReplay }: GroupShellOptions): Applier {
+  #createApplier({ model, restored, slicesReplay }: GroupShellOptions): Applier {
     return new Applier({
       world: this.#world,
-      model: this.#model,
-      proposals: this.#proposals,
+      model,
+      proposals: this.#calls.proposals,
       restoredFrom: restored.snapshot,
       slicedUpTo: slicesReplay === true ? (restored.entries.at(-1)?.index ?? 0) : 0,
       isServing: () => this.#isServing,
@@ -306,78 +278,11 @@ export class GroupShell {
     })
   }
 
-  #createSnapshots(options: GroupShellOptions): GroupSnapshots {
-    return new GroupSnapshots({
-      storage: this.#storage,
-      model: this.#model,
-      logger: this.#world.logger,
-      timers: this.#world.timers,
-      newest: options.restored.snapshot,
-      entriesMax: options.snapshotEntries ?? 100_000,
-      bytesMax: options.snapshotBytes ?? 64 * 1024 * 1024,
-      isFixed: options.snapshotEntries !== undefined || options.snapshotBytes !== undefined,
-      ageMsMax: options.snapshotAgeMs ?? 24 * 60 * 60_000,
-      keepEntries: this.#keepEntries,
-      describe: () => this.#describeState(),
-      wanted: this.#machine.vouchesFor && (() => this.#step({ type: 'snapshotWanted' })),
-      saved: (snapshot, keepEntries, digest) =>
-        this.#step({ type: 'compacted', snapshot, keepEntries, ...(digest && { digest }) }),
-      fail: (cause) => this.fail(cause),
-    })
-  }
-
-  #createInbox(): SnapshotInbox {
-    return new SnapshotInbox({
-      storage: this.#storage,
-      machine: this.#machine,
-      logger: this.#world.logger,
-      send: (message) => this.#transport?.send(message),
-      prepare: this.#model.prepare?.bind(this.#model),
-      install: (from, transferId, snapshot, chunks) =>
-        this.#installSnapshot(from, transferId, snapshot, chunks),
-      fail: (cause) => this.fail(cause),
-    })
-  }
-
-  #createOutbox(): SnapshotOutbox {
-    return new SnapshotOutbox({
-      storage: this.#storage,
-      machine: this.#machine,
-      world: this.#world,
-      send: (message) => this.#transport?.send(message),
-      finished: (to, index, ok) => this.#step({ type: 'snapshotSent', to, index, ok }),
-      fail: (cause) => this.fail(cause),
-    })
-  }
-
   #refusal(): AlthingError | undefined {
     if (this.#failure !== undefined) return this.#failure
     if (this.#closed)
       return new AlthingError('closed', 'the node is closing', { outcome: 'none', retryable: true })
     return undefined
-  }
-
-  #armFlush(): void {
-    if (this.#flushArmed) return
-    this.#flushArmed = true
-    this.#world.timers.immediate(() => {
-      this.#flushArmed = false
-      this.#flush()
-    })
-  }
-
-  /** All that was asked for in one turn of the loop enters the machine as one proposal and one read. */
-  #flush(): void {
-    if (!this.#isServing) return
-    if (this.#proposals.hasWaiting) {
-      const id = this.#nextId++
-      this.#step({ type: 'propose', id, data: this.#proposals.takeBatch(id) })
-    }
-    if (this.#readers.hasWaiting) {
-      const id = this.#nextId++
-      this.#readers.takeBatch(id, this.#world.clock.monotonicMs())
-      this.#step({ type: 'read', id })
-    }
   }
 
   /** Events that arise while effects are performed wait their turn, so that effects keep their order. */
@@ -425,47 +330,41 @@ export class GroupShell {
       case 'apply':
         return this.#applier.apply(effect.entries)
       case 'proposalsAppended':
-        return this.#proposals.appended(effect.id, effect.firstIndex, effect.term, effect.count)
+        return this.#calls.proposals.appended(effect.id, effect.firstIndex, effect.term, effect.count)
       case 'proposalsDropped':
-        return this.#proposals.dropped(effect.id, effect.reason, this.#leader)
+        return this.#calls.proposals.dropped(effect.id, effect.reason, this.#leader)
       case 'configurationAppended':
-        return this.#changes.appended(effect.id, effect.index)
+        return this.#calls.changes.appended(effect.id, effect.index)
       case 'configurationRefused':
-        return this.#changes.refused(effect.id, effect.reason, this.#leader)
+        return this.#calls.changes.refused(effect.id, effect.reason, this.#leader)
       case 'configurationChanged':
         return this.#observer.configurationChanged?.(effect.configuration, effect.index)
       case 'peerLostData':
         return this.#observer.lostData?.(effect.peer, effect.matchIndex)
       case 'readReady':
-        this.#readers.ready(effect.id, effect.index)
-        return this.#readers.serve(this.#applier.index)
+        this.#calls.readers.ready(effect.id, effect.index)
+        return this.#calls.readers.serve(this.#applier.index)
       case 'readDropped':
-        return this.#readers.dropped(effect.id)
+        return this.#calls.readers.dropped(effect.id)
       case 'stateChanged':
         return this.#stateChanged(effect.role, effect.term, effect.leader)
       case 'sendSnapshot':
-        return this.#outbox.start(effect.to)
+        return this.#snapshots.outbox.start(effect.to)
       case 'cancelSnapshot':
-        return this.#outbox.cancel(effect.to)
+        return this.#snapshots.outbox.cancel(effect.to)
       case 'acceptSnapshot':
-        return this.#inbox.accept(effect.message)
+        return this.#snapshots.inbox.accept(effect.message)
       case 'snapshotProgress':
-        return this.#outbox.progress(effect.message)
+        return this.#snapshots.outbox.progress(effect.message)
       case 'takeSnapshot':
-        return this.#snapshots.takeAgreed()
+        return this.#snapshots.own.takeAgreed()
       case 'answer':
-        return this.#answer(effect.id, effect.answer)
+        return this.#calls.answer(effect.id, effect.answer)
       case 'changeView':
         return this.#changeView?.(effect.revision, effect.sync)
       case 'compactLog':
         this.#storage.compact(effect.index).catch((cause: unknown) => this.fail(cause))
     }
-  }
-
-  #answer(id: number, answer: unknown): void {
-    const done = this.#asked.get(id)
-    this.#asked.delete(id)
-    done?.(undefined, answer)
   }
 
   #send(message: Message, after: number): void {
@@ -476,22 +375,22 @@ export class GroupShell {
   }
 
   #appliedOne(entry: Entry): void {
-    this.#snapshots.applied(entry.data.byteLength)
+    this.#snapshots.own.applied(entry.data.byteLength)
     if (entry.kind === 'configuration') this.#configurationApplied(entry)
   }
 
   #applied(index: number): void {
     this.#step({ type: 'applied', index })
     this.#observer.applied?.(index)
-    this.#readers.serve(index)
+    this.#calls.readers.serve(index)
     this.#noticeLeaderReady()
-    if (!this.#applier.isRestoring) this.#snapshots.takeWhenDue(index)
+    if (!this.#applier.isRestoring) this.#snapshots.own.takeWhenDue(index)
   }
 
   #configurationApplied({ index, data }: Entry): void {
     const configuration = decodeConfiguration(data)
     this.#observer.configurationCommitted?.(configuration, index)
-    this.#changes.applied(index, configuration)
+    this.#calls.changes.applied(index, configuration)
   }
 
   #stateChanged(role: Role, term: number, leader: NodeId): void {
@@ -499,8 +398,8 @@ export class GroupShell {
     this.#term = term
     this.#leader = leader
     if (role !== 'leader') {
-      this.#proposals.leadershipLost()
-      this.#changes.leadershipLost()
+      this.#calls.proposals.leadershipLost()
+      this.#calls.changes.leadershipLost()
     }
     this.#observer.stateChanged?.(this.#machine.status())
     this.#noticeLeaderReady()
@@ -520,42 +419,9 @@ export class GroupShell {
     this.#step({ type: 'setEligible', eligible: isEligible })
   }
 
-  #describeState(): SnapshotMeta | undefined {
-    const { index, term, isRestoring } = this.#applier
-    if (index === 0 || isRestoring || !this.#isServing) return undefined
-    return { index, term, configuration: this.#machine.configurationAt(index) }
-  }
-
-  /** Only this group's entries keep old segments of the node's log. */
-  #freeLog(): void {
-    if (!this.#isServing || this.#snapshots.mayKeepSegment()) return
-    if (this.#machine.vouchesFor !== undefined) return this.#snapshots.takeSoon(0)
-    this.takeSnapshot(0).catch((cause: unknown) => {
-      const reason = errorText(cause)
-      this.#world.logger.log('warn', 'the log cannot be cut now', { reason })
-    })
-  }
-
-  async #installSnapshot(
-    from: NodeId,
-    transferId: number,
-    snapshot: SnapshotMeta,
-    chunks: readonly Uint8Array[],
-  ): Promise<void> {
-    if (!this.#isServing) return
-    if (snapshot.index > this.#applier.index) {
-      if (!(await this.#applier.restore(snapshot, chunks))) return
-      this.#snapshots.restored(snapshot)
-      this.#observer.restored?.(snapshot)
-    }
-    this.#step({ type: 'snapshotInstalled', from, transferId, snapshot })
-    this.#applier.applyWaiting()
-    this.#readers.serve(this.#applier.index)
-  }
-
   #tick(): void {
     if (!this.#isServing) return
-    this.#readers.dropOld(this.#world.clock.monotonicMs())
+    this.#calls.readers.dropOld(this.#world.clock.monotonicMs())
     this.#slowDisk.check()
     this.#step({ type: 'tick' })
   }
@@ -579,15 +445,8 @@ export class GroupShell {
     this.#tickTimer.cancel()
     this.#slowDisk.close()
     this.#snapshots.close()
-    this.#outbox.close()
-    this.#inbox.close()
     this.#transport?.close()
     this.#disk.close()
-    this.#proposals.failAll(error)
-    this.#changes.failAll(error)
-    this.#readers.failAll(error)
-    const asked = [...this.#asked.values()]
-    this.#asked.clear()
-    for (const done of asked) done(error, undefined)
+    this.#calls.failAll(error)
   }
 }

@@ -1,0 +1,129 @@
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { SyncSet } from '../../protocols/machine.ts'
+import type { Configuration, NodeId } from '../../protocols/raft/types.ts'
+import type { GroupId } from '../replication/group-id.ts'
+import type { OpenedGroup } from '../storage/node-storage.ts'
+import type { PeerTransport } from '../transport/peer-transport.ts'
+import { machineOf } from '../replication/machines.ts'
+import { openCopy } from '../replication/replicated-group.ts'
+import type { GroupCopy, OpenCopy } from '../store/group-copy.ts'
+import { StoreHost } from '../store/store-host.ts'
+import { type ClusterNodeOptions, machineOptionsOf, storeOptionsOf } from './cluster-node-options.ts'
+import type { ClusterProtocol } from './cluster-protocol.ts'
+import { storeModel } from '../groups/group-descriptor.ts'
+import { ownGroup } from '../groups/group-host.ts'
+import type { NodePlugin } from './node-plugin.ts'
+import type { GroupObserver } from '../replication/group-shell-options.ts'
+
+/** The node, as its copies see it. */
+interface OpeningNode {
+  readonly protocol: ClusterProtocol
+  readonly transport: PeerTransport
+  opened(group: GroupId, copy: GroupCopy): void
+  changeView(group: GroupId, revision: number, sync: SyncSet): void
+  leaderChanged(group: GroupId, leader: NodeId): void
+  /** Of group 1 only. */
+  configurationChanged(configuration: Configuration): void
+  /** Of group 1 only. */
+  configurationCommitted(configuration: Configuration, index: number): void
+  failed(error: AlthingError): void
+}
+
+/** Opens a group's copy with its model and protocol. Passes the copy's events to the node, the log and the observers. */
+export class CopyOpener {
+  readonly #options: ClusterNodeOptions
+  readonly #node: OpeningNode
+  readonly #models: Readonly<Record<string, OpenCopy>>
+
+  constructor(options: ClusterNodeOptions, plugins: readonly NodePlugin[], node: OpeningNode) {
+    this.#options = options
+    this.#node = node
+    this.#models = {
+      [storeModel]: (start) => StoreHost.open(start, storeOptionsOf(options)),
+      ...Object.fromEntries(plugins.flatMap(({ models = {} }) => Object.entries(models))),
+      ...options.models,
+    }
+  }
+
+  knowsModel(name: string): boolean {
+    return this.#models[name] !== undefined
+  }
+
+  async open(id: GroupId, opened: OpenedGroup): Promise<GroupCopy> {
+    const { snapshotEntries, snapshotBytes, snapshotAgeMs, keepEntries } = this.#options
+    const beginning = opened.restored.initialConfiguration
+    const { model = storeModel } = beginning
+    const open = this.#models[model]
+    if (open === undefined) {
+      const problem = `group ${id} holds the model ${model}, which this node does not have`
+      throw refusal('incompatible-peer', problem)
+    }
+    const replication = {
+      world: this.#options.world,
+      raft: machineOptionsOf(
+        this.#options,
+        beginning,
+        id === ownGroup ? this.#node.protocol.keyring : undefined,
+      ),
+      transport: this.#node.transport.group(id),
+      observer: id === ownGroup ? this.#observeOwn() : this.#observe(id),
+      changeView: (revision: number, sync: SyncSet) => this.#node.changeView(id, revision, sync),
+      snapshotEntries,
+      snapshotBytes,
+      snapshotAgeMs,
+      keepEntries,
+      slicesReplay: model === storeModel && ['raft', 'paxos', 'zab'].includes(beginning.protocol ?? 'raft'),
+    }
+    const copy = await openCopy(opened, replication, (start) => open(start, id), machineOf)
+    this.#node.opened(id, copy)
+    return copy
+  }
+
+  #observe(
+    group: GroupId,
+    observer: GroupObserver = this.#options.groupObserver?.(group) ?? {},
+  ): GroupObserver {
+    return {
+      ...observer,
+      stateChanged: (status) => {
+        const { role, term, leader } = status
+        this.#options.world.logger.log('info', 'raft state changed', {
+          node: this.#options.id,
+          group,
+          role,
+          term,
+          leader,
+        })
+        this.#node.leaderChanged(group, leader)
+        observer.stateChanged?.(status)
+      },
+      lostData: (peer, matchIndex) => {
+        this.#options.world.logger.log('error', 'a member has lost what it had acknowledged: replace it', {
+          group,
+          member: peer,
+          matchIndex,
+        })
+        observer.lostData?.(peer, matchIndex)
+      },
+      failed: (error) => {
+        observer.failed?.(error)
+        this.#node.failed(error)
+      },
+    }
+  }
+
+  #observeOwn(): GroupObserver {
+    const observer = this.#options.observer ?? {}
+    return {
+      ...this.#observe(ownGroup, observer),
+      configurationChanged: (configuration, index) => {
+        this.#node.configurationChanged(configuration)
+        observer.configurationChanged?.(configuration, index)
+      },
+      configurationCommitted: (configuration, index) => {
+        this.#node.configurationCommitted(configuration, index)
+        observer.configurationCommitted?.(configuration, index)
+      },
+    }
+  }
+}

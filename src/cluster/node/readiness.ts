@@ -1,0 +1,65 @@
+import type { Timer, World } from '../../core/contracts/world.ts'
+import type { StoreHost } from '../store/store-host.ts'
+import type { Eligibility } from '../operating/drain.ts'
+
+/** Entries that a ready node may be behind what it knows to be committed. */
+const readyLagMax = 1_000
+const catchUpRetryMs = 100
+
+interface ReadinessOptions {
+  readonly world: World
+  readonly node: { readonly host: StoreHost; readonly isClosing: boolean }
+  readonly eligibility: Eligibility
+  /** Why this node does not fit its peers, if so. */
+  misfit(): string | undefined
+  caughtUp(): void
+}
+
+/** Decides whether a node is ready for clients, and says why not. */
+export class Readiness {
+  readonly #options: ReadinessOptions
+  #isCaughtUp = false
+  #catchUpTimer: Timer | undefined
+
+  constructor(options: ReadinessOptions) {
+    this.#options = options
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#isCaughtUp
+  }
+
+  problem(): string | undefined {
+    const { node, eligibility } = this.#options
+    const { group } = node.host
+    if (group.failure !== undefined) return group.failure.message
+    if (node.isClosing) return 'closing'
+    const { leader, commitIndex, appliedIndex, configuration } = group.status()
+    if (configuration.voters.length === 0) return 'waiting to be admitted to the cluster'
+    const misfit = this.#options.misfit()
+    if (leader === 0) return misfit ?? 'no leader is known: a quorum of the members is needed'
+    if (!this.#isCaughtUp) return misfit ?? 'catching up with the leader'
+    if (commitIndex - appliedIndex > readyLagMax)
+      return `${commitIndex - appliedIndex} committed entries are not yet applied`
+    if (eligibility.hindrances.has('no-space'))
+      return 'the disk is almost full: this node does not lead; make room, or delete and compact'
+    if (eligibility.hindrances.has('draining')) return 'draining: it leads nothing and takes no new clients'
+    return undefined
+  }
+
+  /** A read index that has been applied shows that this copy holds all that was committed when the node started. */
+  catchUp(): void {
+    const { node, world } = this.#options
+    node.host.group.readBarrier((error) => {
+      if (node.isClosing) return
+      if (error === undefined) {
+        this.#isCaughtUp = true
+        this.#options.caughtUp()
+      } else this.#catchUpTimer = world.timers.after(catchUpRetryMs, () => this.catchUp())
+    })
+  }
+
+  close(): void {
+    this.#catchUpTimer?.cancel()
+  }
+}

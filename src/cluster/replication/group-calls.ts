@@ -1,0 +1,111 @@
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { MachineEvent } from '../../protocols/machine.ts'
+import type { Configuration } from '../../protocols/raft/types.ts'
+import { type ChangeCallback, ConfigurationChanges } from './configuration-changes.ts'
+import { type ProposalCallback, Proposals } from './proposals.ts'
+import { type ReadCallback, Readers } from './readers.ts'
+import type { GroupShellOptions } from './group-shell-options.ts'
+
+/** Called once, with one of the two. */
+export type AnswerCallback = (error: AlthingError | undefined, answer: unknown) => void
+
+interface Shell {
+  /** Why the copy takes no calls any more, if so. */
+  refusal(): AlthingError | undefined
+  unwrittenBytes(): number
+  step(event: MachineEvent): void
+}
+
+/** The calls in flight on a group. Numbers and batches them for the machine, and keeps their callbacks. `GroupShell` documents each call. */
+export class GroupCalls {
+  readonly proposals: Proposals
+  readonly readers: Readers
+  readonly changes = new ConfigurationChanges()
+  readonly #asked = new Map<number, AnswerCallback>()
+  readonly #world: World
+  readonly #shell: Shell
+  #flushArmed = false
+  #nextId = 1
+
+  constructor(options: GroupShellOptions, electionTimeoutMs: number, shell: Shell) {
+    this.#world = options.world
+    this.#shell = shell
+    this.proposals = new Proposals(
+      options.waitingProposalsMax ?? 50_000,
+      options.unwrittenBytesMax ?? 64 * 1024 * 1024,
+    )
+    this.readers = new Readers(options.readersMax ?? 100_000, 2 * electionTimeoutMs)
+  }
+
+  propose(data: Uint8Array, hint: unknown, done: ProposalCallback): void {
+    const refusal = this.#shell.refusal()
+    if (refusal !== undefined) done({ ok: false, error: refusal })
+    else if (this.proposals.add(data, hint, done, this.#shell.unwrittenBytes())) this.#armFlush()
+  }
+
+  readBarrier(done: ReadCallback): void {
+    const refusal = this.#shell.refusal()
+    if (refusal !== undefined) done(refusal)
+    else if (this.readers.add(done)) this.#armFlush()
+  }
+
+  changeConfiguration(target: Configuration, done: ChangeCallback): void {
+    const refusal = this.#shell.refusal()
+    if (refusal !== undefined) {
+      done(refusal)
+      return
+    }
+    const id = this.#nextId++
+    if (this.changes.add(id, target, done)) this.#shell.step({ type: 'changeConfiguration', id, target })
+  }
+
+  ask(request: unknown, done: AnswerCallback): void {
+    const refusal = this.#shell.refusal()
+    if (refusal !== undefined) {
+      done(refusal, undefined)
+      return
+    }
+    const id = this.#nextId++
+    this.#asked.set(id, done)
+    this.#shell.step({ type: 'request', id, request })
+  }
+
+  answer(id: number, answer: unknown): void {
+    const done = this.#asked.get(id)
+    this.#asked.delete(id)
+    done?.(undefined, answer)
+  }
+
+  failAll(error: AlthingError): void {
+    this.proposals.failAll(error)
+    this.changes.failAll(error)
+    this.readers.failAll(error)
+    const asked = [...this.#asked.values()]
+    this.#asked.clear()
+    for (const done of asked) done(error, undefined)
+  }
+
+  #armFlush(): void {
+    if (this.#flushArmed) return
+    this.#flushArmed = true
+    this.#world.timers.immediate(() => {
+      this.#flushArmed = false
+      this.#flush()
+    })
+  }
+
+  /** All that was asked for in one turn of the loop enters the machine as one proposal and one read. */
+  #flush(): void {
+    if (this.#shell.refusal() !== undefined) return
+    if (this.proposals.hasWaiting) {
+      const id = this.#nextId++
+      this.#shell.step({ type: 'propose', id, data: this.proposals.takeBatch(id) })
+    }
+    if (this.readers.hasWaiting) {
+      const id = this.#nextId++
+      this.readers.takeBatch(id, this.#world.clock.monotonicMs())
+      this.#shell.step({ type: 'read', id })
+    }
+  }
+}
