@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
@@ -56,8 +56,7 @@ export class Exchange {
     { kind = 'topic' }: ExchangeOptions,
     open: (queue: string) => Queue,
   ) {
-    if (!exchangeKinds.includes(kind))
-      throw invalidArgument('kind', kind, `one of ${exchangeKinds.join(', ')}`)
+    oneOf('kind', kind, exchangeKinds)
     keySegment('exchange', name)
     this.name = name
     this.kind = kind

@@ -1,3 +1,4 @@
+import { oneOf } from '../../core/contracts/one-of.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -137,8 +138,7 @@ export function parseRoutingOptions(options: RoutingOptions): RoutingConfig {
   const given = withDefaults(gatewayDefaults, options) as Required<
     Pick<RoutingOptions, keyof typeof gatewayDefaults>
   >
-  if (!balancerNames.includes(given.balancer))
-    throw invalidArgument('balancer', given.balancer, `one of ${balancerNames.join(', ')}`)
+  oneOf('balancer', given.balancer, balancerNames)
   if (!['none', 'node', 'route'].includes(given.routeHeaders))
     throw invalidArgument('routeHeaders', given.routeHeaders, 'one of none, node, route')
   if (options.loadFactor !== undefined && !(options.loadFactor > 1))
@@ -197,8 +197,7 @@ function parseAdmission(
   trustedProxies: IpNetworks,
 ): AdmissionOptions {
   const { priorityHeader, latencyTarget, clientRequestsPerSecond } = options
-  if (!priorities.includes(given.priority))
-    throw invalidArgument('priority', given.priority, `one of ${priorities.join(', ')}`)
+  oneOf('priority', given.priority, priorities)
   const perSecond =
     clientRequestsPerSecond === undefined
       ? undefined

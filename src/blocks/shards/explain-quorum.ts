@@ -1,4 +1,4 @@
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { oneOf } from '../../core/contracts/one-of.ts'
 import { type PartitionPolicy, partitionPolicies } from '../../core/contracts/shards.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 
@@ -32,8 +32,7 @@ export function explainQuorum({ n, r, w, onPartition = 'read-only' }: QuorumChoi
   wholeNumber('n', n, 1, copiesMax)
   wholeNumber('r', r, 1, n)
   wholeNumber('w', w, 1, n)
-  if (!partitionPolicies.includes(onPartition))
-    throw invalidArgument('onPartition', onPartition, `one of ${partitionPolicies.join(', ')}`)
+  oneOf('onPartition', onPartition, partitionPolicies)
   const isSloppy = onPartition === 'continue'
   const majority = Math.floor(n / 2) + 1
   const readsNeed = onPartition === 'read-only' && r === 1 ? 1 : Math.max(r, majority)

@@ -1,6 +1,6 @@
+import { oneOf } from '../../core/contracts/one-of.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { consistencies, type ReadOptions } from '../../core/contracts/store.ts'
-import { oneOf } from './model/shard-settings.ts'
 
 /** Throws `invalid-argument`. */
 export function checkReadOptions(

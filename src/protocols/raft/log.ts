@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/base/first-where.ts'
 import { assert } from '../../core/base/assert.ts'
 import type { Entry, RestoredState } from './types.ts'
 
@@ -129,14 +130,8 @@ export class RaftLog {
 
   /** The smallest index held whose term is `term` or more; one more than `lastIndex` when there is none. */
   firstIndexOfTerm(term: number): number {
-    let low = this.firstIndex
-    let high = this.lastIndex + 1
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2)
-      if (this.#slot(middle).term >= term) high = middle
-      else low = middle + 1
-    }
-    return low
+    const first = this.firstIndex
+    return first + firstWhere(this.lastIndex + 1 - first, (at) => this.#slot(first + at).term >= term)
   }
 
   /** Forgets the entries up to and with `index`. */

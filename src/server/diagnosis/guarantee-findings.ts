@@ -1,3 +1,4 @@
+import { grouped } from '../../core/base/grouped.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
 import { missingGuarantees } from '../../core/block/guarantees.ts'
@@ -24,11 +25,7 @@ export function guaranteeFindings(
 
 /** What programs run without guarantees that they need: one finding for each recipe and each set of guarantees. */
 function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number): Finding[] {
-  const alike = new Map<string, AcceptedWeakness[]>()
-  for (const each of accepted) {
-    const key = `${each.recipe} without ${named(each.missing)}`
-    alike.set(key, [...(alike.get(key) ?? []), each])
-  }
+  const alike = grouped(accepted, (each) => `${each.recipe} without ${named(each.missing)}`)
   return [...alike].map(([what, programs]) => {
     // By the clocks of the programs.
     const forMs = Math.max(0, nowMs - Math.min(...programs.map(({ sinceMs }) => sinceMs)))

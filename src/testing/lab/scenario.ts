@@ -1,4 +1,6 @@
 /** Checks scenarios, and writes them as short texts for links. Nothing that comes in is trusted. */
+import { oneOf } from '../../core/contracts/one-of.ts'
+import { isWholeNumber } from '../../core/contracts/whole-number.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type Action, labLimits, labProtocols, type Scenario, targetRoles, traitsOf } from './lab-run.ts'
 
@@ -112,7 +114,7 @@ function parseField(path: string, name: string, given: unknown): unknown {
       throw invalidArgument(path, given, `a list of 1 to ${nodesMax} nodes`)
     return Array.from(given, (each, i) => parseField(`${path}[${i}]`, 'node', each))
   }
-  if (isWhole(given, 1, nodesMax) || targetRoles.some((role) => role === given)) return given
+  if (isWholeNumber(given, 1, nodesMax) || targetRoles.some((role) => role === given)) return given
   throw invalidArgument(path, given, `a node from 1 to ${nodesMax}, or one of ${targetRoles.join(', ')}`)
 }
 
@@ -126,17 +128,8 @@ function refuseOthers(path: string, fields: object, names: readonly string[]): v
   for (const name of Object.keys(fields)) oneOf(`a field of ${path}`, name, names)
 }
 
-function oneOf<Name extends string>(path: string, given: unknown, names: readonly Name[]): Name {
-  const name = names.find((each) => each === given)
-  if (name === undefined) throw invalidArgument(path, given, `one of ${names.join(', ')}`)
-  return name
-}
-
-function isWhole(given: unknown, min: number, max: number): given is number {
-  return typeof given === 'number' && Number.isInteger(given) && given >= min && given <= max
-}
-
 function whole(path: string, given: unknown, min: number, max: number): number {
-  if (!isWhole(given, min, max)) throw invalidArgument(path, given, `a whole number from ${min} to ${max}`)
+  if (!isWholeNumber(given, min, max))
+    throw invalidArgument(path, given, `a whole number from ${min} to ${max}`)
   return given
 }

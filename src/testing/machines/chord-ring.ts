@@ -1,3 +1,4 @@
+import { firstWhere } from '../../core/base/first-where.ts'
 import { ChordNode } from '../../protocols/chord/chord-node.ts'
 import { belongsTo, type ChordHash, chordIdBits, fingerStart } from '../../protocols/chord/identifiers.ts'
 import type {
@@ -127,13 +128,8 @@ export function idealPlace(sorted: readonly ChordId[], place: number, successors
 
 /** The node at or after the identifier, of a sorted list. */
 export function ownerOf(sorted: readonly ChordId[], id: ChordId): ChordId {
-  let [low, high] = [0, sorted.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if ((sorted[middle] as ChordId) < id) low = middle + 1
-    else high = middle
-  }
-  return sorted[low % sorted.length] as ChordId
+  const at = firstWhere(sorted.length, (index) => (sorted[index] as ChordId) >= id)
+  return sorted[at % sorted.length] as ChordId
 }
 
 /** Whether everyone's neighbours and list are what they should be. */

@@ -1,3 +1,4 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { keys } from '../compute-keys.ts'
@@ -130,14 +131,10 @@ export function isActive({ stop, failure }: Run): boolean {
 }
 
 function placeIn({ tasks }: Line, { order, id }: Task): number {
-  let [low, high] = [0, tasks.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    const other = tasks[middle] as Task
-    if (other.order < order || (other.order === order && other.id < id)) low = middle + 1
-    else high = middle
-  }
-  return low
+  return firstWhere(tasks.length, (index) => {
+    const other = tasks[index] as Task
+    return other.order > order || (other.order === order && other.id >= id)
+  })
 }
 
 function assign<Value>(map: Map<string, Value>, key: string, value: Value | undefined): void {

@@ -1,3 +1,4 @@
+import { oneOf } from '../../../core/contracts/one-of.ts'
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { checkRegion, writersRegion } from '../../../core/contracts/location.ts'
@@ -100,11 +101,6 @@ export function boundaryAt(field: string, key: unknown): Position {
   const bytes = typeof key === 'string' ? byteStringFromText(key) : ''
   if (bytes !== '' && bytes.length <= storeLimits.keyBytesMax) return positionOf('range', bytes)
   throw invalidArgument(field, key, `a key of 1 to ${storeLimits.keyBytesMax} bytes`)
-}
-
-export function oneOf<Value extends string>(field: string, value: unknown, allowed: readonly Value[]): Value {
-  if (allowed.includes(value as Value)) return value as Value
-  throw invalidArgument(field, value, `one of ${allowed.join(', ')}`)
 }
 
 function styleSettings(given: NewShards, replication: Replication, replicas: number): Partial<ShardSettings> {

@@ -1,3 +1,4 @@
+import { oneOf } from '../../../core/contracts/one-of.ts'
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import { InOrder } from '../../../core/base/in-order.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
@@ -18,7 +19,6 @@ import {
   boundaryAt,
   checkNewShards,
   checkShardsName,
-  oneOf,
   shardsMax,
   tuned,
 } from '../model/shard-settings.ts'

@@ -1,6 +1,6 @@
+import { oneOf } from '../../../core/contracts/one-of.ts'
 import { divisions, replications } from '../../../core/contracts/shards.ts'
 import type { BlockSimulation } from '../../declaration.ts'
-import { oneOf } from '../model/shard-settings.ts'
 import { simulateShards } from './simulate-shards.ts'
 
 export const simulation: BlockSimulation = {
