@@ -108,6 +108,8 @@ export interface Hello extends NodeLocation {
   readonly protocol?: string
   /** From a peer: the state that its logs began with. Absent from earlier releases, and from an invited node that knows of no backup. */
   readonly origin?: string | undefined
+  /** From a restored peer: the `storageId` that its cluster has committed for each founder, or '' for none yet. */
+  readonly founders?: readonly string[] | undefined
   /** From a peer, where members may lie. It proves nothing, but shows a wrong list of keys at once. */
   readonly publicKey?: string | undefined
   /** From a client: the name of the group whose store it wants; absent: the cluster's own. */
@@ -168,6 +170,7 @@ function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from
     protocol,
     publicKey,
     origin,
+    founders,
   } = more as Readonly<Record<string, unknown>>
   return {
     ...(isWhole(peerVersion) ? { peerVersion } : {}),
@@ -175,6 +178,7 @@ function decodeGreeting(more: unknown): Omit<Hello, 'kind' | 'clusterId' | 'from
     ...(typeof address === 'string' ? { address } : {}),
     ...(typeof protocol === 'string' ? { protocol } : {}),
     ...(typeof publicKey === 'string' ? { publicKey } : {}),
+    ...(Array.isArray(founders) && founders.every((id) => typeof id === 'string') ? { founders } : {}),
     ...(typeof origin === 'string' ? { origin: origin.slice(0, 100) } : {}),
     ...(typeof group === 'string' ? { group } : {}),
     ...(typeof credentials === 'object' && credentials !== null

@@ -40,7 +40,16 @@ export class Origin {
     return this.#backup ?? (founders?.length === 0 ? undefined : noBackup)
   }
 
-  misfitOf({ from, origin }: Hello): string | undefined {
+  /** Two restores of one file have the same name, but their founders have different data folders. */
+  get founders(): string[] | undefined {
+    const { storage, known } = this.#options
+    if (this.#backup === undefined) return undefined
+    return storage.groups
+      .get(ownGroup)
+      ?.restored.initialConfiguration.voters.map((id) => known.storageIdOf(id) ?? '')
+  }
+
+  misfitOf({ from, origin, founders = [] }: Hello): string | undefined {
     const { self, book } = this.#options
     const { name } = this
     if (origin === undefined) {
@@ -48,6 +57,9 @@ export class Origin {
       const mustWait = this.#backup !== undefined && !this.#hasAgreed() && !book.isMember(from)
       return mustWait ? `node ${from} has not said which backup its cluster began with` : undefined
     }
+    const differs = (own: string, i: number) => own !== '' && !['', own].includes(founders[i] ?? '')
+    if (origin === name && this.founders?.some(differs) === true)
+      return `nodes ${from} and ${self} come from two separate restores of ${name}. Stop the node of the earlier restore, and move its folder away`
     if (name === undefined || origin === name) return undefined
     const advice =
       'Stop the wrong one, move its folder away, and restore it with the same file and flags as the others'

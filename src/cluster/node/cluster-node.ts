@@ -338,6 +338,7 @@ export class ClusterNode {
       from: this.id,
       peerVersion,
       origin: this.#duties?.origin.name,
+      founders: this.#duties?.origin.founders,
       storageId: this.#storageId,
       address: this.#advertised,
       ...this.location,

@@ -325,24 +325,32 @@ test('after a restore, keys with a TTL expire and fencing tokens keep growing', 
     await after.close()
   }))
 
-// To the survivor, these members have lost their disks. A second restore needs a new cluster id to keep running.
-test.each([0, 5_000])(
-  'members restored again under one id stop when they meet a survivor: after %d ms',
-  (awayMs) =>
-    withBackups(async (old, world, _, late) => {
-      const { nodes, processes, folders } = restore(old, [late, late, late])
-      await sleep(world, 5_000)
-      const store = openClusterStore(world, { endpoints: ['new1:7400'] })
-      await put(store, 'balance', '7')
-      await store.close()
-      await sleep(world, 1_000)
-      for (const each of processes) each.crash()
-      folders.fill('again', 0, 2)
-      for (const each of processes.slice(0, 2)) each.start()
-      await sleep(world, awayMs)
-      processes[2]?.start()
-      await sleep(world, 10_000)
-      expect(await Promise.all([1, 2].map((id) => balanceAt(world, id)))).toEqual(['refused', 'refused'])
-      expect(nodes.get(3)?.status().problem).toMatch(/no leader/)
-    }),
+// Until they have formed a cluster, members that are restored again look like members that lost their disks.
+test.each([
+  ['stops members that have not yet formed a cluster', 0, 'refused'],
+  ['cannot stop or change a running cluster', 5_000, '20'],
+])('a survivor of an earlier restore under the same id %s', (_title, awayMs, balance) =>
+  withBackups(async (old, world, _, late) => {
+    const { nodes, processes, folders } = restore(old, [late, late, late])
+    await sleep(world, 5_000)
+    const store = openClusterStore(world, { endpoints: ['new1:7400'] })
+    await put(store, 'balance', '7')
+    await store.close()
+    await sleep(world, 1_000)
+    for (const each of processes) each.crash()
+    folders.fill('again', 0, 2)
+    for (const each of processes.slice(0, 2)) each.start()
+    await sleep(world, awayMs)
+    processes[2]?.start()
+    await sleep(world, 10_000)
+    expect(await Promise.all([1, 2].map((id) => balanceAt(world, id)))).toEqual([balance, balance])
+    if (awayMs === 0) return
+    expect(nodes.get(3)?.status().problem).toMatch(/two separate restores/)
+    for (const each of processes) each.restart()
+    await sleep(world, 5_000)
+    const after = openClusterStore(world, { endpoints: ['new1:7400'] })
+    await put(after, 'other', 'x')
+    expect(await get(after, 'balance')).toBe('20')
+    await after.close()
+  }),
 )
