@@ -1,13 +1,14 @@
 // Bundles the package, so that Node.js reads a few files at the start and not hundreds. The code goes to `dist/chunks`,
 // with the packages that it uses and their licences. Each entry point in `dist/src` becomes a small file that loads its
 // chunk. The other modules there are for this repository's tests and tools, and are not published.
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints, forwards } from './entry-points.mjs'
+import { licencesOf } from './licences.mjs'
 import { filesBelow, inTree } from './tree.mjs'
 
 const { peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
@@ -132,18 +133,6 @@ const groups = chunkRoots.map(([name, root, sharers = [root]], index) => {
     priority: chunkRoots.length - index,
   }
 })
-
-/** The packages that these modules are from, each with its licence. */
-function licencesOf(modules) {
-  const folders = new Set(modules.flatMap((id) => id.match(/^.*\/node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? []))
-  const licences = [...folders].toSorted().map((folder) => {
-    const { name, version } = JSON.parse(readFileSync(path.join(folder, 'package.json'), 'utf8'))
-    const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each))
-    if (file === undefined) throw new Error(`${name} has no licence to put beside it: leave it outside`)
-    return `${name} ${version}\n\n${readFileSync(path.join(folder, file), 'utf8').trim()}\n`
-  })
-  return licences.join(`\n${'-'.repeat(80)}\n\n`)
-}
 
 /** The apps import this package by its name, as users do. */
 const alias = Object.fromEntries(

@@ -29,7 +29,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'block/server': [...machinery, 'block', 'block/adapters', 'server'],
   'block/cli': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'server', 'cli'],
   'block/sim': [...machinery, 'block', 'block/adapters', 'block/server', 'list', 'testing'],
-  testing: [...machinery, 'list', 'block'],
+  testing: [...machinery, 'list', 'block', 'server'],
   frameworks: [...machinery, 'list', 'block'],
   compat: [...machinery, 'list', 'block', 'server', 'cli'],
   server: [...machinery, 'list', 'compat'],
