@@ -1,3 +1,4 @@
+import { endingWith } from '../../core/base/ending-with.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { Connection, World } from '../../core/contracts/world.ts'
@@ -41,7 +42,7 @@ export async function trialRestore(
     const without = declaredBackups().flatMap(
       (each) => each.unreadIn?.({ name, state }, own.state, backup) ?? [],
     )
-    const { holdings, problems } = await readBack(store, world, { without }).finally(() => store.close())
+    const { holdings, problems } = await endingWith(readBack(store, world, { without }), () => store.close())
     read.push({ store: name, holdings, problems })
   }
   const node = await openClusterNode({ ...cluster, world, id: 1, directory: storeDirectory })

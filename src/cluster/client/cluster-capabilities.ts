@@ -1,6 +1,6 @@
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 
-/** What a cluster guarantees; where each is shown stands in `docs/guarantees.md`. */
+/** What a cluster guarantees. See `docs/operations/cluster.md`. */
 export const clusterCapabilities: StoreCapabilities = {
   linearizable: true,
   durability: 'quorum-disk',

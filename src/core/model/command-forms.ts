@@ -40,7 +40,7 @@ export const unstampedForms = {
   openSession: { codes: [0, 6], fields: { ownerKey: 'text' }, reply: { session: 'uint' } },
   /** Leases whose time has run out by the clock of the node that measures. Those that are gone already are passed over. */
   expireLeases: { codes: [1, 4], fields: { leases: 'uints' }, reply: { revision: 'uint', expired: 'uints' } },
-  /** Sets the quota; 0: the default of the node that leads. It decides no reply of the model: the leader keeps it (`docs/decisions/0009`). */
+  /** Sets the quota; 0: the default of the node that leads. It decides no reply of the model: the leader keeps it (`docs/decisions/0014-size-follows-from-the-state.md`). */
   setQuota: { codes: [7, 8], format: 2, fields: { bytes: 'uint' }, reply: { quotaBytes: 'uint' } },
   /** Changes nothing. The reply is the `StateHash` at this place of the log, the same on every replica. */
   checkpoint: {

@@ -1,3 +1,4 @@
+import { endingWith } from '../../core/base/ending-with.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import type { BlobInfo, Blobs } from '../../core/contracts/blobs.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
@@ -124,7 +125,7 @@ class Census {
   ): Promise<T | undefined> {
     return this.ask(
       what,
-      opening?.then((part) => count(part).finally(() => part.close())),
+      opening?.then((part) => endingWith(count(part), () => part.close())),
     )
   }
 

@@ -1,5 +1,6 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
+import { endingWith } from '../../core/base/ending-with.ts'
 import { type AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 import type { KeyRange, Operation, Store } from '../../core/contracts/store.ts'
@@ -145,8 +146,10 @@ export class Migration {
     const survey = new KeySurvey()
     for await (const kv of keysIn(from, rangeOf(options))) survey.see(kv)
     const [topicMover, blobMover] = [topicMoverOf(options), blobMoverOf(options)]
-    const topics = (await topicMover?.topics().finally(() => topicMover.rest())) ?? []
-    const blobs = (await blobMover?.count().finally(() => blobMover.rest())) ?? { count: 0, bytes: 0 }
+    const topics = topicMover ? await endingWith(topicMover.topics(), () => topicMover.rest()) : []
+    const blobs = blobMover
+      ? await endingWith(blobMover.count(), () => blobMover.rest())
+      : { count: 0, bytes: 0 }
     const unlisted = await new LeaseMover(options).load(survey)
     const expiring = unlisted.length === 0 ? survey.leased(false) : undefined
     const none = { keys: 0, bytes: 0 }

@@ -1,4 +1,5 @@
 import type { BTree } from '../../../core/base/btree.ts'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import { blobsPrefix } from '../../../core/contracts/file-marks.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
@@ -91,7 +92,7 @@ export function planFiles({ backup, own, options }: RestoreStart): BlockRestore 
     },
     async writeFiles(world, directory, node, readAgain) {
       const files = new PieceFiles(world, directory)
-      await restoreBlocks(files, node, placed.holders, readAgain).finally(() => files.close())
+      await endingWith(restoreBlocks(files, node, placed.holders, readAgain), () => files.close())
     },
   }
 }

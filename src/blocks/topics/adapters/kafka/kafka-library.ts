@@ -1,5 +1,5 @@
 // What the engine uses of `kafkajs`: its connections, logins and the codecs of Kafka's requests. Its producer and consumer cannot read a partition without joining a group, and
-// repeat requests by themselves. These modules are not its documented interface, so the package is wanted in exactly one version; see `docs/decisions/0030`.
+// repeat requests by themselves. These modules are not its documented interface, so the package is wanted in exactly one version; see `docs/decisions/0030-kafka-through-kafkajs.md`.
 import { loadOptionalPackage } from '../../../../core/contracts/optional-package.ts'
 
 export interface Protocol {

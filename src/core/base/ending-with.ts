@@ -1,0 +1,8 @@
+/** Settles as `work` does, but only after `end` has finished. The type of `Promise.finally` does not promise that wait. */
+export async function endingWith<T>(work: Promise<T>, end: () => Promise<void>): Promise<T> {
+  try {
+    return await work
+  } finally {
+    await end()
+  }
+}
