@@ -95,7 +95,7 @@ export class PassageIndex {
 }
 
 /** A lower tier comes first, whatever the scores. */
-function tierOf({ name, page, heading, address, isGuide }: Passage, query: string): number {
+function tierOf({ name, page, heading, address, text, isGuide }: Passage, query: string): number {
   const wanted = termsOfQuery(query).map(stemOf)
   const isExact =
     termsOfQuery(heading || page)
@@ -104,6 +104,8 @@ function tierOf({ name, page, heading, address, isGuide }: Passage, query: strin
   if (name === '' ? address.includes('errors.html#') && heading === query.trim() : isExact) return 0
   const title = termsOfText(heading || name).map(stemOf)
   if (isGuide && wanted.every((term) => title.includes(term))) return isExact ? 1 : 2
+  // Variables, metrics and flags are indexed as separate words, but are meant as a whole.
+  if (/_|^--/.test(query) && text.includes(query.trim())) return address.includes('reference/') ? 2 : 3
   // The name of a command or of an export, as it is written.
   return heading === query.trim() && /^althing |[a-z][A-Z]/.test(heading) ? 3 : 4
 }

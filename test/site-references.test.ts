@@ -69,7 +69,7 @@ describe('metrics', () => {
   test('are all listed, and every note is about one of them', () => {
     expect(
       metricReference(metrics)
-        .match(/(?<=^\| `althing_)[^`]+/gm)
+        .match(/(?<=^- `althing_)[^`]+/gm)
         ?.toSorted(),
     ).toEqual(listed.toSorted())
     expect(listed).toEqual(expect.arrayContaining([...meteredKeys, released]))

@@ -35,12 +35,13 @@ export class ApiEntry {
   constructor(checker: ts.TypeChecker, symbol: ts.Symbol, isExported: boolean) {
     this.#checker = checker
     const declarations = visible(symbol.declarations)
+    const members = [...(isExported ? this.#staticSide(symbol) : []), ...this.#members(symbol)]
     // `js` is highlighted like `ts`, but is not compiled as an example.
     this.text = paragraphs([
       fenced('js', declarations.map((node) => this.#head(symbol, node)).join('\n')),
       this.#comment(symbol),
-      ...(isExported ? this.#staticSide(symbol) : []),
-      ...this.#members(symbol),
+      members.length > 0 ? 'Members:' : undefined,
+      ...members,
     ])
     this.mentioned.delete(symbol)
   }

@@ -3,7 +3,7 @@ import { gatewayMetrics, serviceMetrics } from '../../src/blocks/gateway/server/
 import { loadBlockMetrics } from '../../src/server/metrics/block-metrics.ts'
 import { memberMetrics, processMetrics, upkeepMetrics } from '../../src/server/metrics/cluster-metrics.ts'
 import { NodeMetrics } from '../../src/server/metrics/node-metrics.ts'
-import { inlineCode, paragraphs, table } from './markup.ts'
+import { inlineCode, paragraphs } from './markup.ts'
 import { meteredKeys, metricNotes, metricSections } from './metric-notes.ts'
 
 export interface DescribedMetric {
@@ -53,12 +53,11 @@ export function metricReference(metrics: readonly DescribedMetric[]): string {
     metricSections.flatMap(([title, , introduction], index) => {
       const rows = metrics
         .filter(({ name }) => metricSections.findIndex(([, names]) => names.test(name)) === index)
-        .map(({ name, key, type, help }) => [
-          inlineCode(`althing_${key}`),
-          type,
-          `${help}. ${metricNotes[name] ?? ''}`,
-        ])
-      return [`## ${title}`, introduction, table(['Metric', 'Type', 'Meaning'], rows)]
+        .map(
+          ({ name, key, type, help }) =>
+            `- ${inlineCode(`althing_${key}`)} (${type})\n\n  ${help}. ${metricNotes[name] ?? ''}`,
+        )
+      return [`## ${title}`, introduction, ...rows]
     }),
   )
 }

@@ -194,6 +194,18 @@ test('an alert says what to do, and is silenced with a reason until the silence 
   await alert.locator('.badge', { hasText: 'Soon' }).waitFor()
 })
 
+test('a built-in alert links to its runbook entry, which the node serves', async () => {
+  const { page } = browser
+  const rule = { name: 'AlthingNoBackup', summary: 'A drill', metric: 'althing_ready', above: 0 }
+  await using althing = await open(cluster.url)
+  await althing.config.set('alerts', { rules: [rule] }, { author: 'test' })
+  await page.getByRole('link', { name: 'Alerts', exact: true }).click()
+  const link = page.locator('[data-alert=AlthingNoBackup]').getByRole('link', { name: 'Runbook' })
+  const [runbook] = await Promise.all([page.context().waitForEvent('page'), link.click()])
+  expect(await runbook.locator('h2:target').innerText()).toBe(rule.name)
+  await runbook.close()
+})
+
 test('nothing went wrong in the page, and it asked no other host', () => {
   expect(browser.errors).toEqual([])
   expect(browser.foreign).toEqual([])

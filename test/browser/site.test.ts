@@ -70,7 +70,7 @@ describe('the built files', () => {
     expect(examples.length).toBeGreaterThanOrEqual(2 * built.examples)
     expect(examples.filter((example) => !example.includes('class="typed'))).toEqual([])
     const tips = valuesOf(read('guides/locks.html').replaceAll(/<\/?span.*?>/g, ''), /<template><pre>(.*?)</g)
-    expect(tips).toContain('Althing.store: TypedStore')
+    expect(tips).toContain('Althing.store: TypedStore&lt;unknown&gt;')
   })
 
   test('every link and anchor leads somewhere, and nothing is loaded from another host', () => {
@@ -115,12 +115,13 @@ describe('the built files', () => {
     await page.waitForURL('**/zh-CN/reference/errors.html#stale-token')
   })
 
-  test('the first hit for a common task is its section in a guide', async () => {
+  test('the first hit for a task is its section in a guide, and for a variable the reference', async () => {
     const index = await PassageIndex.of(
       JSON.parse(read('assets/search-en.js').replace('self.passages = ', '')),
     )
     for (const [task, address] of Object.entries({
       'retry a failed job': 'guides/queues.html#retry',
+      ALTHING_TOKEN: 'reference/',
       'rotate certificates': 'operations/security.html#rotate',
       'recover from a lost quorum': 'operations/backup-and-recovery.html#recover',
     }))

@@ -23,10 +23,10 @@ interface CheckReplicasOptions extends TargetOptions {
 export function registerCheckReplicasCommand(check: Command): void {
   check
     .command('replicas')
-    .description('compare the copies of each store; exit code 1 if one differs or is damaged')
+    .description('compare the replicas of each store; exit code 1 if one differs or is damaged')
     .option('--url <url>', 'the cluster: althing://HOST:PORT,HOST:PORT (or $ALTHING_URL)')
     .option('--group <name>', 'only this group, by name or number')
-    .option('--timeout <duration>', 'how long to wait for the copies', '60s')
+    .option('--timeout <duration>', 'how long to wait for the replicas', '60s')
     .option('--json', 'print JSON')
     // `check` has options of these names too, which would keep them for itself.
     .action((_: unknown, command: Command) => checkReplicas(command.optsWithGlobals<CheckReplicasOptions>()))
