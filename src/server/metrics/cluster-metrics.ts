@@ -82,14 +82,14 @@ export const memberMetrics: MetricTable<NodeGauges> = {
   raft_last_index: ['Last log entry', (node) => node.lastIndex],
   raft_first_index: ['First log entry that is kept', (node) => node.firstIndex],
   raft_persisted_index: ['Last log entry that is on the disk of this node', (node) => node.persistedIndex],
-  store_revision: ['Revision of the copy of this node', (node) => node.revision],
+  store_revision: ['Revision of the replica of this node', (node) => node.revision],
   store_compact_revision: ['Oldest revision that can be read', (node) => node.compactRevision],
   store_keys: ['Keys', (node) => node.keys],
   store_leases: ['Leases', (node) => node.leases],
   store_watchers: ['Watches that this node serves', (node) => node.watchers],
   clients: ['Client connections', (node) => node.clients],
   'door_connections{door}': [
-    'Client connections at a front door',
+    'Client connections to the etcd or ZooKeeper API',
     ({ doors = [] }) => doors.map(({ name, clients }) => [name, clients]),
   ],
   'peer_connected{peer}': [
@@ -157,11 +157,11 @@ export const upkeepMetrics = (): MetricTable<OperationGauges> => ({
   ],
   backup_bytes: ['Size of the last backup', ({ lastBackup }) => lastBackup?.bytes],
   replicas_unsound: [
-    'Groups whose copies differ, as this node found',
+    'Groups whose replicas differ, as this node found',
     ({ replicaChecks }) => replicaChecks.filter(({ isSound }) => !isSound).length,
   ],
   'replicas_checked_timestamp_seconds{group}': [
-    'When this node last compared the copies of a group',
+    'When this node last compared the replicas of a group',
     ({ replicaChecks }) =>
       replicaChecks.map(({ name, atMs, problem }) => [
         name,

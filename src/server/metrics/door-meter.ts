@@ -41,7 +41,7 @@ export class DoorMeter {
       registry,
       'althing_door_requests_total',
       'counter',
-      'Requests that a front door answered',
+      'Requests thto the etcd or ZooKeeper API answered',
       () =>
         all().flatMap(({ labels, figures }) =>
           [...figures.outcomes].map(([outcome, value]) => ({ labels: { ...labels, outcome }, value })),
@@ -55,7 +55,7 @@ export class DoorMeter {
       registry,
       'althing_door_refused_total',
       'counter',
-      'Connections that a front door refused',
+      'Connections thto the etcd or ZooKeeper API refused',
       () => [...this.#refusals].map(([door, value]) => ({ labels: { door }, value })),
     )
   }

@@ -29,9 +29,12 @@ export const blobMetrics: MetricTable<Source> = {
 
   blob_blocks: ['Blocks of all blobs', ofCluster('blocks')],
   blob_blocks_coded: ['Blocks that are erasure-coded', ofCluster('coded')],
-  blob_blocks_degraded: ['Blocks that can be read, but lack a copy or piece', ofCluster('degraded')],
-  blob_blocks_unreadable: ['Blocks with too few intact copies or pieces to be read', ofCluster('unreadable')],
-  blob_bytes: ['Size of one copy of all blocks', ofCluster('bytes')],
+  blob_blocks_degraded: ['Blocks that can be read, but lack a replica or piece', ofCluster('degraded')],
+  blob_blocks_unreadable: [
+    'Blocks with too few intact replicas or pieces to be read',
+    ofCluster('unreadable'),
+  ],
+  blob_bytes: ['Size of one replica of all blocks', ofCluster('bytes')],
   blob_pending_blocks: ['Blocks that wait to be repaired, moved or coded', ofCluster('pending')],
   blob_pending_bytes: ['Bytes that this work will write', ofCluster('pendingBytes')],
 

@@ -7,10 +7,10 @@ import { shardsPrefix } from './shard-catalog.ts'
 
 const table: MetricTable<readonly ShardsStatus[]> = {
   'shard_keys{shard,store}': ['Keys of a shard', byShard(({ keys }) => [[keys]])],
-  'shard_bytes{shard,store}': ['Size of one copy of a shard', byShard(({ bytes }) => [[bytes]])],
+  'shard_bytes{shard,store}': ['Size of one replica of a shard', byShard(({ bytes }) => [[bytes]])],
   'shard_hot{shard,store}': ['1: the shard is hot', byShard(({ isHot }) => [[isHot]])],
   'shard_moving{shard,store}': [
-    '1: its copies are on their way to other nodes',
+    '1: its replicas are on their way to other nodes',
     byShard(({ isMoving }) => [[isMoving]]),
   ],
   'shard_copies{shard,store,serves}': [
@@ -31,21 +31,21 @@ const table: MetricTable<readonly ShardsStatus[]> = {
         ),
       ),
   ],
-  'shard_calls_total{shard,store,member}': ['Calls that a copy has served', byCopy(({ calls }) => calls)],
+  'shard_calls_total{shard,store,member}': ['Calls that a replica has served', byCopy(({ calls }) => calls)],
   'shard_conflicts_total{shard,store,member}': [
-    'Times that a convergent copy met versions that were written without knowledge of each other',
+    'Times that a convergent replica met versions that were written without knowledge of each other',
     byCopy(({ conflicts }) => conflicts),
   ],
   'shard_tombstones{shard,store,member}': [
-    'Deleted keys that not every copy is known to have deleted',
+    'Deleted keys that not every replica is known to have deleted',
     byCopy(({ tombstones }) => tombstones),
   ],
   'shard_hints{shard,store,member}': [
-    'Keys that wait for a copy that was away',
+    'Keys that wait for a replica that was away',
     byCopy(({ hints }) => hints),
   ],
   'shard_checked_reads_total{shard,store,member}': [
-    'Weak reads that a copy has checked against the others',
+    'Weak reads that a replica has checked against the others',
     byCopy(({ staleness }) => staleness.checked),
   ],
   'shard_stale_reads_total{shard,store,member}': [

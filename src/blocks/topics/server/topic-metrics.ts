@@ -9,7 +9,7 @@ export const plugin = blockMetrics({
   read: readTopics,
   table: {
     'topic_messages{topic}': ['Offsets that a topic keeps', (topics) => byName(topics, 'messages')],
-    'topic_bytes{topic}': ['Size of one copy of a topic', (topics) => byName(topics, 'bytes')],
+    'topic_bytes{topic}': ['Size of one replica of a topic', (topics) => byName(topics, 'bytes')],
     'topic_partitions{topic,state}': [
       'Partitions of a topic; those that do not answer; those whose readers an open transaction holds up',
       (topics) =>
