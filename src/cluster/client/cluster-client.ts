@@ -95,8 +95,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   constructor(
     world: World,
     options: ClusterStoreOptions,
-    renewal?: RenewalSource,
-    adapters: ClientAdapters<Link> = {},
+    renewal: RenewalSource | undefined,
+    adapters: ClientAdapters<Link>,
   ) {
     super()
     this.#adapters = adapters
@@ -215,7 +215,12 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       timeoutMs: this.#timeoutMs,
       openPool: () => this.#anotherPool(),
       openDefaultStore: () =>
-        new ClusterStore(this.#world, { ...this.#options, endpoints: this.addresses, group: undefined }),
+        new ClusterStore(
+          this.#world,
+          { ...this.#options, endpoints: this.addresses, group: undefined },
+          undefined,
+          this.#adapters,
+        ),
     }
   }
 

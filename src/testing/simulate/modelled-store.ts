@@ -1,5 +1,6 @@
 // The client libraries and servers of other engines cannot run in the simulator. Althing's own node stands in for the
 // server, and its client behaves as the engine's declared capabilities say.
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type {
   CallOptions,
@@ -72,7 +73,12 @@ export class ModelledStore extends ClusterStore {
   readonly #faults: WriteFaults
 
   constructor(world: World, options: ClusterStoreOptions, model: EngineModel, faults: WriteFaults) {
-    super(world, options, { entry: renewalEntry, engine: { endpoints: options.endpoints } })
+    super(
+      world,
+      options,
+      { entry: renewalEntry, engine: { endpoints: options.endpoints } },
+      declaredAdapters(),
+    )
     this.capabilities = model.capabilities
     this.#world = world
     this.#engine = model.engine
