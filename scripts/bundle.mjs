@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
-import { asCommonJs, assertNoCycle } from './common-js.mjs'
+import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints, forwards } from './entry-points.mjs'
 import { licencesOf } from './licences.mjs'
@@ -101,6 +101,7 @@ const finalForm = {
     assertNoCycle(chunks)
     for (const chunk of chunks)
       chunk.code = asCommonJs(withCheapSpreads(chunk.code), { isProgram: isProgram(chunk) })
+    inlineFacades(files)
   },
 }
 

@@ -70,6 +70,21 @@ export function asCommonJs(code, { isProgram = false } = {}) {
   return `"use strict";\n${isProgram ? `module.exports = (async () => {\n${text}\n})();` : text}`
 }
 
+/** A chunk that only renames another's exports is not worth a file. Its code replaces each `require` of it. */
+export function inlineFacades(files) {
+  const inlined = new Map()
+  for (const { fileName, code, isEntry, moduleIds } of Object.values(files)) {
+    if (isEntry || moduleIds.length > 0) continue
+    inlined.set(
+      `require("${fileName.replace('chunks', '.')}")`,
+      `((exports) => { ${code}; return exports })({})`,
+    )
+    delete files[fileName]
+  }
+  for (const chunk of Object.values(files))
+    chunk.code = chunk.code.replace(/require\("[^"]+"\)/g, (call) => inlined.get(call) ?? call)
+}
+
 /** Throws if the chunks import each other in a cycle. */
 export function assertNoCycle(chunks) {
   const importsOf = new Map(chunks.map(({ fileName, imports }) => [fileName, imports]))

@@ -11,6 +11,9 @@ import { edited } from './edited.mjs'
 const fieldQuery = /\?field=(\w+)\.ts$/
 const declaredCall = /\bdeclared\('(\w+)'\)/g
 
+/** Every `open()` reads these small tables, so files of their own would only slow it down. */
+const alwaysUsed = ['adapters']
+
 /** The JavaScript of a `block.ts` with only `field`, and its imports deferred. */
 export function withOnly(field, file, source) {
   const { code } = transformSync(file, source)
@@ -25,6 +28,12 @@ export function withOnly(field, file, source) {
     throw new Error(`${file} must consist of imports and one exported object`)
   const kept = init.properties.find(({ key }) => key.name === field)
   const object = `({ ${kept === undefined ? '' : code.slice(kept.start, kept.end)} })`
+  if (alwaysUsed.includes(field)) {
+    const used = body.filter(({ specifiers = [] }) =>
+      specifiers.some(({ local }) => object.includes(local.name)),
+    )
+    return `${used.map(({ start, end }) => code.slice(start, end)).join('\n')}\nexport const ${id.name} = ${object}`
+  }
   return `export const ${id.name} = ${withNamesReplaced(object, loads)}`
 }
 
