@@ -28,7 +28,7 @@ export function formatTaken(file: string, taken: TakenBackup): string {
 
 const gapHeadings: Readonly<Record<BackupGap['reason'], string>> = {
   unreadable: 'INCOMPLETE. These parts could not be read',
-  asked: 'Left out by the flags of the backup',
+  asked: 'Not in this kind of backup',
   elsewhere: 'Not stored in this cluster, so back up their servers too',
 }
 
