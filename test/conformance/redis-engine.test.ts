@@ -146,7 +146,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis', () => {
       const send = (number: number, value: string): Promise<unknown> =>
         server.command(
           ...(['eval', scripts.apply.text, '11', ...keys, session, identity, channel] as const),
-          ...[String(number), '0', '1', '1000', '1', 'T', '0', '1', 'p', 'a', value, '0', '1', '0'],
+          ...[String(number), '0', '1', '1000', '1', '0', 'T', '0', '1', 'p', 'a', value, '0', '1', '0'],
         )
       const first = await send(1, 'x')
       expect(first).toMatchObject([[3, 1, [[['a', expect.anything(), expect.anything()]]]]])
