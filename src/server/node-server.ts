@@ -10,6 +10,7 @@ import type { LinkDelays } from '../cluster/serving/link-delays.ts'
 import type { ConsensusProtocol } from '../protocols/consensus.ts'
 import type { RaftOptions } from '../protocols/raft/types.ts'
 import type { Member } from '../cluster/transport/peer-transport.ts'
+import { processorUse } from '../world/processor-use.ts'
 import { measureDisk } from './metrics/measured-disk.ts'
 import { NodeMetrics } from './metrics/node-metrics.ts'
 import { heapUse } from '../world/heap-limit.ts'
@@ -122,7 +123,12 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   const plugins = await loadPlugins<BackgroundPlugin>(declared('background'))
   const { tls, clusterId } = options
   const given = options.world ?? createNodeWorld({ dataFolder: options.dataFolder, tls })
-  const vitals = new Vitals(given.timers, new NodeLoopDelayMeter(), certificatesOf(options, given))
+  const vitals = new Vitals(
+    given.timers,
+    new NodeLoopDelayMeter(),
+    certificatesOf(options, given),
+    processorUse(),
+  )
   let http: HttpServer | undefined
   const found = (): readonly Finding[] => http?.findings ?? []
   const metrics: NodeMetrics = new NodeMetrics({

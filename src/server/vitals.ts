@@ -9,6 +9,10 @@ import type { CertificateVitals } from './certificate-ends.ts'
 const periodMs = 10_000
 /** The same for syncs of the disk: fewer of them happen in a second. */
 const syncPeriodMs = 60_000
+/** On a machine this busy, the thread that writes waits for a processor. That looks like a slow disk. */
+const saturatedShare = 0.8
+/** Waiting for a processor does not explain this. */
+const surelySlowMs = 100
 
 /** How the process of a node does: its event loop and its disk, of late. */
 export class Vitals {
@@ -19,20 +23,29 @@ export class Vitals {
   #lastSyncSeconds: RecentQuantile | undefined
   #waitsMs = new RecentQuantile()
   #lastWaitMs = 0
+  /** Of the current second. */
+  #newWaitsMs: number[] = []
+  #secondTimer: Timer | undefined
   #lastPeriod: LoopDelay | undefined
   #timer: Timer | undefined
   #syncTimer: Timer | undefined
 
-  constructor(timers: Timers, meter: LoopDelayMeter, certificates: () => CertificateVitals = () => ({})) {
+  constructor(
+    timers: Timers,
+    meter: LoopDelayMeter,
+    certificates: () => CertificateVitals,
+    busyShare: () => number,
+  ) {
     this.#timers = timers
     this.#meter = meter
     this.#certificates = certificates
     this.#arm()
     this.#armSyncs()
+    this.#armSecond(busyShare)
   }
 
   synced(seconds: number, waitMs: number | undefined): void {
-    if (waitMs !== undefined) this.#waitsMs.add(waitMs)
+    if (waitMs !== undefined) this.#newWaitsMs.push(waitMs)
     this.#syncSeconds.add(seconds)
   }
 
@@ -40,14 +53,16 @@ export class Vitals {
   started(): void {
     this.#meter.reset()
     this.#lastPeriod = undefined
+    this.#timer?.cancel()
+    this.#arm()
   }
 
-  /** Over the last 10 to 20 seconds. */
+  /** The longest stall shows at once. The p99 needs a whole period: of a few samples it would be their maximum. */
   loopDelay(): LoopDelay {
     const now = this.#meter.read()
     const last = this.#lastPeriod
-    if (last === undefined) return now
-    return { ...last, p99Ms: Math.max(last.p99Ms, now.p99Ms), maxMs: Math.max(last.maxMs, now.maxMs) }
+    if (last === undefined) return { ...now, p99Ms: now.p50Ms }
+    return { ...last, maxMs: Math.max(last.maxMs, now.maxMs) }
   }
 
   read(): NodeVitals {
@@ -65,6 +80,7 @@ export class Vitals {
   close(): void {
     this.#timer?.cancel()
     this.#syncTimer?.cancel()
+    this.#secondTimer?.cancel()
     this.#meter.close()
   }
 
@@ -73,6 +89,15 @@ export class Vitals {
     const last = this.#lastSyncSeconds?.at(q)
     const now = this.#syncSeconds.at(q)
     return last === undefined || now === undefined ? (now ?? last) : Math.max(last, now)
+  }
+
+  #armSecond(busyShare: () => number): void {
+    this.#secondTimer = this.#timers.after(1_000, () => {
+      const isSaturated = busyShare() > saturatedShare
+      for (const waitMs of this.#newWaitsMs.splice(0))
+        this.#waitsMs.add(isSaturated && waitMs < surelySlowMs ? 0 : waitMs)
+      this.#armSecond(busyShare)
+    })
   }
 
   #armSyncs(): void {

@@ -69,7 +69,8 @@ function diskFindings({ id, vitals }: NodeStatus): Finding[] {
   const { diskSyncP99Ms, diskSyncP50Ms, diskWaitP99Ms } = vitals
   const name = `disk of node ${id}`
   if (diskWaitP99Ms === undefined) return [latencyFinding(name, diskSyncP99Ms, diskSyncP50Ms, id)]
-  if (diskWaitP99Ms === 0) return [ok('disk', `${name}: too few recent writes to measure`, { node: id })]
+  if (diskWaitP99Ms === 0)
+    return [ok('disk', `${name}: too few recent writes, or too busy a machine, to measure`, { node: id })]
   return [latencyFinding(name, diskWaitP99Ms, undefined, id)]
 }
 
