@@ -28,9 +28,13 @@ test.each([
   expect(vitals.read().diskWaitP99Ms).toBe(blamedMs)
 })
 
-test('a stall shows at once, and a slow event loop after one period', () => {
+test('a stall shows at once, and slowness is sustained after three periods', () => {
   const vitals = vitalsAt(0)
-  expect(vitals.loopDelay()).toMatchObject({ p99Ms: 1, maxMs: 600 })
-  vi.advanceTimersByTime(10_000)
-  expect(vitals.loopDelay()).toMatchObject({ p99Ms: 80 })
+  expect(vitals.read()).toMatchObject({ loopDelay: { maxMs: 600 }, sustainedP99Ms: { loop: 0 } })
+  const minutes = [30, 30, 30, 2].map((waitMs) => {
+    for (let i = 0; i < 20; i++) vitals.synced(waitMs / 1_000, waitMs)
+    vi.advanceTimersByTime(60_000)
+    return vitals.read().sustainedP99Ms
+  })
+  expect(minutes).toEqual([0, 0, 30, 2].map((disk) => ({ disk, loop: 80 })))
 })

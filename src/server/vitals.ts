@@ -22,7 +22,9 @@ export class Vitals {
   #syncSeconds = new RecentQuantile()
   #lastSyncSeconds: RecentQuantile | undefined
   #waitsMs = new RecentQuantile()
-  #lastWaitMs = 0
+  /** The p99 of the last three whole periods, newest first. A burst spoils two at most; slow hardware spoils all. */
+  #diskP99sMs = [0, 0, 0]
+  #loopP99sMs = [0, 0, 0]
   /** Of the current second. */
   #newWaitsMs: number[] = []
   #secondTimer: Timer | undefined
@@ -53,16 +55,14 @@ export class Vitals {
   started(): void {
     this.#meter.reset()
     this.#lastPeriod = undefined
-    this.#timer?.cancel()
-    this.#arm()
   }
 
-  /** The longest stall shows at once. The p99 needs a whole period: of a few samples it would be their maximum. */
+  /** Over the last 10 to 20 seconds. */
   loopDelay(): LoopDelay {
     const now = this.#meter.read()
     const last = this.#lastPeriod
-    if (last === undefined) return { ...now, p99Ms: now.p50Ms }
-    return { ...last, maxMs: Math.max(last.maxMs, now.maxMs) }
+    if (last === undefined) return now
+    return { ...last, p99Ms: Math.max(last.p99Ms, now.p99Ms), maxMs: Math.max(last.maxMs, now.maxMs) }
   }
 
   read(): NodeVitals {
@@ -72,7 +72,8 @@ export class Vitals {
       loopDelay: this.loopDelay(),
       diskSyncP50Ms: p50 === undefined ? undefined : p50 * 1_000,
       diskSyncP99Ms: p99 === undefined ? undefined : p99 * 1_000,
-      diskWaitP99Ms: Math.max(this.#lastWaitMs, usualWaitMs(this.#waitsMs)),
+      diskWaitP99Ms: Math.max(this.#diskP99sMs[0] ?? 0, usualWaitMs(this.#waitsMs)),
+      sustainedP99Ms: { disk: Math.min(...this.#diskP99sMs), loop: Math.min(...this.#loopP99sMs) },
       ...this.#certificates(),
     }
   }
@@ -104,7 +105,7 @@ export class Vitals {
     this.#syncTimer = this.#timers.after(syncPeriodMs, () => {
       this.#lastSyncSeconds = this.#syncSeconds
       this.#syncSeconds = new RecentQuantile()
-      this.#lastWaitMs = usualWaitMs(this.#waitsMs)
+      this.#diskP99sMs = [usualWaitMs(this.#waitsMs), ...this.#diskP99sMs.slice(0, -1)]
       this.#waitsMs = new RecentQuantile()
       this.#armSyncs()
     })
@@ -113,6 +114,7 @@ export class Vitals {
   #arm(): void {
     this.#timer = this.#timers.after(periodMs, () => {
       this.#lastPeriod = this.#meter.read()
+      this.#loopP99sMs = [this.#lastPeriod.p99Ms, ...this.#loopP99sMs.slice(0, -1)]
       this.#meter.reset()
       this.#arm()
     })

@@ -88,6 +88,8 @@ export interface NodeVitals {
   readonly diskSyncP99Ms?: number
   /** The same p99 for small writes, without the time in which the process could not run. Absent on older nodes. */
   readonly diskWaitP99Ms?: number
+  /** The lowest p99 of the disk's last three minutes, and of the event loop's last three periods of 10 s. */
+  readonly sustainedP99Ms?: { readonly disk: number; readonly loop: number }
   /** The JavaScript heap. */
   readonly heap?: { readonly usedBytes: number; readonly limitBytes: number }
   /** How far the start has come. Present only while it advances. */

@@ -107,6 +107,19 @@ describe('the doctor', () => {
     expect(wrong([waiting(200), late, answer(3)])).toEqual([{ check: 'disk', severity: 'problem', node: 1 }])
   })
 
+  test('warns of sustained slowness, and not of a burst', () => {
+    const recent = {
+      loopDelay: { meanMs: 1, p50Ms: 1, p99Ms: 60, maxMs: 90 },
+      diskSyncP99Ms: 60,
+      diskWaitP99Ms: 60,
+    }
+    const checksAt = (ms: number) =>
+      wrong([answer(1, { vitals: { ...recent, sustainedP99Ms: { disk: ms, loop: ms } } })]).map(
+        ({ check }) => check,
+      )
+    expect([checksAt(2), checksAt(60).toSorted()]).toEqual([[], ['disk', 'event-loop']])
+  })
+
   test('warns before the heap reaches its limit', () => {
     const loopDelay = { meanMs: 1, p50Ms: 1, p99Ms: 2, maxMs: 3 }
     const using = (share: number) => [

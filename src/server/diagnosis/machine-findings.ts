@@ -55,7 +55,8 @@ function loopFinding({ id, vitals }: NodeStatus): Finding[] {
   const delay = vitals?.loopDelay
   if (delay === undefined) return []
   const message = `event loop of node ${id}: delay p99 ${shownMs(delay.p99Ms)}, longest ${shownMs(delay.maxMs)}`
-  const worst = Math.max(delay.p99Ms * (loopDelayMsProblem / loopDelayMsWarning), delay.maxMs)
+  const p99Ms = vitals?.sustainedP99Ms?.loop ?? delay.p99Ms
+  const worst = Math.max(p99Ms * (loopDelayMsProblem / loopDelayMsWarning), delay.maxMs)
   if (worst < loopDelayMsProblem) return [ok('event-loop', message, { node: id })]
   const advice =
     'give the machine more CPU, or run less beside the node. A loop that is blocked for the election timeout causes an election'
@@ -71,7 +72,10 @@ function diskFindings({ id, vitals }: NodeStatus): Finding[] {
   if (diskWaitP99Ms === undefined) return [latencyFinding(name, diskSyncP99Ms, diskSyncP50Ms, id)]
   if (diskWaitP99Ms === 0)
     return [ok('disk', `${name}: too few recent writes, or too busy a machine, to measure`, { node: id })]
-  return [latencyFinding(name, diskWaitP99Ms, undefined, id)]
+  const finding = latencyFinding(name, diskWaitP99Ms, undefined, id)
+  const isBrief =
+    finding.severity === 'warning' && (vitals.sustainedP99Ms?.disk ?? diskWaitP99Ms) < diskSyncMsWarning
+  return [isBrief ? ok('disk', `${finding.message}, for less than three minutes`, { node: id }) : finding]
 }
 
 function heapFinding({ id, vitals }: NodeStatus): Finding[] {

@@ -182,6 +182,7 @@ export const nodeStatus = z
         }),
         diskSyncP50Ms: z.number().optional(),
         diskSyncP99Ms: z.number().optional(),
+        sustainedP99Ms: z.object({ disk: z.number(), loop: z.number() }).optional(),
         diskWaitP99Ms: z.number().optional().describe('without the time in which the process could not run'),
         heap: z.object({ usedBytes: z.number(), limitBytes: z.number() }).optional(),
         recovery: z.string().optional().describe('how far the start has come, while it advances'),
