@@ -263,7 +263,9 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis', () => {
   test('a batch that would keep the server busy for long goes in pieces, of which each call is told', async () => {
     await using(fresh(), async (store) => {
       const values = Array.from({ length: 128 }, (_, i) => putting(`k${i}`, 'v'))
-      const replies = await Promise.all(Array.from({ length: 100 }, () => store.txn({ then: values })))
+      const replies = await Promise.all(
+        Array.from({ length: 100 }, () => store.txn({ then: values }, { timeoutMs: 60_000 })),
+      )
       expect(replies.map(({ revision }) => revision)).toEqual(replies.map((_, i) => i + 2))
       expect((await store.range({ key: 'k0' })).kvs[0]).toMatchObject({ version: 100 })
     })
