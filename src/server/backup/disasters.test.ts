@@ -257,7 +257,7 @@ test('a backup names what it lacks, and so does the doctor', async () => {
     [whole, plain, incomplete].map(({ manifest }) => [exitCodeOf(manifest), formatGaps(manifest)]),
   ).toEqual([
     [0, expect.stringMatching(/^Not stored in this cluster.*topic clicks/)],
-    [0, expect.stringMatching(/^Left out.*group orders/)],
+    [0, expect.stringMatching(/^Not in this kind of backup: group orders/)],
     [3, expect.stringMatching(/^INCOMPLETE.*group orders/)],
   ])
   await cluster.client(async (world) => {
