@@ -1,6 +1,7 @@
 import type { ByteString } from '../base/bytes.ts'
 import type { Blobs } from './blobs.ts'
 import type { AlthingError } from './errors.ts'
+import type { JobStore } from './job-store.ts'
 import type { Log } from './log.ts'
 import type { ShardAdmin } from './shards.ts'
 import type { ThreadEntry } from './world.ts'
@@ -49,6 +50,8 @@ export interface Store {
   readonly broadcast?: Broadcast
   /** Where the engine keeps topics too. Every call gives a log of its own, which the caller closes before the store. */
   openLog?(): Promise<Log>
+  /** Where the engine runs queues itself. The caller closes what it gets before the store. */
+  openJobs?(): Promise<JobStore>
   /** Where the engine keeps blobs too. Every call gives a client of its own, which the caller closes before the store. */
   openBlobs?(): Promise<Blobs>
   /** Where the engine can hold sharded stores. The caller closes what it gets before the store. */
