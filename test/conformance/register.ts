@@ -17,7 +17,7 @@ export interface TestBed<Client = Store> extends BedOf<Client>, AsyncDisposable 
 export function describeUntested(
   engine: string,
   why: string,
-  contract: 'store' | 'log' | 'blobs' = 'store',
+  contract: 'store' | 'log' | 'blobs' | 'queue' = 'store',
 ): void {
   describe(`${engine} keeps the ${contract} contract`, () => {
     test('is not tested', ({ skip }) => skip(why))
