@@ -1,0 +1,30 @@
+import type { JobChange, JobStore, JobToAdd } from './job-store.ts'
+
+/** An open transaction on the store's PostgreSQL database: a client of `pg` after `begin`, or a transaction of Kysely or Drizzle. */
+export type SqlTransaction =
+  | { query(text: string, values: string[]): Promise<unknown> }
+  | { readonly isTransaction: boolean; executeQuery(query: never): Promise<unknown> }
+  | { rollback(): unknown; execute(query: string): PromiseLike<unknown> }
+
+/** Changes of jobs that commit with the user's own transaction. Until it commits, they block no producer and no worker. */
+export interface SqlJobs {
+  /** Resolves with whether each id is free, as the transaction sees it. A job whose id is taken at the commit is passed over. */
+  add(
+    transaction: SqlTransaction,
+    queue: string,
+    jobs: readonly (JobToAdd & { readonly id: string })[],
+  ): Promise<readonly boolean[]>
+  /** Rejects with `stale-token` and aborts the transaction if the delivery has ended. If it ends later, the commit fails. */
+  end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
+}
+
+export type SqlJobEnd = Omit<JobChange, 'ifVersion' | 'ifState'> & { readonly ifDelivery: number }
+
+export interface StagedEnd {
+  /** False while the transaction is open, and after a rollback. */
+  isCommitted(): Promise<boolean>
+}
+
+export interface SqlJobStore extends JobStore {
+  readonly sql: SqlJobs
+}
