@@ -33,45 +33,48 @@ export interface JobFailure {
   readonly worker?: string | undefined
 }
 
-/** In `active/WORKER/ID`. */
-export interface ActiveRecord {
-  readonly attempt: number
-  /** There is a record of its tries. */
-  readonly isRetry?: boolean
-  /** As its handler has told. */
+/** What happened to a job since it was added. An empty note is stored as empty text. */
+export interface JobNote {
+  /** As the handler of this delivery reported it. */
   readonly progress?: unknown
-}
-
-/** How often a job was delivered, and when it may be again. */
-export interface TriesRecord {
-  readonly attempts: number
-  readonly notBeforeMs: number
-  readonly delayMs: number
+  readonly result?: unknown
+  /** Of the last attempt. */
+  readonly failure?: JobFailure | undefined
   /** Deliveries that ended with their worker. */
   readonly losses?: number | undefined
-  readonly last: JobFailure
-}
-
-export interface DeadHeader extends JobFailure {
-  readonly atMs: number
-  readonly attempts: number
-}
-
-export interface DoneHeader {
-  readonly status: 'completed' | 'cancelled'
-  readonly atMs: number
-  /** Kept until then. */
-  readonly untilMs: number
-  /** Until then its id suppresses others of the same, and it is kept whatever the number of results. */
-  readonly uniqueUntilMs?: number | undefined
-  /** Of the delivery that completed it. */
-  readonly token?: number | undefined
+  /** Other jobs wait for its end, and are listed under this name. */
+  readonly dependents?: string | undefined
+  /** Of a blocked job: how many jobs of `after` were looked up, and how many of those have not ended. */
+  readonly wait?: { readonly name: string; readonly linked: number; readonly open: number } | undefined
 }
 
 const lineEnd = 10
 
-export function activeRecord(attempt: number, isRetry: boolean): ActiveRecord {
-  return isRetry ? { attempt, isRetry } : { attempt }
+export function noteOf({ note }: { readonly note: string }): JobNote {
+  return note === '' ? {} : (parseExactJson(note) as JobNote)
+}
+
+export function noteText(note: JobNote): string {
+  const text = exactJson(note)
+  return text === '{}' ? '' : text
+}
+
+/** The body of a stored job: a record as text. Completed and cancelled jobs keep none. */
+export function jobBody(header: JobHeader, data: string): string {
+  return `${exactJson(header)}\n${data}`
+}
+
+export function headerIn(body: string): JobHeader {
+  return parsedHeader(body.slice(0, body.indexOf('\n')))
+}
+
+export function dataTextIn(body: string): string {
+  return body.slice(body.indexOf('\n') + 1)
+}
+
+/** `undefined` for empty text. */
+export function valueIn(json: string): unknown {
+  return json === '' ? undefined : parseExactJson(json)
 }
 
 /** A record is a line of JSON, which is all that most readers need, and what comes with it: JSON has no line end of its own. */
@@ -82,9 +85,12 @@ export function encodeRecord(header: object, body: Uint8Array | string = ''): Ui
 }
 
 export function headerOf<Header>(record: Uint8Array): Header {
-  const end = record.indexOf(lineEnd)
+  return parsedHeader(textFromBytes(record.subarray(0, record.indexOf(lineEnd))))
+}
+
+function parsedHeader<Header>(line: string): Header {
   try {
-    return parseExactJson(textFromBytes(record.subarray(0, end))) as Header
+    return parseExactJson(line) as Header
   } catch (cause) {
     throw new AlthingError('corrupt', 'a record of a queue is not of its form', { cause })
   }

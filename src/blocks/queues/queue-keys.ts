@@ -1,52 +1,41 @@
-import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
+import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { keySegment } from '../../core/block/names.ts'
 
 export const queuesPrefix = '/althing/queues/'
 
+type Kind = 'members' | 'inbox' | 'reuse' | 'repeats' | 'after/due' | `after/edges/${string}`
+
 /**
- * Where a queue is in the store:
+ * The store keys that a queue has on every engine, beside its jobs:
  *
- *     jobs/ID            the job as it was added; deleted when it ends
- *     active/WORKER/ID   it was given to this worker: the create revision is the fencing token of the delivery
- *     tries/ID           how often it was delivered, and when it may be again
- *     done/ID  dead/ID   how it ended
- *     workers/WORKER     on the worker's lease: how many jobs it takes, and its settings
- *     dispatcher         on the lease of the worker that gives out the jobs
- *     rates/KEY          when jobs of this key were started, where they have a rate
- *     repeats/ID         a job that comes again and again
- *     paused             is there while no job is to start
- *     figures            what the dispatcher tells of the queue once a second
+ *     members/WORKER   on the worker's lease
+ *     inbox/ID         a job that a user's transaction has added, until it is moved in
+ *     reuse/ID         exists while such a transaction may replace the ended job of this id
+ *     repeats/ID       a job that comes again and again
+ *     after/           which job waits for which: see `job-dependencies.ts`
  */
 export class QueueKeys {
   readonly name: string
+  /** Its name in the queue contract. */
+  readonly segment: string
   readonly prefix: ByteString
-  readonly dispatcher: ByteString
-  readonly paused: ByteString
-  readonly figures: ByteString
 
   constructor(name: string) {
     this.name = name
-    this.prefix = `${queuesPrefix}${keySegment('queue', name)}/`
-    this.dispatcher = `${this.prefix}dispatcher`
-    this.paused = `${this.prefix}paused`
-    this.figures = `${this.prefix}figures`
+    this.segment = keySegment('queue', name)
+    this.prefix = `${queuesPrefix}${this.segment}/`
   }
 
-  /** Of one kind; `id` as it stands in the key. */
-  of(kind: 'jobs' | 'tries' | 'done' | 'dead' | 'workers' | 'rates' | 'repeats', id: string): ByteString {
+  /** `id` is a key segment. */
+  of(kind: Kind, id: string): ByteString {
     return `${this.prefix}${kind}/${id}`
   }
 
-  active(worker: string, id: string): ByteString {
-    return `${this.prefix}active/${worker}/${id}`
+  range(kind: Kind): KeySpan {
+    return prefixRange(this.of(kind, ''))
   }
+}
 
-  range(kind: string): { readonly key: ByteString; readonly end: ByteString } {
-    return prefixRange(`${this.prefix}${kind}/`)
-  }
-
-  /** `jobs/7` as `['jobs', '7']`. */
-  partsOf(key: ByteString): readonly string[] {
-    return key.slice(this.prefix.length).split('/')
-  }
+export function lastSegment(key: ByteString): string {
+  return key.slice(key.lastIndexOf('/') + 1)
 }

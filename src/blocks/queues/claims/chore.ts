@@ -1,0 +1,61 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { KeyRange } from '../../../core/contracts/store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { QueueLink } from '../queue-link.ts'
+
+const retryMs = 500
+
+/** Background work that runs after each request, one run at a time, and again after a failure. */
+export class Chore {
+  readonly #link: QueueLink
+  readonly #signal: AbortSignal
+  readonly #work: () => Promise<unknown>
+  #isDue = false
+  #isRunning = false
+
+  constructor(link: QueueLink, signal: AbortSignal, work: () => Promise<unknown>) {
+    this.#link = link
+    this.#signal = signal
+    this.#work = work
+  }
+
+  request(): void {
+    this.#isDue = true
+    if (!this.#isRunning) void detached(() => this.#run())
+  }
+
+  /** Requests a run at the start, and whenever a key of the range is written. */
+  async follow(range: KeyRange): Promise<void> {
+    const signal = this.#signal
+    while (!signal.aborted) {
+      try {
+        for await (const batch of this.#link.store.watch({ ...range, signal }))
+          if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) this.request()
+      } catch (error) {
+        if (isAlthingError(error, 'closed')) return
+      }
+      await pause(this.#link.world, retryMs, signal)
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { world, keys } = this.#link
+    this.#isRunning = true
+    while (this.#isDue && !this.#signal.aborted) {
+      this.#isDue = false
+      try {
+        await this.#work()
+      } catch (error) {
+        if (this.#signal.aborted || isAlthingError(error, 'closed')) break
+        world.logger.log('debug', 'the upkeep of a queue is tried again', {
+          queue: keys.name,
+          error: String(error),
+        })
+        this.#isDue = true
+        await pause(world, retryMs, this.#signal)
+      }
+    }
+    this.#isRunning = false
+  }
+}

@@ -1,0 +1,327 @@
+import { withAnySignal } from '../../../core/base/any-signal.ts'
+import { detached } from '../../../core/base/async-context.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { untilRoom } from '../../../core/block/insist.ts'
+import { nameOfSegment } from '../../../core/block/names.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { ClaimReply, JobCommand, QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
+import type { Claimer } from '../job-batcher.ts'
+import type { QueueLink } from '../queue-link.ts'
+import { Chore } from './chore.ts'
+import { Claim, type ClaimOwner, isSameDelivery, unchanged } from './claim.ts'
+import { type MemberParts, Membership } from './membership.ts'
+
+export interface ClaimLoopOptions extends MemberParts {
+  readonly keeper: LeaseKeeper
+  readonly ttlMs: number
+  readonly concurrency: number
+  /** Jobs that are claimed beyond the free slots. */
+  readonly prefetch: number
+  /** Does the job and calls `claim.end`. A job that is still active afterwards goes back to the queue. */
+  work(claim: Claim): Promise<void>
+  /** Runs under each new lease, before its first claim. */
+  onJoin?(member: Membership): Promise<void>
+  /** See {@link Membership.serve}. */
+  onLook?(status: QueueStatus): void
+  /** A claim gave fewer jobs than it asked for. */
+  onShort?(reply: ClaimReply): void
+  /** Joining or claiming failed, and is tried again. */
+  onError(error: unknown): void
+}
+
+const retryMs = 500
+const claimMax = 1_000
+/** Prefetched jobs run back to back for this long, then the event loop gets a turn. */
+const sliceMs = 10
+const alarmMsMax = 3_600_000
+
+/**
+ * Claims jobs for one worker and keeps its slots full. It goes on through outages: after a lost lease it joins again under a new name.
+ *
+ *     claim --> ready --a slot is free--> running --claim.end--> its end is in flight --> forgotten
+ */
+export class ClaimLoop implements Claimer, ClaimOwner {
+  readonly link: QueueLink
+  readonly closed: Promise<void>
+  readonly #options: ClaimLoopOptions
+  readonly #closing = sharedAbortController()
+  #ready: Claim[] = []
+  readonly #running = new Set<Claim>()
+  /** Running, ending, or lost with its handler still at work. */
+  readonly #begun = new Set<Claim>()
+  readonly #onIdle: (() => void)[] = []
+  #member: Membership | undefined
+  #checking: Chore | undefined
+  #concurrency: number
+  #asked = 0
+  #mayFindJobs = true
+  #isBackingOff = false
+  /** A call failed, so the store may have jobs under this worker's name that it does not know. */
+  #isUnsure = false
+  #unstoredEnds = 0
+  #sliceEndMs: number | undefined
+  #alarm: Timer | undefined
+
+  constructor(options: ClaimLoopOptions) {
+    this.link = options.link
+    this.#options = options
+    this.#concurrency = options.concurrency
+    this.closed = detached(() => this.#run())
+  }
+
+  get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  get active(): number {
+    return this.#running.size
+  }
+
+  /** 0 pauses the worker. */
+  setConcurrency(slots: number): void {
+    this.#concurrency = slots
+    this.#startReady()
+    this.#returnExcess()
+    this.#wake()
+  }
+
+  /** Resolves when every job that has begun is over. */
+  async idle(): Promise<void> {
+    while (this.#begun.size > 0) await new Promise<void>((resolve) => void this.#onIdle.push(resolve))
+  }
+
+  async drain(): Promise<void> {
+    this.setConcurrency(0)
+    await this.idle()
+    await this.close()
+  }
+
+  /** Running jobs are lost. Those that have not begun go back with their attempt. */
+  async close(): Promise<void> {
+    this.#closing.abort(refusal('closed', 'the worker was closed'))
+    this.#loseAll(this.closing.reason)
+    await this.closed
+  }
+
+  nextClaim(addsJobs: boolean): JobCommand | undefined {
+    const member = this.#member
+    const isHeldBack = this.#isBackingOff || this.#unstoredEnds > 0 || this.#room <= 0
+    if (isHeldBack || !(this.#mayFindJobs || addsJobs) || member?.lease.isValid !== true) return undefined
+    this.#mayFindJobs = false
+    this.#asked = Math.min(this.#room, claimMax)
+    return { queue: this.link.queue, type: 'claim', worker: member.name, most: this.#asked }
+  }
+
+  claimed(reply: ClaimReply): void {
+    for (const job of reply.jobs) {
+      if (job.worker === this.#member?.name) this.#ready.push(new Claim(this, job, reply.isRated))
+      else void this.#giveBack(job)
+    }
+    const isShort = reply.jobs.length < this.#asked
+    this.#wakeAfter(isShort ? reply.retryAfterMs : 0)
+    // Callers whose writes shared this call hear of them before a handler can block the thread.
+    queueMicrotask(() => {
+      this.#startReady()
+      this.#returnExcess()
+      if (isShort) this.#options.onShort?.(reply)
+    })
+  }
+
+  claimFailed(error: unknown): void {
+    if (!isAlthingError(error) || error.outcome !== 'none') this.#doubt()
+    if (isAlthingError(error, 'closed')) return
+    this.#isBackingOff = true
+    this.#wakeAfter(retryMs)
+    queueMicrotask(() => this.#options.onError(error))
+  }
+
+  free(claim: Claim): void {
+    if (!this.#running.delete(claim)) return
+    if (this.#member !== undefined) this.#member.isActive = true
+    this.#wake()
+    this.#startReady()
+  }
+
+  async untilRoom(claim: Claim, write: () => Promise<boolean>): Promise<boolean> {
+    const { world, keys } = this.link
+    const fields = { queue: keys.name, job: nameOfSegment(claim.job.id) }
+    world.logger.log(
+      'warn',
+      'the store is full: the worker waits until it can store the end of a job',
+      fields,
+    )
+    this.#unstoredEnds += 1
+    try {
+      return await untilRoom(world, this.closing, write)
+    } finally {
+      this.#unstoredEnds -= 1
+      this.#wake()
+      this.#startReady()
+    }
+  }
+
+  get #room(): number {
+    const most = this.#concurrency === 0 ? 0 : this.#concurrency + this.#options.prefetch
+    return most - this.#running.size - this.#ready.length
+  }
+
+  async #run(): Promise<void> {
+    const { keeper, ttlMs } = this.#options
+    const signal = this.closing
+    while (!signal.aborted) {
+      try {
+        const lease = await keeper.keep(ttlMs, { signal })
+        const over = new AbortController()
+        await withAnySignal([signal, lease.lost, over.signal], (any) => this.#serve(lease, any, over))
+      } catch (error) {
+        if (signal.aborted || isAlthingError(error, 'closed')) break
+        this.#options.onError(error)
+      }
+      await pause(this.link.world, retryMs, signal)
+    }
+  }
+
+  async #serve(lease: KeptLease, signal: AbortSignal, over: AbortController): Promise<void> {
+    const { jobs, queue, batcher } = this.link
+    const member = new Membership(this.#options, lease, signal)
+    const checking = new Chore(this.link, signal, () => this.#check(member))
+    let stopListening: (() => void) | undefined
+    try {
+      await member.join()
+      await this.#options.onJoin?.(member)
+      if (signal.aborted) return
+      this.#member = member
+      this.#checking = checking
+      this.#isUnsure = false
+      signal.addEventListener('abort', () => this.#loseAll(signal.reason), { once: true })
+      batcher.claimers.add(this)
+      stopListening = jobs.listen(queue, (notice) => {
+        member.isActive = true
+        if (notice === 'work') this.#wake()
+        else checking.request()
+      })
+      this.#wakeAfter(0)
+      await member.serve((status) => {
+        if (this.#isUnsure && member.name in status.workers) checking.request()
+        if (status.counts.waiting + status.counts.delayed > 0) this.#wake()
+        this.#options.onLook?.(status)
+      })
+    } finally {
+      over.abort(refusal('lost', 'the worker has lost its registration'))
+      stopListening?.()
+      batcher.claimers.delete(this)
+      await this.#leave(member).catch(() => {})
+    }
+  }
+
+  async #leave(member: Membership): Promise<void> {
+    const hasJobs = this.#begun.size > 0
+    // First the claim in flight, then the return of its jobs.
+    await this.link.batcher.sent()
+    await this.link.batcher.sent()
+    if (this.#isUnsure) await this.#check(member).catch(() => {})
+    await member.lease.release()
+    if (hasJobs) await member.takeBack(member.name)
+  }
+
+  #loseAll(reason: unknown): void {
+    this.#member = undefined
+    this.#alarm?.cancel()
+    for (const { job } of this.#ready.splice(0)) void this.#giveBack(job)
+    for (const claim of this.#running) claim.lost.abort(reason)
+    this.#running.clear()
+  }
+
+  /** Compares the jobs that this worker holds with those that the store has under its name. */
+  async #check({ name: worker }: Membership): Promise<void> {
+    await this.link.batcher.sent()
+    const held = [...this.#ready, ...this.#running]
+    if (held.length === 0 && !this.#isUnsure) return
+    const stored = new Map<string, StoredJob>()
+    for await (const jobs of this.link.pages({ state: 'active', worker, limit: claimMax }))
+      for (const job of jobs) stored.set(job.id, job)
+    const taken = new Set(
+      held.filter(({ job }) => job.worker === worker && !isSameDelivery(job, stored.get(job.id))),
+    )
+    this.#ready = this.#ready.filter((claim) => !taken.has(claim))
+    for (const claim of taken) {
+      if (this.#running.has(claim))
+        claim.lost.abort(refusal('lost', 'the job was cancelled, or went to another worker'))
+      this.free(claim)
+    }
+    if (!this.#isUnsure) return
+    // The list may show jobs of a claim whose answer is still in flight.
+    await this.link.batcher.sent()
+    for (const { job } of [...this.#ready, ...this.#begun])
+      if (isSameDelivery(job, stored.get(job.id))) stored.delete(job.id)
+    await Promise.all([...stored.values()].map((job) => this.#giveBack(job)))
+  }
+
+  #doubt(): void {
+    if (this.#member !== undefined) this.#member.isActive = true
+    if (!this.#isUnsure) this.#checking?.request()
+    this.#isUnsure = true
+  }
+
+  async #giveBack({ id, delivery, attempts }: StoredJob, hasBegun = false): Promise<void> {
+    await this.link.batcher
+      .change({ id, ifDelivery: delivery, state: 'waiting', attempts: hasBegun ? attempts : attempts - 1 })
+      .catch(() => this.#doubt())
+  }
+
+  #returnExcess(): void {
+    if (this.#room < 0) for (const { job } of this.#ready.splice(this.#room)) void this.#giveBack(job)
+  }
+
+  #wake(): void {
+    this.#mayFindJobs = true
+    if (this.#member !== undefined && this.#room > 0) this.link.batcher.schedule()
+  }
+
+  #wakeAfter(delayMs: number | undefined): void {
+    this.#alarm?.cancel()
+    if (delayMs === undefined || this.#member === undefined) return
+    if (delayMs > 0)
+      this.#alarm = this.link.world.timers.after(Math.min(delayMs, alarmMsMax), () => this.#wakeAfter(0))
+    else {
+      this.#isBackingOff = false
+      this.#wake()
+    }
+  }
+
+  #startReady(): void {
+    while (this.#ready.length > 0 && this.#running.size < this.#concurrency && this.#unstoredEnds === 0) {
+      if (this.#member?.lease.isValid !== true || this.#isSliceOver()) return
+      const claim = this.#ready.shift() as Claim
+      this.#running.add(claim)
+      this.#begun.add(claim)
+      // A start ages against the rate from the job's next change.
+      if (claim.isRated) claim.change((job) => ({ change: unchanged(job) })).catch(() => {})
+      const forget = (): void => this.#forget(claim)
+      detached(() => this.#options.work(claim)).then(forget, forget)
+    }
+  }
+
+  #isSliceOver(): boolean {
+    if (this.#options.prefetch === 0) return false
+    const { clock, timers } = this.link.world
+    if (this.#sliceEndMs !== undefined) return clock.monotonicMs() > this.#sliceEndMs
+    this.#sliceEndMs = clock.monotonicMs() + sliceMs
+    timers.immediate(() => {
+      this.#sliceEndMs = undefined
+      this.#startReady()
+    })
+    return false
+  }
+
+  #forget(claim: Claim): void {
+    if (!claim.isOver && claim.job.worker === this.#member?.name) void this.#giveBack(claim.job, true)
+    this.free(claim)
+    this.#begun.delete(claim)
+    if (this.#begun.size === 0) for (const resolve of this.#onIdle.splice(0)) resolve()
+  }
+}

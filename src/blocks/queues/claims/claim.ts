@@ -1,0 +1,117 @@
+import { LazySignal } from '../../../core/base/lazy-signal.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { staleToken } from '../../../core/contracts/fenced-txn.ts'
+import type { ClaimedJob, JobChange, StoredJob } from '../../../core/contracts/job-store.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
+import { retry } from '../../../core/contracts/waiting.ts'
+import type { JobUpdate, QueueLink } from '../queue-link.ts'
+
+/**
+ * Gives the update for a job, and runs again on the job as stored whenever a job was not as expected.
+ * The change must carry `ifDelivery`, and `ifVersion` too if it depends on the note or the body.
+ */
+export type Decide = (job: StoredJob) => JobUpdate | Promise<JobUpdate>
+
+export interface ClaimOwner {
+  readonly link: QueueLink
+  readonly closing: AbortSignal
+  /** The claim needs its slot no more. */
+  free(claim: Claim): void
+  /** Repeats the write while the store is full, and starts no job meanwhile. */
+  untilRoom(claim: Claim, write: () => Promise<boolean>): Promise<boolean>
+}
+
+const endTimeoutMs = 60_000
+
+/** One delivery of a job to this process. Its writes take turns, and reject with `stale-token` once the delivery is over. */
+export class Claim {
+  /** As this process last saw it. */
+  job: ClaimedJob
+  readonly isRated: boolean
+  /** Fires when the job was taken away, or the worker has lost its lease or was closed. */
+  readonly lost = new LazySignal()
+  /** The store is known to have ended this delivery. */
+  isOver = false
+  readonly #owner: ClaimOwner
+  #changing: Promise<unknown> | undefined
+
+  constructor(owner: ClaimOwner, job: ClaimedJob, isRated: boolean) {
+    this.#owner = owner
+    this.job = job
+    this.isRated = isRated
+  }
+
+  /** Changes the job and keeps it active. False: a condition of `txn` did not hold. */
+  change(decide: Decide): Promise<boolean> {
+    const changed = this.#changing?.then(() => this.#write(decide)) ?? this.#write(decide)
+    this.#changing = changed.catch(() => {})
+    return changed
+  }
+
+  /** Ends the delivery, through outages and a full store. Its slot is free at once, so the next claim shares the call. False as for {@link change}. */
+  async end(decide: Decide): Promise<boolean> {
+    if (this.#changing !== undefined) await this.#changing
+    const written = this.#write(decide)
+    this.#owner.free(this)
+    try {
+      return await written
+    } catch (error) {
+      if (!isStoreFull(error) && !this.#mayRepeat(error)) throw error
+      const { link, closing: signal } = this.#owner
+      const again = (): Promise<boolean> =>
+        retry(link.world, () => this.#write(decide), {
+          timeoutMs: endTimeoutMs,
+          backoff: { minMs: 50, maxMs: 2_000 },
+          mayRepeat: (failure) => this.#mayRepeat(failure),
+          signal,
+        })
+      const whenFull = (failure: unknown): Promise<boolean> => {
+        if (!isStoreFull(failure)) throw failure
+        return this.#owner.untilRoom(this, again)
+      }
+      return await (isStoreFull(error) ? whenFull(error) : again().catch(whenFull))
+    }
+  }
+
+  #mayRepeat(error: unknown): boolean {
+    const mayPass = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
+    return mayPass && !isStoreFull(error) && !this.#owner.closing.aborted
+  }
+
+  async #write(decide: Decide): Promise<boolean> {
+    const { link } = this.#owner
+    while (!this.isOver) {
+      const decided = decide(this.job)
+      const update = 'change' in decided ? decided : await decided
+      const version = await link.update(update)
+      if (version === 'compare') return false
+      if (version !== undefined) {
+        this.#changed(update.change, version)
+        return true
+      }
+      const stored = await link.get(this.job.id)
+      if (isSameDelivery(this.job, stored)) this.job = { ...this.job, ...stored }
+      else this.isOver = true
+    }
+    throw staleToken(this.job.fence)
+  }
+
+  #changed(change: JobChange, version: number): void {
+    if (change.state !== undefined) this.isOver = true
+    // A change without `ifVersion` may have followed another's, which this process has not seen.
+    else if (change.ifVersion !== undefined) {
+      const { job } = this
+      const { note = job.note, body = job.body, attempts = job.attempts, priority = job.priority } = change
+      this.job = { ...job, version, note, body, attempts, priority }
+    }
+  }
+}
+
+export function isSameDelivery(job: StoredJob, other: StoredJob | undefined): boolean {
+  return other?.delivery === job.delivery && other.worker === job.worker
+}
+
+/** The conditions that an active job is still exactly as given. */
+export function unchanged({ id, delivery, version }: StoredJob): JobChange {
+  return { id, ifDelivery: delivery, ifVersion: version }
+}

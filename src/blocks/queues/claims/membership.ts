@@ -1,0 +1,146 @@
+import { isPresent, putJson } from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
+import { byCreation } from '../../../core/block/range-pages.ts'
+import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import { type QueueCounts, QueueMeter } from '../queue-figures.ts'
+import { lastSegment } from '../queue-keys.ts'
+import type { QueueLink } from '../queue-link.ts'
+import { Chore } from './chore.ts'
+import type { Decide } from './claim.ts'
+
+/** In `members/WORKER`. */
+export interface MemberRecord {
+  readonly program: string
+  /** Of the whole queue. Only the oldest worker reports them. */
+  readonly perSecond?: QueueCounts
+}
+
+export interface MemberParts {
+  readonly link: QueueLink
+  readonly program: string
+  /** Ends the delivery of a job whose worker is gone. */
+  readonly recover: Decide
+}
+
+const tickMs = 1_000
+const idleTicks = 10
+const turnMs = 100
+const turnsMax = 5
+const clockStepMs = 500
+
+/** A worker's name for the time of one lease. It watches the other workers, and takes back the jobs of those that are gone. */
+export class Membership {
+  readonly name: string
+  readonly lease: KeptLease
+  /** Fires when the membership ends. */
+  readonly signal: AbortSignal
+  /** Set when something happens in the queue. An idle queue is looked at less often. */
+  isActive = true
+  readonly #parts: MemberParts
+  readonly #meter = new QueueMeter()
+  /** The oldest first. */
+  #members: readonly string[] = []
+
+  constructor(parts: MemberParts, lease: KeptLease, signal: AbortSignal) {
+    this.#parts = parts
+    this.name = randomId(parts.link.world)
+    this.lease = lease
+    this.signal = signal
+  }
+
+  /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
+  async join(): Promise<void> {
+    const { link, program } = this.#parts
+    const call = { signal: this.signal }
+    const put = putJson(link.keys.of('members', this.name), { program }, this.lease.id)
+    const [{ totals }] = await Promise.all([link.status(call), link.store.txn({ then: [put] }, call)])
+    this.#meter.look(link.world.clock.monotonicMs(), totals)
+  }
+
+  /** Work that any worker may do. Younger ones wait a moment, so they seldom collide with the oldest and never depend on it. */
+  chore(work: () => Promise<unknown>): Chore {
+    const { link } = this.#parts
+    return new Chore(link, this.signal, async () => {
+      const rank = Math.min(turnsMax, this.#members.indexOf(this.name))
+      if (rank > 0) await pause(link.world, rank * turnMs, this.signal)
+      if (!this.signal.aborted) await work()
+    })
+  }
+
+  /** Runs until the membership ends or its key is gone. Calls `onLook` each second while the queue is active, and otherwise every ten. */
+  async serve(onLook: (status: QueueStatus) => void): Promise<void> {
+    const { link } = this.#parts
+    const looking = new Chore(link, this.signal, async () => {
+      const status = await link.status({ signal: this.signal })
+      onLook(status)
+      for (const [worker, jobs] of Object.entries(status.workers))
+        if (jobs > 0 && !this.#members.includes(worker)) await this.#recoverIfGone(worker, jobs)
+      await this.#report(status)
+    })
+    void this.#tick(looking)
+    await new Promise<void>((resolve, reject) => {
+      const onState = ({ kvs, changed }: RangeState): void => {
+        this.#members = byCreation([...kvs.values()]).map(({ key }) => lastSegment(key))
+        if (!this.#members.includes(this.name)) resolve()
+        else if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
+      }
+      const { store, world, keys } = link
+      followRange({ store, world, range: keys.range('members'), signal: this.signal, onState }).then(
+        resolve,
+        reject,
+      )
+    })
+  }
+
+  /** Ends the deliveries of a worker that is gone. */
+  async takeBack(worker: string): Promise<void> {
+    const { link, recover } = this.#parts
+    const end = async (job: StoredJob): Promise<unknown> => await link.update(await recover(job))
+    // The next look finds those that have changed meanwhile.
+    this.isActive = true
+    for await (const jobs of link.pages({ state: 'active', worker, limit: 500 }))
+      await Promise.all(jobs.map(end))
+  }
+
+  async #recoverIfGone(worker: string, jobs: number): Promise<void> {
+    const { store, world, keys } = this.#parts.link
+    if ((await store.range({ key: keys.of('members', worker), countOnly: true })).count > 0) return
+    world.logger.log('warn', 'a worker is gone, and its jobs are taken back', {
+      queue: keys.prefix,
+      worker,
+      jobs,
+    })
+    await this.takeBack(worker)
+  }
+
+  async #report({ totals }: QueueStatus): Promise<void> {
+    const { link, program } = this.#parts
+    const perSecond = this.#meter.look(link.world.clock.monotonicMs(), totals)
+    if (this.#members[0] !== this.name) return
+    if (Object.values(perSecond).some((rate) => rate > 0)) this.isActive = true
+    if (!this.#meter.isNews(perSecond)) return
+    const key = link.keys.of('members', this.name)
+    await link.store.txn({
+      compare: [isPresent(key)],
+      then: [putJson(key, { program, perSecond }, this.lease.id)],
+    })
+    this.#meter.reported = perSecond
+  }
+
+  async #tick(looking: Chore): Promise<void> {
+    const { world } = this.#parts.link
+    const offsetMs = (): number => world.clock.wallMs() - world.clock.monotonicMs()
+    for (let ticks = 1; !this.signal.aborted; ticks++) {
+      const beforeMs = offsetMs()
+      await pause(world, tickMs, this.signal)
+      // A step of the clock may have made jobs due.
+      const hasStepped = Math.abs(offsetMs() - beforeMs) > clockStepMs
+      if (!this.isActive && !hasStepped && ticks % idleTicks !== 0) continue
+      this.isActive = false
+      looking.request()
+    }
+  }
+}

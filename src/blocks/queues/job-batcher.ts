@@ -1,0 +1,205 @@
+import { detached } from '../../core/base/async-context.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type {
+  ClaimReply,
+  JobChange,
+  JobCommand,
+  JobReply,
+  JobStep,
+  JobStepReply,
+  JobStore,
+  JobToAdd,
+} from '../../core/contracts/job-store.ts'
+import type { World } from '../../core/contracts/world.ts'
+
+/** A worker. It is asked as each call leaves, so its claim counts the slots that the same call frees. */
+export interface Claimer {
+  /** `addsJobs`: this call may give an idle worker something to do. */
+  nextClaim(addsJobs: boolean): JobCommand | undefined
+  claimed(reply: ClaimReply): void
+  claimFailed(error: unknown): void
+}
+
+/** A step's reply. Its error is thrown instead. */
+export type StepOutcome = Exclude<JobStepReply, { refused: 'error' }>
+
+type Request =
+  | { readonly kind: 'add'; readonly value: JobToAdd }
+  | { readonly kind: 'change'; readonly value: JobChange }
+  | { readonly kind: 'step'; readonly value: JobStep }
+
+interface Caller {
+  readonly request: Request
+  resolve(answer: unknown): void
+  reject(error: unknown): void
+}
+
+/** Callers that share one step. */
+type Group = [Caller, ...Caller[]]
+
+const callersMax = 2_000
+const charsMax = 512 * 1024
+
+/**
+ * One process's writes to one queue, in order, with one call in flight. Ends, adds and the next claims share a call, and so a commit.
+ */
+export class JobBatcher {
+  readonly claimers = new Set<Claimer>()
+  readonly #jobs: JobStore
+  readonly #world: Pick<World, 'timers'>
+  readonly #queue: string
+  readonly #waiting: Caller[] = []
+  readonly #onSent: { readonly count: number; resolve(): void }[] = []
+  #taken = 0
+  #isBusy = false
+  #isDue = false
+
+  /** `queue` is a key segment. */
+  constructor(jobs: JobStore, world: Pick<World, 'timers'>, queue: string) {
+    this.#jobs = jobs
+    this.#world = world
+    this.#queue = queue
+  }
+
+  /** The job's id; `undefined` if it was taken. */
+  add(value: JobToAdd): Promise<string | undefined> {
+    return this.#ask({ kind: 'add', value })
+  }
+
+  /** The job's new version; `undefined` if it was not as expected. */
+  change(value: JobChange): Promise<number | undefined> {
+    return this.#ask({ kind: 'change', value })
+  }
+
+  run(value: JobStep): Promise<StepOutcome> {
+    return this.#ask({ kind: 'step', value })
+  }
+
+  /** Resolves once all requests and claims so far have their answers. */
+  async sent(): Promise<void> {
+    if (!this.#isBusy) return
+    await new Promise<void>((resolve) => {
+      this.#onSent.push({ count: this.#taken + this.#waiting.length, resolve })
+    })
+  }
+
+  /** Makes a call soon, if a claimer wants one. */
+  schedule(): void {
+    this.#isDue = true
+    if (this.#isBusy) return
+    this.#isBusy = true
+    detached(() => this.#world.timers.immediate(() => void this.#flush()))
+  }
+
+  #ask<Answer>(request: Request): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ request, resolve, reject })
+      this.schedule()
+    })
+  }
+
+  async #flush(): Promise<void> {
+    const groups = this.#takeGroups()
+    this.#isDue = this.#waiting.length > 0
+    await this.#send(groups, [...this.claimers])
+    while ((this.#onSent[0]?.count ?? Infinity) <= this.#taken) this.#onSent.shift()?.resolve()
+    this.#isBusy = false
+    if (this.#isDue) this.schedule()
+  }
+
+  #takeGroups(): Group[] {
+    const groups: Group[] = []
+    const changed = new Set<string>()
+    let [count, chars] = [0, 0]
+    for (const caller of this.#waiting) {
+      const { kind, value } = caller.request
+      chars += kind === 'step' ? charsOfStep(value) : charsOf(value)
+      if (count === callersMax || (count > 0 && chars > charsMax)) break
+      count += 1
+      const last = groups.at(-1)
+      const isApart = kind === 'step' || (kind === 'change' && changed.has(value.id))
+      if (!isApart && last?.[0].request.kind === kind) last.push(caller)
+      else {
+        groups.push([caller])
+        changed.clear()
+      }
+      if (kind === 'change') changed.add(value.id)
+    }
+    this.#waiting.splice(0, count)
+    this.#taken += count
+    return groups
+  }
+
+  /** Never rejects. Where a refusal may be the fault of one caller, each tries alone. */
+  async #send(groups: readonly Group[], claimers: readonly Claimer[]): Promise<void> {
+    const steps = groups.map((group) => this.#stepOf(group))
+    const addsJobs = steps.some(({ commands }) => commands.some(({ type }) => type === 'add'))
+    const claiming: Claimer[] = []
+    for (const claimer of claimers) {
+      const claim = claimer.nextClaim(addsJobs)
+      if (claim === undefined) continue
+      claiming.push(claimer)
+      steps.push({ commands: [claim] })
+    }
+    if (steps.length === 0) return
+    const replies = await this.#jobs
+      .run(steps)
+      .catch((error: Error) => steps.map((): JobStepReply => ({ refused: 'error', error })))
+    const mayBeShared = steps.length > 1 && replies.every(({ refused }) => refused === 'error')
+    for (const [i, group] of groups.entries()) {
+      const reply = replies[i] as JobStepReply
+      if (reply.refused !== 'error') answer(group, reply)
+      else if (isRefusal(reply.error) && (mayBeShared || group.length > 1))
+        for (const caller of group) await this.#send([[caller]], [])
+      else for (const caller of group) caller.reject(reply.error)
+    }
+    this.#answerClaims(claiming, replies.slice(groups.length))
+  }
+
+  #answerClaims(claiming: readonly Claimer[], replies: readonly JobStepReply[]): void {
+    // Workers of one process take turns at claiming first.
+    if (claiming[0] !== undefined && this.claimers.delete(claiming[0])) this.claimers.add(claiming[0])
+    for (const [i, reply] of replies.entries()) {
+      if (reply.refused === 'error') claiming[i]?.claimFailed(reply.error)
+      else if (reply.refused === undefined) claiming[i]?.claimed(reply.replies[0] as ClaimReply)
+    }
+  }
+
+  #stepOf(group: Group): JobStep {
+    const { kind, value } = group[0].request
+    if (kind === 'step') return value
+    const [queue, values] = [this.#queue, group.map(({ request }) => request.value)]
+    return {
+      commands: [
+        kind === 'add'
+          ? { queue, type: kind, jobs: values as JobToAdd[] }
+          : { queue, type: kind, changes: values as JobChange[] },
+      ],
+    }
+  }
+}
+
+function answer(group: Group, outcome: StepOutcome): void {
+  if (group[0].request.kind === 'step' || outcome.refused !== undefined) return group[0].resolve(outcome)
+  const reply = outcome.replies[0] as Extract<JobReply, { type: 'add' | 'change' }>
+  const answers = reply.type === 'add' ? reply.ids : reply.versions
+  for (let i = 0; i < group.length; i++) group[i]?.resolve(answers[i])
+}
+
+function isRefusal(error: unknown): boolean {
+  return isAlthingError(error) && error.outcome === 'none' && !error.retryable
+}
+
+function charsOf({ body = '', note = '', event = '' }: JobToAdd | JobChange): number {
+  return body.length + note.length + event.length
+}
+
+function charsOfStep({ commands, txn }: JobStep): number {
+  let chars = 0
+  for (const command of commands) {
+    if (command.type === 'add') for (const job of command.jobs) chars += charsOf(job)
+    if (command.type === 'change') for (const change of command.changes) chars += charsOf(change)
+  }
+  for (const operation of txn?.then ?? []) if (operation.op === 'put') chars += operation.value.length
+  return chars
+}

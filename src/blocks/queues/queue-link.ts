@@ -1,0 +1,153 @@
+import { fenceCompare, fencedTxn, fencesOf } from '../../core/contracts/fenced-txn.ts'
+import type {
+  EndedState,
+  JobChange,
+  JobCommand,
+  JobQuery,
+  JobStep,
+  JobStepReply,
+  JobStore,
+  QueueStatus,
+  StoredJob,
+} from '../../core/contracts/job-store.ts'
+import { type CallOptions, limitsOf, type Store, type WriteOptions } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { openJobs } from './adapters/open-jobs.ts'
+import { JobBatcher, type StepOutcome } from './job-batcher.ts'
+import { QueueKeys } from './queue-keys.ts'
+
+/** A change of one job, and what must commit with it. */
+export interface JobUpdate {
+  readonly change: JobChange
+  readonly commands?: readonly JobCommand[] | undefined
+  readonly txn?: JobStep['txn']
+}
+
+const linksMax = 1_000
+const trimMax = 1_000
+
+/** The one place that opens the jobs of a store. */
+export class QueueLinks {
+  readonly jobs: JobStore
+  readonly store: Store
+  readonly world: World
+  readonly #links = new Map<string, QueueLink>()
+
+  constructor(store: Store, world: World) {
+    this.store = store
+    this.world = world
+    this.jobs = openJobs(store, world)
+  }
+
+  /** Users of one name share their batches. A link that is forgotten here still works. */
+  to(name: string): QueueLink {
+    const link = this.#links.get(name) ?? new QueueLink(this, new QueueKeys(name))
+    if (this.#links.size > linksMax) this.#links.clear()
+    this.#links.set(name, link)
+    return link
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#links.values()].map(({ batcher }) => batcher.sent()))
+    await this.jobs.close()
+  }
+}
+
+/** A process's access to one queue. Ids are key segments here. */
+export class QueueLink {
+  readonly store: Store
+  readonly world: World
+  readonly jobs: JobStore
+  readonly keys: QueueKeys
+  /** Its name in commands. */
+  readonly queue: string
+  readonly batcher: JobBatcher
+
+  constructor({ store, world, jobs }: Pick<QueueLinks, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
+    this.store = store
+    this.world = world
+    this.jobs = jobs
+    this.keys = keys
+    this.queue = keys.segment
+    this.batcher = new JobBatcher(jobs, world, keys.segment)
+  }
+
+  /** So many jobs fit into an atomic step together with a few store writes for each. */
+  get stepJobsMax(): number {
+    const { txnOperationsMax } = limitsOf(this.store.capabilities)
+    return Math.max(1, Math.floor(Math.min(this.jobs.atomicJobsMax / 2, txnOperationsMax / 4)))
+  }
+
+  /** A fence makes the step atomic, and rejects with `stale-token`. A step with a signal or a timeout gets a call of its own. */
+  async run(step: JobStep, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<StepOutcome> {
+    const call = { signal, timeoutMs }
+    if (fence !== undefined) {
+      const compare = [...fencesOf(fence).map(fenceCompare), ...(step.txn?.compare ?? [])]
+      const outcome = await this.run({ ...step, txn: { compare, then: step.txn?.then ?? [] } }, call)
+      if (outcome.refused !== undefined) await fencedTxn(this.store, fence, {}, call)
+      return outcome
+    }
+    if (signal === undefined && timeoutMs === undefined) return await this.batcher.run(step)
+    const [reply] = (await this.jobs.run([step], call)) as [JobStepReply]
+    if (reply.refused === 'error') throw reply.error
+    return reply
+  }
+
+  /** The atomic step of these updates. */
+  stepOf(updates: readonly JobUpdate[]): JobStep {
+    const changes = updates.map(({ change }) => change)
+    const compare = updates.flatMap(({ txn }) => txn?.compare ?? [])
+    const then = updates.flatMap(({ txn }) => txn?.then ?? [])
+    return {
+      commands: [
+        { queue: this.queue, type: 'change', changes },
+        ...updates.flatMap(({ commands = [] }) => commands),
+      ],
+      isAtomic: true,
+      txn: compare.length + then.length === 0 ? undefined : { compare, then },
+    }
+  }
+
+  /** The job's new version. `undefined`: a job was not as expected. `compare`: a condition of `txn` did not hold. */
+  update(update: JobUpdate): Promise<number | 'compare' | undefined> {
+    if (update.txn === undefined && update.commands === undefined) return this.batcher.change(update.change)
+    return this.batcher.run(this.stepOf([update])).then((outcome) => {
+      if (outcome.refused !== undefined) return outcome.refused === 'compare' ? 'compare' : undefined
+      return outcome.replies[0]?.type === 'change' ? outcome.replies[0].versions[0] : undefined
+    })
+  }
+
+  async get(id: string, call?: CallOptions): Promise<StoredJob | undefined> {
+    return (await this.jobs.get(this.queue, [id], call))[0]
+  }
+
+  status(call?: CallOptions): Promise<QueueStatus> {
+    return this.jobs.status(this.queue, call)
+  }
+
+  async *pages(query: JobQuery, call?: CallOptions): AsyncGenerator<readonly StoredJob[]> {
+    let { cursor } = query
+    do {
+      const page = await this.jobs.list(this.queue, { ...query, cursor }, call)
+      yield page.jobs
+      cursor = page.cursor
+    } while (cursor !== undefined)
+  }
+
+  /** Removes all ended jobs beyond these bounds. */
+  async trim(
+    state: EndedState,
+    bounds: { readonly keep?: number; readonly ageMs?: number },
+    options: WriteOptions = {},
+  ): Promise<void> {
+    const most = options.fence === undefined ? trimMax : this.stepJobsMax
+    for (;;) {
+      const outcome = await this.run(
+        { commands: [{ queue: this.queue, type: 'trim', state, most, ...bounds }] },
+        options,
+      )
+      const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
+      if (reply?.type !== 'trim' || reply.ids.length < Math.min(most, this.stepJobsMax)) return
+    }
+  }
+}
