@@ -3,6 +3,11 @@ import { declaredAdapters } from './declared-adapters.ts'
 import type { NatsStoreOptions } from '../engines/nats/nats-options.ts'
 import type { NatsStore } from '../engines/nats/nats-store.ts'
 import { connectNats } from '../engines/nats/open-nats-store.ts'
+import {
+  connectPostgres,
+  type PostgresStore,
+  type PostgresStoreOptions,
+} from '../engines/postgres/open-postgres-store.ts'
 import { type RedisStore, connectRedis } from '../engines/redis/open-redis-store.ts'
 import type { RedisStoreOptions } from '../engines/redis/options.ts'
 
@@ -21,4 +26,23 @@ export function openRedisStore(world: World, options: RedisStoreOptions): Promis
  */
 export function openNatsStore(world: World, options: NatsStoreOptions): Promise<NatsStore> {
   return connectNats(world, options, declaredAdapters())
+}
+
+/**
+ * Opens a store in a PostgreSQL database: makes or brings up to date its tables, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `pg`,
+ * the database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or tables that it cannot work with.
+ */
+export function openPostgresStore(world: World, options: PostgresStoreOptions): Promise<PostgresStore> {
+  return connectPostgres(world, options, declaredAdapters())
+}
+
+/** Makes the tables, those of the queues too, or brings them up to date: for a role that may, where the application's may not. Rejects as {@link openPostgresStore}. */
+export async function migratePostgres(world: World, options: PostgresStoreOptions): Promise<void> {
+  // It must not compact a history that the application keeps for longer.
+  const store = await openPostgresStore(world, { ...options, migrate: true, keepRevisions: 0, keepMs: 0 })
+  try {
+    await store.openJobs?.()
+  } finally {
+    await store.close()
+  }
 }

@@ -1,5 +1,6 @@
 import type { Blobs } from '../core/contracts/blobs.ts'
 import type { AlthingError } from '../core/contracts/errors.ts'
+import type { JobStore } from '../core/contracts/job-store.ts'
 import type { Log, LogCapabilities } from '../core/contracts/log.ts'
 import type { NewShards } from '../core/contracts/shards.ts'
 import type { Store } from '../core/contracts/store.ts'
@@ -10,6 +11,7 @@ import type { GroupShellOptions } from '../cluster/replication/group-shell-optio
 import type { NodeStorage } from '../cluster/storage/node-storage.ts'
 import type { LocalStoreOptions } from './local/local-store.ts'
 import type { JetStreamClient, JetStreamManager, NatsConnection } from './nats/nats-library.ts'
+import type { PostgresAccess } from './postgres/open-postgres-store.ts'
 import type { ClientFactory } from './redis/library.ts'
 import type { RedisConnection } from './redis/redis-connection.ts'
 import type { PartitionOptions } from '../cluster/storage/storage.ts'
@@ -20,6 +22,7 @@ export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   localBlobs?(options: LocalStoreOptions): Promise<LocalBlobs>
   redisLog?(options: RedisTopicsOptions): Promise<Log>
   natsLog?(access: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Promise<Log>
+  postgresJobs?(access: PostgresAccess): Promise<JobStore>
   shardedStore?(world: World, options: ShardedStoreOptions, adapters: EngineAdapters): Promise<Store>
 }
 

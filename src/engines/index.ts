@@ -3,7 +3,12 @@ export { ClusterNode } from '../cluster/node/cluster-node.ts'
 export type { ClusterNodeOptions } from '../cluster/node/cluster-node-options.ts'
 export type { ClusterStoreOptions } from './cluster/cluster-store.ts'
 export { openClusterNode } from '../blocks/open-node.ts'
-export { openNatsStore, openRedisStore } from '../blocks/open-outside-stores.ts'
+export {
+  migratePostgres,
+  openNatsStore,
+  openPostgresStore,
+  openRedisStore,
+} from '../blocks/open-outside-stores.ts'
 export { type ClusterStore, openClusterStore, openLocalStore } from '../blocks/open-stores.ts'
 export { NodeClient } from '../cluster/client/node-client.ts'
 export type { GroupStatus, MemberStatus, NodeStatus } from '../cluster/node/node-status.ts'
@@ -13,12 +18,7 @@ export { type EtcdStore, type EtcdStoreOptions, openEtcdStore } from './etcd/etc
 export type { KafkaLogOptions } from '../blocks/topics/adapters/kafka/kafka-options.ts'
 export { openKafkaLog } from '../blocks/topics/adapters/kafka/open-kafka-log.ts'
 export { LocalStore, type LocalStoreOptions } from './local/local-store.ts'
-export {
-  migratePostgres,
-  openPostgresStore,
-  type PostgresStore,
-  type PostgresStoreOptions,
-} from './postgres/open-postgres-store.ts'
+export type { PostgresStore, PostgresStoreOptions } from './postgres/open-postgres-store.ts'
 export { type DeclaredSetUp, declaredSetUps } from './declared-set-ups.ts'
 export type { PostgresClient, PostgresConfig, PostgresPool } from './postgres/library.ts'
 export type { RedisClient, RedisOptions } from './redis/library.ts'

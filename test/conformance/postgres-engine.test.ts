@@ -2,11 +2,8 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { PostgresPool } from '../../src/engines/postgres/library.ts'
-import {
-  migratePostgres,
-  openPostgresStore,
-  type PostgresStoreOptions,
-} from '../../src/engines/postgres/open-postgres-store.ts'
+import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
+import type { PostgresStoreOptions } from '../../src/engines/postgres/open-postgres-store.ts'
 import { open } from '../../src/blocks/althing.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'

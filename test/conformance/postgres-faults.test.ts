@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { openPostgresStore } from '../../src/engines/postgres/open-postgres-store.ts'
+import { openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { expectToEnd } from '../engines/fault-traffic.ts'

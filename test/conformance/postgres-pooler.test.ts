@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { migratePostgres, openPostgresStore } from '../../src/engines/postgres/open-postgres-store.ts'
+import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'

@@ -1,5 +1,6 @@
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
+import { queueAdapters } from './adapters/queue-adapters.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 
@@ -10,6 +11,7 @@ export const queues = {
       create: (parts) => new QueueService(parts),
     },
   },
+  adapters: { queues: () => queueAdapters },
   data: { queues: () => queueInventory },
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },

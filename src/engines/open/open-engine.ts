@@ -58,9 +58,9 @@ const kinds: readonly EngineKind[] = [
     const { openEtcdStore } = await import('../etcd/etcd-store.ts')
     return await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs })
   }),
-  outside(['postgresql', 'postgres'], async (world, server, options) => {
+  outside(['postgresql', 'postgres'], async (world, server, options, adapters) => {
     warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
-    return await (await import('../postgres/open-postgres-store.ts')).openPostgresStore(world, server)
+    return await (await import('../postgres/open-postgres-store.ts')).connectPostgres(world, server, adapters)
   }),
   outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options, adapters) => {
     warnOfUnusedLogin(world, options, 'rediss://USER:PASSWORD@HOST:PORT')

@@ -1,6 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import {
   type CallOptions,
@@ -44,6 +45,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly epoch?: string
   readonly renewal?: RenewalSource
   readonly openLog?: () => Promise<Log>
+  readonly openJobs?: () => Promise<JobStore>
 }
 
 const dropHistoryEveryMs = 2_000
@@ -56,6 +58,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly capabilities: StoreCapabilities
   readonly renewal?: RenewalSource
   readonly openLog?: () => Promise<Log>
+  readonly openJobs?: () => Promise<JobStore>
   readonly broadcast: ServerBroadcast<Call, Answer>
   readonly #calls: Calls<Call, Answer>
   readonly #connection: ServerConnection<Call, Answer>
@@ -75,6 +78,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal
     if (openLog !== undefined) this.openLog = openLog
+    if (options.openJobs !== undefined) this.openJobs = options.openJobs
     this.#calls = calls
     this.#connection = connection
     this.#commands = commands

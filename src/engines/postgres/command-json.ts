@@ -46,7 +46,7 @@ export function encodeTxn(txn: TxnMutation): string {
   return JSON.stringify(txnJson(txn))
 }
 
-function txnJson(txn: TxnMutation): object {
+export function txnJson(txn: TxnMutation): object {
   return {
     compare: txn.compare.map(compareJson),
     then: txn.then.map(operationJson),
@@ -127,7 +127,7 @@ function keyValue([key, value, createRevision, modRevision, version, lease]: Key
   }
 }
 
-function hexOf(bytes: ByteString): string {
+export function hexOf(bytes: ByteString): string {
   return Buffer.from(bytes, 'latin1').toString('hex')
 }
 

@@ -1,7 +1,9 @@
 import type { ByteString } from '../../core/base/bytes.ts'
-import type { KeyValue, RangeReply } from '../../core/contracts/store.ts'
+import type { KeyValue, RangeReply, RangeRequest, TxnReply } from '../../core/contracts/store.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
 import type { Batches } from '../polling/server.ts'
-import { bufferOf } from './key-bounds.ts'
+import { decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
+import { bufferOf, jobKeysPrefix } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
@@ -24,13 +26,31 @@ left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
   return {
     bytesOf: (key) => key.length,
     callOf: (keys) => {
+      if (keys.some((key) => key.startsWith(jobKeysPrefix))) {
+        const text = `select ${schema}.read_txn($1, $2) as reply, pg_is_in_recovery() as standby`
+        return { text, values: [encodeTxn(readingOf(keys.map((key) => ({ key })))), Number.MAX_SAFE_INTEGER] }
+      }
       const values = keys.map(bufferOf)
       return values.length === 1
         ? { name: `althing_get_${schema}`, text: one, values, isOfStandby }
         : { name: `althing_gets_${schema}`, text: many, values: [values], isOfStandby }
     },
-    repliesOf: (rows, keys) => rows.map((row, i) => replyOf(row, keys[i] as ByteString)),
+    repliesOf: (rows, keys) =>
+      rows[0]?.reply === undefined
+        ? rows.map((row, i) => replyOf(row, keys[i] as ByteString))
+        : rangesOf(decodeTxnReply(rows[0].reply as TxnReplyJson, readingOf(keys.map((key) => ({ key }))))),
   }
+}
+
+/** The ranges as a transaction, which also sees the keys of jobs. */
+export function readingOf(ranges: readonly RangeRequest[]): TxnMutation {
+  return { type: 'txn', compare: [], then: ranges.map((range) => ({ op: 'range', ...range })), else: [] }
+}
+
+export function rangesOf({ revision, replies }: TxnReply): RangeReply[] {
+  return replies.flatMap((reply) =>
+    reply.op === 'range' ? { revision, kvs: reply.kvs, count: reply.count, more: reply.more } : [],
+  )
 }
 
 function isOfStandby({ numbers }: Row): boolean {

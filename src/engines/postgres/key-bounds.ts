@@ -14,3 +14,6 @@ export function boundsOf(range: KeyRange): { readonly from: ByteString; readonly
 export function bufferOf(bytes: ByteString): Buffer {
   return Buffer.from(bytes, 'latin1')
 }
+
+/** Keys below it are not rows of `keys`: the server's functions answer them from the tables of the queues. */
+export const jobKeysPrefix = '/althing/jobs/'

@@ -12,8 +12,14 @@ export interface Migration {
   readonly sql: (schema: string, channel: string) => string
 }
 
+export interface MigrationSeries {
+  /** Records those that were applied. */
+  readonly table: string
+  readonly migrations: readonly Migration[]
+}
+
 /** In order, without gaps. One that has been released is never changed: what must become different takes another. */
-export const migrations: readonly Migration[] = [
+const migrations: readonly Migration[] = [
   {
     version: 1,
     name: 'keys, history, leases, sessions and the functions that change them',
@@ -26,3 +32,5 @@ export const migrations: readonly Migration[] = [
   },
   { version: 2, name: 'puts by a function of their own', sql: putting },
 ]
+
+export const storeSchema: MigrationSeries = { table: 'migrations', migrations }

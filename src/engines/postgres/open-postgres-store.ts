@@ -1,15 +1,22 @@
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { noAdapter } from '../../cluster/client/client-adapters.ts'
+import { closedError } from '../../cluster/store/command-store.ts'
+import type { EngineAdapters } from '../engine-adapters.ts'
 import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
 import { outliveBrokenConnections } from './kept-connections.ts'
-import { type PostgresClient, type PostgresPool, types } from './library.ts'
+import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { migrate } from './migrate.ts'
+import { type MigrationSeries, storeSchema } from './migrations.ts'
 import { openPool } from './open-pool.ts'
 import { type CheckedOptions, checkOptions, type PostgresStoreOptions } from './options.ts'
+import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
 import { PostgresConnection } from './postgres-connection.ts'
 import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
@@ -22,41 +29,65 @@ export type PostgresStore = RenewingStore
 
 const endMsMax = 500
 
-/**
- * Opens a store in a PostgreSQL database: makes or brings up to date its tables, and finds out what the server guarantees. Rejects with `invalid-argument`, `not-found` (the package `pg`,
- * the database), `unavailable`, `unauthenticated`, `permission-denied`, and `incompatible-peer` for a server or tables that it cannot work with.
- */
-export async function openPostgresStore(world: World, options: PostgresStoreOptions): Promise<PostgresStore> {
-  return await pastPooler(options, (checked) => openOn(world, checked))
+/** The queues share these with their store. */
+export interface PostgresAccess {
+  readonly world: World
+  readonly connection: PostgresConnection
+  readonly place: Place
+  readonly timeoutMs: number
+  readonly closing: AbortSignal
+  /** Migrates their tables, once, as the store's options allow. Resolves with the first row of a query on them. */
+  prepare(series: MigrationSeries, text: string): Promise<Row>
 }
 
-async function openOn(world: World, checked: CheckedOptions): Promise<PostgresStore> {
-  const { pool, release } = await poolOf(world, checked)
+/** `openPostgresStore` with the given adapters. */
+export async function connectPostgres(
+  world: World,
+  options: PostgresStoreOptions,
+  adapters: EngineAdapters,
+): Promise<PostgresStore> {
+  return await pastPooler(options, (checked) => openOn(world, checked, adapters))
+}
+
+async function openOn(
+  world: World,
+  checked: CheckedOptions,
+  { postgresJobs }: EngineAdapters,
+): Promise<PostgresStore> {
+  const { pool, release: releasePool } = await poolOf(world, checked)
+  const closing = sharedAbortController()
+  const release = (): Promise<void> => {
+    closing.abort()
+    return releasePool()
+  }
+  const { source, place, timeoutMs, usesNames, history, mayMigrate } = checked
+  const onPrimary = <T>(work: Work<T>): Promise<T> =>
+    untilReady(world, timeoutMs, postgresError, () =>
+      closing.signal.aborted ? Promise.reject(closedError()) : withClient(pool, work),
+    )
+  let prepared: Row | undefined
+  const prepare: PostgresAccess['prepare'] = async (series, text) =>
+    (prepared ??= await onPrimary(async (client) => {
+      await migrate(client, place, series, mayMigrate)
+      return (await client.query({ text, types })).rows[0] as Row
+    }))
   try {
-    const capabilities = await prepare(world, pool, checked)
-    const { source, place, timeoutMs, usesNames, history } = checked
+    const capabilities = await onPrimary((client, found) =>
+      migrate(client, place, storeSchema, mayMigrate).then(() => found),
+    )
     const connection = new PostgresConnection({ world, pool, place, usesNames, release })
     const calls = new Calls(world, connection, timeoutMs)
     const commands = new PostgresCommands(calls, place)
     const engine = { source, place, timeoutMs, usesNames }
     const renewal = 'config' in source ? renewalOf(renewalEntry, engine as RenewalEngine) : {}
-    return new PollingStore({ calls, connection, commands, capabilities, history, ...renewal })
+    const openJobs = (): Promise<JobStore> =>
+      postgresJobs?.({ world, connection, place, timeoutMs, closing: closing.signal, prepare }) ??
+      noAdapter('queues')
+    return new PollingStore({ calls, connection, commands, capabilities, history, openJobs, ...renewal })
   } catch (error) {
     await release()
     throw error
   }
-}
-
-/** Makes the tables, or brings them up to date, and no more: for a role that may, where the application's may not. Rejects as {@link openPostgresStore}. */
-export async function migratePostgres(world: World, options: PostgresStoreOptions): Promise<void> {
-  await pastPooler({ ...options, migrate: true }, async (checked) => {
-    const { pool, release } = await poolOf(world, checked)
-    try {
-      await prepare(world, pool, checked)
-    } finally {
-      await release()
-    }
-  })
 }
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */
@@ -90,19 +121,15 @@ async function poolOf(
   return { pool, release: () => settledWithin(world, pool.end(), endMsMax) }
 }
 
-function prepare(world: World, pool: PostgresPool, checked: CheckedOptions): Promise<StoreCapabilities> {
-  return untilReady(world, checked.timeoutMs, postgresError, () => prepareOnce(pool, checked))
-}
+type Work<T> = (client: PostgresClient, capabilities: StoreCapabilities) => Promise<T>
 
-async function prepareOnce(pool: PostgresPool, checked: CheckedOptions): Promise<StoreCapabilities> {
+async function withClient<T>(pool: PostgresPool, work: Work<T>): Promise<T> {
   const client = await pool.connect()
   let problem: unknown
   const broken = (): void => {}
   client.on('error', broken)
   try {
-    const capabilities = await settingsOf(client)
-    await migrate(client, checked.place, checked.mayMigrate)
-    return capabilities
+    return await work(client, await settingsOf(client))
   } catch (error) {
     problem = error
     throw error

@@ -14,8 +14,9 @@ import { refusalError } from '../polling/refusals.ts'
 import type { Batches, HistoryPage, HistoryQuery, ServerCommands, ServerMutation } from '../polling/server.ts'
 import { commandBatches } from './command-batches.ts'
 import { type Command, commandOf, decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
-import { getBatches } from './get-batches.ts'
+import { getBatches, rangesOf, readingOf } from './get-batches.ts'
 import { historyPageOf, historyStatement, spansOf, wholeRevisionOf } from './history-query.ts'
+import { jobKeysPrefix } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import { notifyingBatches } from './notified-messages.ts'
 import type { Place } from './place.ts'
@@ -81,6 +82,8 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
 
   /** One statement, one snapshot of the primary. */
   async range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
+    if (request.end === undefined && request.key.startsWith(jobKeysPrefix))
+      return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
     const rows = await this.#run(attempt, rangeStatement(this.#place, request, bytesMax))
     return rangeReplyOf(rows, request)
   }

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { NodeLogger } from '../../world/logger.ts'
-import { openPostgresStore } from './open-postgres-store.ts'
+import { openPostgresStore } from '../../blocks/open-outside-stores.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const closing: (() => void)[] = []

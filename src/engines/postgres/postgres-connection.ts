@@ -4,6 +4,7 @@ import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import { KeptConnections } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type QueryConfig, type Row, types } from './library.ts'
+import { ListeningConnection } from './listening-connection.ts'
 import { MessageReader } from './notified-messages.ts'
 import type { Place } from './place.ts'
 import { isOfNames, isOfServer, postgresError, standbyError } from './postgres-errors.ts'
@@ -15,6 +16,8 @@ export interface Statement {
   readonly name?: string
   /** Whether the server was a standby, by the first row. Without it the column `standby` says so, where there is one. */
   readonly isOfStandby?: (first: Row) => boolean
+  /** It calls a procedure that commits, so it may have taken effect even if the server reports an error. */
+  readonly commitsMidway?: boolean
 }
 
 export interface PostgresConnectionOptions {
@@ -33,6 +36,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
   #usesNames: boolean
+  #listening: ListeningConnection | undefined
 
   constructor(options: PostgresConnectionOptions) {
     this.name = options.place.name
@@ -57,9 +61,11 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   /** Rejects with `unavailable` where the answer may be old, being a standby's. */
   async #runOn(client: PostgresClient, compose: () => Statement, attempt: Attempt): Promise<readonly Row[]> {
     let problem: Error | undefined
+    let statement: Statement | undefined
     attempt.onAbandoned = (reason) => this.#kept.give(client, reason)
     try {
-      const { text, values = [], name, isOfStandby } = attempt.send(compose)
+      statement = attempt.send(compose)
+      const { text, values = [], name, isOfStandby } = statement
       const config: QueryConfig = { text, values, types }
       const { rows } = await client.query(
         name !== undefined && this.#usesNames ? { ...config, name } : config,
@@ -71,6 +77,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       if (isOfNames(error)) this.#usesNames = false
       if (attempt.wasSent)
         problem = isOfServer(error) ? await afterRefusal(client, attempt, error) : (error as Error)
+      if (statement?.commitsMidway === true) attempt.wasSent = true
       throw problem ?? error
     } finally {
       attempt.onAbandoned = undefined
@@ -82,31 +89,26 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     return postgresError(error)
   }
 
-  listen(topic: Topic, { listening, heard, broken }: ListenerEvents): () => void {
-    const { channel, broadcasts } = this.#options.place
-    const reader = new MessageReader(heard)
-    const notified = (notification: unknown): void => {
-      if (topic === 'changes') heard(new Uint8Array())
-      else reader.read((notification as { readonly payload: string }).payload)
-    }
-    let client: PostgresClient | undefined
-    let isStopped = false
-    const start = async (): Promise<void> => {
-      const { pool } = this.#options
-      const taken = await pool.connect()
-      if (isStopped) return taken.release()
-      client = taken
-      client.on('error', broken)
-      client.on('end', broken)
-      client.on('notification', notified)
-      await client.query({ text: `listen "${topic === 'changes' ? channel : broadcasts}"` })
-    }
-    start().then(listening, broken)
-    return () => {
-      isStopped = true
-      // Closed, not given back: it listens.
-      client?.release(true)
-    }
+  listen(topic: Topic, events: ListenerEvents): () => void {
+    const { world, pool, place } = this.#options
+    if (topic === 'changes') return this.listenTo(place.channel, events)
+    const reader = new MessageReader((message) => events.heard(message))
+    // A flood of broadcasts must not delay the other channels.
+    return new ListeningConnection(world, pool).subscribe({
+      ...events,
+      channel: place.broadcasts,
+      notified: (payload) => reader.read(payload),
+    })
+  }
+
+  listenTo(channel: string, events: ListenerEvents): () => void {
+    if (this.#listening?.isOver !== false)
+      this.#listening = new ListeningConnection(this.#options.world, this.#options.pool)
+    return this.#listening.subscribe({
+      ...events,
+      channel,
+      notified: (payload) => events.heard(Buffer.from(payload)),
+    })
   }
 
   async close(): Promise<void> {

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os'
-import { openPostgresStore } from '../../../src/engines/postgres/open-postgres-store.ts'
+import { openPostgresStore } from '../../../src/blocks/open-outside-stores.ts'
 import { NodeLogger } from '../../../src/world/logger.ts'
 import { createNodeWorld } from '../../../src/world/node-world.ts'
 import { PostgresServer, urlAt } from '../../engines/servers/postgres-server.ts'

@@ -1,4 +1,4 @@
-import { openPostgresStore } from '../../../src/engines/postgres/open-postgres-store.ts'
+import { openPostgresStore } from '../../../src/blocks/open-outside-stores.ts'
 import { PostgresServer, urlAt } from '../../engines/servers/postgres-server.ts'
 import type { Engine } from '../place.ts'
 import { slack } from '../../engines/slack.ts'

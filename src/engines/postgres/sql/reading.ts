@@ -18,10 +18,10 @@ $$;
 `
 }
 
-/** \`p_compares\`: [[target, key, operator, value], ...]. Whether all hold. */
-function comparesHold(schema: string): string {
+/** \`p_compares\`: [[target, key, operator, value], ...]. Whether all hold. `otherKeys` is SQL that looks in further tables, here and below. */
+export function comparesHold(schema: string, otherKeys = ''): string {
   return `
-create function ${schema}.compares_hold(p_compares jsonb) returns boolean language plpgsql stable as $$
+create or replace function ${schema}.compares_hold(p_compares jsonb) returns boolean language plpgsql stable as $$
 declare
   v_compare jsonb;
   v_kv ${schema}.keys%rowtype;
@@ -29,7 +29,7 @@ declare
   v_sign int;
 begin
   for v_compare in select value from jsonb_array_elements(p_compares) loop
-    select * into v_kv from ${schema}.keys where key = decode(v_compare->>1, 'hex');
+    select * into v_kv from ${schema}.keys where key = decode(v_compare->>1, 'hex');${otherKeys}
     if v_compare->>0 = 'value' then
       if not found then return false; end if;
       v_sign := case when v_kv.value < decode(v_compare->>3, 'hex') then -1
@@ -52,9 +52,9 @@ end $$;
 }
 
 /** One range of a transaction: \`{from, end, at?, limit?, descending?, keysOnly?, countOnly?}\` -> \`{kvs, count, more, bytes}\`. */
-function rangeReply(schema: string): string {
+export function rangeReply(schema: string, otherKeys = ''): string {
   return `
-create function ${schema}.range_reply(p_range jsonb, p_budget bigint) returns jsonb language plpgsql stable as $$
+create or replace function ${schema}.range_reply(p_range jsonb, p_budget bigint) returns jsonb language plpgsql stable as $$
 declare
   v_from bytea := decode(p_range->>'from', 'hex');
   v_end bytea := decode(p_range->>'end', 'hex');
@@ -76,7 +76,7 @@ begin
       select distinct on (o.key) o.* from ${schema}.history o
       where v_at is not null and o.key >= v_from and o.key < v_end and o.revision <= v_at
       order by o.key, o.revision desc
-    ) h where h.version > 0
+    ) h where h.version > 0${otherKeys}
   ), placed as (
     select f.*, row_number() over w as place,
       sum(octet_length(f.key) + case when v_keys_only then 0 else octet_length(f.value) end + 32) over w as bytes

@@ -1,0 +1,78 @@
+import { createDeferred } from '../../../../core/base/deferred.ts'
+import { asAlthingError } from '../../../../core/contracts/errors.ts'
+import type { JobEventBatch, JobEventsOptions, StoredJobEvent } from '../../../../core/contracts/job-store.ts'
+import { settledWithin } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import type { JobCalls } from './job-calls.ts'
+import { states } from './job-json.ts'
+import type { QueueNotices } from './queue-notices.ts'
+import { followedMs } from './sql/reading.ts'
+
+type Page = readonly [
+  from: number,
+  next: number,
+  end: number,
+  rows: readonly (readonly [number, readonly string[]])[],
+]
+
+/** A position is the start of a row of `job_events`, and how many of its events are past. */
+export async function* followEvents(
+  {
+    world,
+    calls,
+    notices,
+  }: { readonly world: World; readonly calls: JobCalls; readonly notices: QueueNotices },
+  queue: string,
+  { after, signal }: JobEventsOptions,
+): AsyncGenerator<JobEventBatch> {
+  let [start, past = 0] = after?.split('-').map(Number) ?? []
+  let woken = createDeferred<void>()
+  const wake = (): void => woken.resolve()
+  const isOver = (): boolean => signal?.aborted === true
+  const stop = notices.listen(queue, wake)
+  signal?.addEventListener('abort', wake)
+  try {
+    for (let isFirst = true; !isOver(); isFirst = false) {
+      woken = createDeferred()
+      const [from, next, end, rows] = await readPage(calls, queue, start, signal)
+      if (isFirst) yield { kind: 'watching', position: after ?? `${from}-0` }
+      if (start !== undefined && start !== 0 && start !== from)
+        yield { kind: 'missed', position: `${from}-0` }
+      const events = rows.flatMap(([at, texts]) =>
+        texts.map((text, i) => eventOf(`${at}-${i + 1}`, text)).slice(at === start ? past : 0),
+      )
+      if (events.length > 0) yield { kind: 'events', events }
+      start = next
+      past = 0
+      if (next === end) await settledWithin(world, woken.promise, followedMs / 2)
+    }
+  } catch (error) {
+    if (!isOver()) throw error
+  } finally {
+    signal?.removeEventListener('abort', wake)
+    stop()
+  }
+}
+
+/** Outlasts an outage, as a watch does. */
+async function readPage(calls: JobCalls, queue: string, from?: number, signal?: AbortSignal): Promise<Page> {
+  for (;;) {
+    try {
+      return (await calls.read(queue, 'events', { from }, signal && { signal })) as Page
+    } catch (error) {
+      if (!asAlthingError(error).retryable) throw error
+    }
+  }
+}
+
+function eventOf(position: string, text: string): StoredJobEvent {
+  const [id = '', from, to, attempts, ...rest] = text.split('/')
+  return {
+    position,
+    id,
+    from: states[Number(from)],
+    to: id === '' ? undefined : (states[Number(to)] ?? 'removed'),
+    attempts: Number(attempts),
+    text: rest.join('/'),
+  }
+}

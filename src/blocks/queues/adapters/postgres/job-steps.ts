@@ -1,0 +1,200 @@
+import { asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import type {
+  JobChange,
+  JobCommand,
+  JobReply,
+  JobStep,
+  JobStepReply,
+  JobToAdd,
+} from '../../../../core/contracts/job-store.ts'
+import { validateMutation } from '../../../../core/model/validate.ts'
+import { checkRequest } from '../../../../cluster/store/request-limits.ts'
+import { refusalError } from '../../../../engines/polling/refusals.ts'
+import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
+import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
+import { limits } from '../../../../engines/postgres/server-settings.ts'
+import { type JobJson, jobOf } from './job-json.ts'
+import { jobKey, queueOfKey } from './sql/store-keys.ts'
+
+export const atomicJobsMax = 50_000
+const jobsPerPart = 1_000
+
+export type StepAnswer =
+  | unknown[]
+  | { readonly refused: string; readonly lease?: number; readonly limit?: number }
+/** By `QUEUE/DELIVERY`. */
+export type ClaimedJson = Readonly<Record<string, readonly JobJson[]>>
+
+/** A step as `apply_steps` takes it. One that is refused before it is sent has no commands. */
+export class SentStep {
+  readonly bytes: number = 0
+  readonly txn: object | undefined
+  /** To be locked. */
+  readonly queues: string[] = []
+  readonly #step: JobStep
+  /** Each command, in the parts that are sent. */
+  readonly #parts: readonly (readonly JobCommand[])[] = []
+  readonly #error: Error | undefined
+
+  constructor(step: JobStep) {
+    this.#step = step
+    try {
+      let jobs = 0
+      for (const command of step.commands) {
+        const entries = entriesOf(command)
+        jobs += entries.length
+        this.bytes += checkedBytes(command.queue, entries)
+        this.queues.push(command.queue)
+      }
+      if (this.#isAtomic && jobs > atomicJobsMax)
+        throw tooLarge('an atomic step', jobs, 'jobs', atomicJobsMax)
+      if (step.txn !== undefined) {
+        this.txn = checkedTxn(step.txn)
+        this.queues.push(...step.txn.compare.flatMap(({ key }) => queueOfKey(key) ?? []))
+        for (const operation of step.txn.then)
+          if (operation.op === 'put') this.bytes += 2 * operation.value.length
+      }
+      this.#parts = step.commands.map(partsOf)
+    } catch (error) {
+      this.#error = asAlthingError(error)
+    }
+  }
+
+  get #isAtomic(): boolean {
+    return this.#step.isAtomic === true || this.#step.txn !== undefined
+  }
+
+  json(queues: readonly string[]): object {
+    const bounds = this.#step.unlessKeysIn && boundsOf(this.#step.unlessKeysIn)
+    const parts = this.#parts.flat()
+    // An atomic step adds every job, so none may be numbered with the id of another.
+    const named = this.#isAtomic ? parts.filter((part) => /^\d+$/m.test(idsOf(part).join('\n'))) : []
+    return {
+      commands: parts.map((part) => ({
+        ...part,
+        queue: queues.indexOf(part.queue) + 1,
+        reserved:
+          part.type === 'add' && part.jobs[0]?.id === undefined
+            ? named.filter(({ queue }) => queue === part.queue).flatMap(idsOf)
+            : undefined,
+      })),
+      isAtomic: this.#isAtomic || undefined,
+      unless: bounds && [hexOf(bounds.from), hexOf(bounds.end)],
+      txn: this.txn,
+    }
+  }
+
+  replyOf(answer: StepAnswer, claimed: ClaimedJson): JobStepReply {
+    if (this.#error !== undefined) return { refused: 'error', error: this.#error }
+    if (!Array.isArray(answer)) {
+      const { refused, lease, limit } = answer
+      if (refused === 'keys' || refused === 'job' || refused === 'compare') return { refused }
+      return { refused: 'error', error: refusalError(refused, lease ?? limit) }
+    }
+    let at = 0
+    const replies = this.#step.commands.map((command, i): JobReply => {
+      if (command.type !== 'add') return replyOf(command, answer[at++], claimed)
+      return {
+        type: 'add',
+        ids: (this.#parts[i] ?? []).flatMap((part) => addedIds(part, answer[at++] as string[])),
+      }
+    })
+    return { replies }
+  }
+}
+
+function entriesOf(command: JobCommand): readonly (JobToAdd | JobChange)[] {
+  if (command.type === 'add') return command.jobs
+  return command.type === 'change' ? command.changes : []
+}
+
+const idsOf = (command: JobCommand): (string | undefined)[] => entriesOf(command).map(({ id }) => id)
+
+/** Roughly the size of the entries. Throws `too-large`. */
+export function checkedBytes(queue: string, entries: readonly (JobToAdd | JobChange)[]): number {
+  const idMax = limits.keyBytesMax - jobKey('fence', queue, '').length
+  let sum = 0
+  for (const { id = '', body = '', note = '' } of entries) {
+    if (id.length > idMax) throw tooLarge('the id of a job', id.length, 'bytes', idMax)
+    const length = body.length + note.length
+    sum += length + 64
+    if (3 * length <= limits.valueBytesMax) continue
+    const bytes = Math.max(Buffer.byteLength(body), Buffer.byteLength(note))
+    if (bytes > limits.valueBytesMax) throw tooLarge('a job', bytes, 'bytes', limits.valueBytesMax)
+  }
+  return sum
+}
+
+function checkedTxn({ compare, then }: NonNullable<JobStep['txn']>): object {
+  const txn = { type: 'txn', compare, then, else: [] } as const
+  validateMutation(txn)
+  const problem = checkRequest(txn, limits)
+  if (problem !== undefined) throw problem
+  return txnJson(txn)
+}
+
+function tooLarge(what: string, size: number, unit: string, limit: number): Error {
+  return refusal('too-large', `${what} has ${size} ${unit}, but at most ${limit} are allowed here`, { limit })
+}
+
+/** One statement adds jobs with distinct ids, or jobs without ids. */
+function partsOf(command: JobCommand): JobCommand[] {
+  if (command.type !== 'add') return [command]
+  const parts: JobCommand[] = []
+  const ids = new Set<string>()
+  let jobs: JobToAdd[] = []
+  for (const job of command.jobs) {
+    const fits = job.id === undefined ? ids.size === 0 : ids.size > 0 && !ids.has(job.id)
+    if (!fits || jobs.length % jobsPerPart === 0) {
+      jobs = []
+      ids.clear()
+      parts.push({ ...command, jobs })
+    }
+    jobs.push(job)
+    if (job.id !== undefined) ids.add(job.id)
+  }
+  return parts
+}
+
+function addedIds(part: JobCommand, answer: readonly string[]): readonly (string | undefined)[] {
+  const ids = idsOf(part)
+  if (ids[0] === undefined) return answer
+  const taken = new Set<string | undefined>(answer)
+  return ids.map((id) => (taken.has(id) ? undefined : id))
+}
+
+/** The answer is null where the queue does not exist. */
+function replyOf(
+  command: Exclude<JobCommand, { type: 'add' }>,
+  answer: unknown,
+  claimed: ClaimedJson,
+): JobReply {
+  const { type, queue } = command
+  if (type === 'change') {
+    const [tick, some] = (answer ?? [0, []]) as [number, number[] | null]
+    const done = some && new Set(some)
+    const versionOf = ({ state }: JobChange, n: number): number => (state === 'removed' ? 0 : tick + n)
+    return {
+      type,
+      versions: command.changes.map((change, i) =>
+        done?.has(i + 1) === false ? undefined : versionOf(change, i + 1),
+      ),
+    }
+  }
+  if (type === 'claim') {
+    const [token, isRated, afterMs] = (answer ?? [0, false, null]) as [number, boolean, number | null]
+    const jobs = (claimed[`${queue}/${token}`] ?? []).map((json) => {
+      const job = jobOf(json)
+      return Object.assign(job, { fence: { key: jobKey('fence', queue, job.id), token } })
+    })
+    return {
+      type,
+      jobs,
+      isRated,
+      retryAfterMs: afterMs === null || jobs.length >= command.most ? undefined : Math.max(0, afterMs),
+    }
+  }
+  if (type === 'trim')
+    return { type, ids: ((answer ?? []) as string[]).map((name) => name.slice(name.indexOf('/') + 1)) }
+  return { type }
+}

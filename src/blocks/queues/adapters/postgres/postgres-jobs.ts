@@ -1,0 +1,142 @@
+import {
+  type JobEventBatch,
+  type JobEventsOptions,
+  type JobQuery,
+  type JobStep,
+  type JobStepReply,
+  type QueueNotice,
+  type QueueStatus,
+  type StoredJob,
+  type StoredJobPage,
+  storedStates,
+} from '../../../../core/contracts/job-store.ts'
+import type { SqlJobs, SqlJobStore } from '../../../../core/contracts/sql-jobs.ts'
+import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
+import { invalidArgument } from '../../../../core/contracts/errors.ts'
+import { closedError } from '../../../../cluster/store/command-store.ts'
+import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
+import { followEvents } from './follow-events.ts'
+import { JobCalls } from './job-calls.ts'
+import { asciiJson, type JobJson, jobOf } from './job-json.ts'
+import { jobSchema } from './job-schema.ts'
+import { atomicJobsMax } from './job-steps.ts'
+import { QueueNotices } from './queue-notices.ts'
+import { jobKey } from './sql/store-keys.ts'
+import { is } from './sql/tables.ts'
+import { StagedJobs } from './staged-jobs.ts'
+
+/** So that the largest jobs still fit one answer. */
+const idsPerRead = 100
+
+/** Creates or updates the tables where the store may do that. */
+export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobStore> {
+  const { id, encoding } = await access.prepare(
+    jobSchema,
+    `select id, getdatabaseencoding() as encoding from ${access.place.schema}.job_store`,
+  )
+  if (access.closing.aborted) throw closedError('none')
+  return new PostgresJobs(access, new JobCalls(access, encoding === 'UTF8' ? JSON : asciiJson), id as string)
+}
+
+/** Jobs in tables of their own, changed by functions in the server. Start reading at `sql/running.ts`. */
+class PostgresJobs implements SqlJobStore {
+  readonly atomicJobsMax = atomicJobsMax
+  readonly sql: SqlJobs
+  readonly #access: PostgresAccess
+  readonly #calls: JobCalls
+  readonly #notices: QueueNotices
+
+  constructor(access: PostgresAccess, calls: JobCalls, store: string) {
+    this.#access = access
+    this.#calls = calls
+    this.#notices = new QueueNotices(access, calls)
+    this.sql = new StagedJobs(calls, store)
+    access.closing.addEventListener('abort', this.#close)
+  }
+
+  run(steps: readonly JobStep[], options?: CallOptions): Promise<readonly JobStepReply[]> {
+    return this.#calls.run(steps, options)
+  }
+
+  async get(
+    queue: string,
+    ids: readonly string[],
+    options?: CallOptions,
+  ): Promise<readonly (StoredJob | undefined)[]> {
+    const found = new Map<string, StoredJob>()
+    for (let i = 0; i < ids.length; i += idsPerRead) {
+      const rows = (await this.#calls.read(queue, 'get', ids.slice(i, i + idsPerRead), options)) as JobJson[]
+      for (const job of rows.map(jobOf)) found.set(job.id, job)
+    }
+    return ids.map((id) => found.get(id))
+  }
+
+  async list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage> {
+    if (query.cursor !== undefined && !/^-?\d{1,16}:-?\d{1,16}$/.test(query.cursor))
+      throw invalidArgument('cursor', query.cursor, 'the cursor of an earlier page')
+    const priority = query.state === 'waiting' ? query.priority : undefined
+    const [rows, cursor] = (await this.#calls.read(queue, 'list', { ...query, priority }, options)) as [
+      JobJson[],
+      string?,
+    ]
+    return { jobs: rows.map(jobOf), cursor }
+  }
+
+  async status(queue: string, options?: CallOptions): Promise<QueueStatus> {
+    const found = (await this.#calls.read(queue, 'status', {}, options)) as Pick<
+      QueueStatus,
+      'nowMs' | 'lastToken'
+    > & { readonly counts?: readonly number[] }
+    const count = (state: keyof typeof is): number => found.counts?.[is[state] - 1] ?? 0
+    const counts = Object.fromEntries(
+      storedStates.map((state) => [state, count(state)]),
+    ) as QueueStatus['counts']
+    return {
+      prioritized: 0,
+      retrying: { waiting: 0, delayed: 0 },
+      totals: { added: 0, completed: 0, failed: 0 },
+      workers: {},
+      limits: {},
+      isPaused: false,
+      heldForMs: 0,
+      meta: {},
+      lastNumber: 0,
+      ...found,
+      counts: { ...counts, waiting: counts.waiting + count('keyed') },
+    }
+  }
+
+  async queues(options?: CallOptions): Promise<readonly string[]> {
+    const { schema } = this.#calls
+    const names = `select name from ${schema}.job_queues where dropped_ms is null union select queue from ${schema}.job_staged order by 1`
+    return (await this.#calls.select(`to_json(array(${names}))`, [], options)) as string[]
+  }
+
+  events(queue: string, options: JobEventsOptions): AsyncIterable<JobEventBatch> {
+    return followEvents(
+      { world: this.#access.world, calls: this.#calls, notices: this.#notices },
+      queue,
+      options,
+    )
+  }
+
+  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
+    return this.#notices.listen(queue, (kind) => {
+      if (kind !== 'events') hear(kind)
+    })
+  }
+
+  isAbsent(queue: string, id: string): Compare {
+    return { target: 'version', key: jobKey('job', queue, id), op: '=', value: 0 }
+  }
+
+  async close(): Promise<void> {
+    this.#close()
+  }
+
+  readonly #close = (): void => {
+    this.#access.closing.removeEventListener('abort', this.#close)
+    this.#calls.close()
+    this.#notices.close()
+  }
+}

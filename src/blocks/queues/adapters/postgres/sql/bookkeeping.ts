@@ -1,0 +1,110 @@
+import { is, never } from './tables.ts'
+
+const eventBytesKept = 16 * 1024 * 1024
+const eventBytesCleared = 256 * 1024
+
+/** Sums the rows of `moved` into `job_move[]`, so that the bookkeeping costs the same for one job and for a thousand. */
+export const moves = `array(
+  select row(was, state, lane, was_prioritized, is_prioritized, was_retry, is_retry, is_fenced, was_starting, count(*), min(rank), min(seq))::job_move
+  from moved
+  group by was, state, lane, was_prioritized, is_prioritized, was_retry, is_retry, is_fenced, was_starting, case state when ${is.keyed} then rank end)`
+
+/** Joins the events of the rows into a JSON array of `ID/FROM/TO/ATTEMPTS/TEXT`. */
+export const eventsOf = (rows: string): string =>
+  `to_json(array(select concat_ws('/', id, was, state, attempts, event) from ${rows}))::text`
+
+/** All that follows from jobs changing their states: counts, heads, lanes, rates, notices and events. */
+export const bookkeeping = `
+create type job_move as (
+  was int, state int, lane text, was_prioritized boolean, is_prioritized boolean, was_retry boolean, is_retry boolean,
+  is_fenced boolean, was_starting boolean, jobs bigint, rank bigint, seq bigint
+);
+
+create function record_events(inout q job_queues, p_events text) language plpgsql as $$
+begin
+  if p_events = '[]' then return; end if;
+  insert into job_events values (q.number, q.events_end, p_events);
+  q.events_end := q.events_end + octet_length(p_events) + 64;
+  if q.events_end - q.events_from < ${eventBytesKept + eventBytesCleared} then return; end if;
+  delete from job_events where queue = q.number and start >= q.events_from and start < q.events_end - ${eventBytesKept};
+  q.events_from := q.events_end - ${eventBytesKept};
+end $$;
+
+create function record_starts(q job_queues, m job_move, p_now bigint) returns void language plpgsql as $$
+declare
+  v_own_ms numeric := q.limits#>>'{rate,perMs}';
+  v_key_ms numeric := q.limits#>>'{perKey,rate,perMs}';
+begin
+  insert into job_starts as s
+    select q.number, ceil((floor(p_now / part) + 1) * part), m.jobs, lane
+    from (values (q.number || '/', v_own_ms / 20), (m.lane, v_key_ms / 20)) r(lane, part) where lane is not null and part > 0
+    on conflict (lane, at_ms) do update set starts = s.starts + excluded.starts;
+  delete from job_starts where ctid = any(array(
+    select ctid from job_starts where queue = q.number and at_ms < (p_now - greatest(v_own_ms, v_key_ms))::bigint limit 100));
+end $$;
+
+create function record_lanes(inout q job_queues, p_moves job_move[]) language plpgsql as $$
+declare
+  v_rank bigint;
+begin
+  insert into job_lanes as l
+    select q.number, 0, rank, q.tick + row_number() over (order by min(seq)), min(seq), -rank, lane
+    from unnest(p_moves) where state = ${is.keyed} group by lane, rank
+    on conflict (lane, priority) do update set head = excluded.head where excluded.head < l.head;
+  delete from job_lanes l where lane = any(array(select lane from unnest(p_moves) where was = ${is.keyed})) and (
+    select j.place from jobs j where j.lane = l.lane and j.state = ${is.keyed} and j.priority = l.priority and j.place >= l.head limit 1) is null;
+  with woken as (
+    update job_lanes set wake_ms = 0, turn = q.tick + 1
+    where lane = any(array(select lane from unnest(p_moves) where was in (${is.active}, ${is.delayed}))) and wake_ms <> 0 returning rank
+  )
+  select least((select min(rank) from woken), min(rank)) into v_rank from unnest(p_moves) where state = ${is.keyed};
+  if v_rank < q.head_rank[${is.keyed}] then
+    q.head_rank[${is.keyed}] := v_rank;
+    q.head_seq[${is.keyed}] := q.tick;
+  end if;
+  q.tick := q.tick + cardinality(p_moves);
+end $$;
+
+create function record_moves(inout q job_queues, p_moves job_move[], p_events text, p_now bigint) language plpgsql as $$
+declare
+  m job_move;
+  v_has_lanes boolean := false;
+begin
+  foreach m in array p_moves loop
+    if m.lane is not null then v_has_lanes := true; end if;
+    -- Without limits, a claim comes back short only from an empty line. So a backlog needs no notices.
+    if (case when q.counts[${is.waiting}] + q.counts[${is.keyed}] = 0 then is_waiting(m.state)
+        else q.limits <> '{}' and (is_waiting(m.state) or m.was_starting or m.was = ${is.delayed} or m.was = ${is.active} and m.state <> m.was) end)
+      or m.state = ${is.delayed} and m.rank < q.head_rank[${is.delayed}]
+    then q.work_notices := q.work_notices + 1; end if;
+    if m.was = ${is.none} then q.added := q.added + m.jobs; else q.counts[m.was] := q.counts[m.was] - m.jobs; end if;
+    if m.state <> ${is.none} then
+      q.counts[m.state] := q.counts[m.state] + m.jobs;
+      if m.state <> ${is.keyed} and (q.counts[m.state] = m.jobs or (m.rank, m.seq) < (q.head_rank[m.state], q.head_seq[m.state])) then
+        q.head_rank[m.state] := m.rank;
+        q.head_seq[m.state] := m.seq;
+      end if;
+    end if;
+    if m.was = ${is.active} and m.state <> m.was then
+      if m.state = ${is.completed} or m.state = ${is.none} and m.is_fenced then q.completed := q.completed + m.jobs;
+      elsif m.state in (${is.delayed}, ${is.dead}) then q.failed := q.failed + m.jobs; end if;
+      if not m.is_fenced then q.taken_notices := q.taken_notices + 1; end if;
+    elsif m.was = ${is.delayed} and q.counts[m.was] = 0 then
+      q.head_rank[m.was] := ${never};
+    end if;
+    if m.is_prioritized or m.was_prioritized then
+      q.prioritized := q.prioritized + m.jobs * ((m.is_prioritized and is_waiting(m.state))::int - (m.was_prioritized and is_waiting(m.was))::int);
+    end if;
+    if m.is_retry or m.was_retry then
+      q.retrying_waiting := q.retrying_waiting + m.jobs * ((m.is_retry and is_waiting(m.state))::int - (m.was_retry and is_waiting(m.was))::int);
+      q.retrying_delayed := q.retrying_delayed + m.jobs * ((m.is_retry and m.state = ${is.delayed})::int - (m.was_retry and m.was = ${is.delayed})::int);
+    end if;
+    if m.was_starting then
+      q.starting := q.starting - m.jobs;
+      perform record_starts(q, m, p_now);
+    end if;
+  end loop;
+  if v_has_lanes then q := record_lanes(q, p_moves); end if;
+  q := record_events(q, p_events);
+end $$;
+`

@@ -1,0 +1,180 @@
+import { eventsOf, moves } from './bookkeeping.ts'
+import { is, never } from './tables.ts'
+
+/** Each entry `c` of a JSON array. */
+export const entries = (json: string): string =>
+  `jsonb_populate_recordset(null::job_entry, ${json}) with ordinality c`
+
+/** Whether the job `j` keeps `c` from being added. */
+export const isInTheWay = (now: string): string =>
+  `not (c."replacesEnded" is true and (j.state = ${is.dead} or has_ended(j.state) and j.unique_until_ms <= ${now}))`
+
+const isAsExpected = `(c."ifVersion" is null or c."ifVersion" = j.version)
+  and (c."ifDelivery" is null or c."ifDelivery" = j.delivery and j.state = ${is.active})
+  and (c."ifState" is null or is_among(j.state, c."ifState"))`
+
+const whenDue = `case c.place when 'front-when-due' then -1 when 'back-when-due' then 1 end`
+
+/** The commands but `claim`. Each takes the row of its locked queue, and returns it with the reply as JSON. */
+export const changing = `
+create type job_outcome as (q job_queues, reply text);
+
+create function forget_ended(inout q job_queues, p_names text[]) language plpgsql as $$
+declare
+  v_gone record;
+begin
+  for v_gone in with gone as (delete from jobs where name = any(p_names) returning state) select state, count(*) from gone group by state loop
+    q.counts[v_gone.state] := q.counts[v_gone.state] - v_gone.count;
+  end loop;
+end $$;
+
+-- The jobs have distinct ids, or none has one. Replies with the numbers that they got, or with the ids that were taken.
+create function add_jobs(q job_queues, p_jobs jsonb, p_reserved jsonb, p_now bigint) returns job_outcome language plpgsql as $$
+declare
+  v_prefix text := q.number || '/';
+  v_numbers text[];
+  v_taken text[];
+  v_replaced text[];
+  v_moves job_move[];
+  v_events text;
+begin
+  if p_jobs->0 ? 'id' then
+    select array_agg(c.id) filter (where ${isInTheWay('p_now')}), array_agg(j.name) filter (where not ${isInTheWay('p_now')}) into v_taken, v_replaced
+    from jsonb_to_recordset(p_jobs) c(id text, "replacesEnded" boolean) join jobs j on j.name = v_prefix || c.id;
+    if cardinality(v_taken) = jsonb_array_length(p_jobs) then return (q, to_json(v_taken)::text); end if;
+    if v_replaced is not null then q := forget_ended(q, v_replaced); end if;
+  else
+    v_numbers := array(
+      select n::text from (select generate_series(q.last_number + 1, ${never}) n) numbers
+      where (select state from jobs where name = v_prefix || n) is null and (p_reserved ? n::text) is not true limit jsonb_array_length(p_jobs));
+    q.last_number := v_numbers[cardinality(v_numbers)];
+  end if;
+  with asked as (
+    select coalesce(c.id, v_numbers[c.ordinality]) as id, v_prefix || nullif(c.key, '') as lane, q.tick + c.ordinality as version,
+      state_of(coalesce(c.state, 'waiting'), c.key <> '') as state, coalesce(c.priority, 0) as priority, coalesce(c.attempts, 0) as attempts,
+      (q.tick + c.ordinality) * case c.place when 'front' then -1 else 1 end as place, ${whenDue} as when_due,
+      case when c.state not in ('waiting', 'blocked') then coalesce(c."atMs", p_now + c."delayMs", p_now) else 0 end as at_ms,
+      coalesce(p_now + nullif(c."uniqueForMs", 0), 0) as unique_until_ms, c.body, coalesce(c.note, '') as note, c.event, ${is.none} as was
+    from ${entries('p_jobs')} where v_taken is null or c.id <> all(v_taken)
+  ), moved as (
+    insert into jobs select line_of(q.number, state), rank_of(state, priority, at_ms), case when has_ended(state) then version else place end,
+      place, version, at_ms, 0, unique_until_ms, attempts, priority, state, when_due, false, v_prefix || id, lane, '', note, body from asked
+    returning ${is.none} as was, state, lane, rank, seq, false as was_prioritized, priority <> 0 as is_prioritized,
+      false as was_retry, attempts > 0 as is_retry, false as is_fenced, false as was_starting
+  )
+  select ${moves}, ${eventsOf('asked')} into v_moves, v_events;
+  q.tick := q.tick + jsonb_array_length(p_jobs);
+  return (record_moves(q, v_moves, v_events, p_now), to_json(coalesce(v_numbers, v_taken, '{}'))::text);
+end $$;
+
+-- The nth change gives the version tick + n. Replies with the tick and, unless all succeeded, each n that did.
+create function change_jobs(q job_queues, p_changes jsonb, p_now bigint) returns job_outcome language plpgsql as $$
+declare
+  v_prefix text := q.number || '/';
+  v_tick bigint := q.tick;
+  v_moves job_move[];
+  v_events text;
+  v_done bigint[];
+begin
+  with asked as (
+    select j.ctid as address, c.ordinality as n, c.id, c.body, c.note, c.event, j.lane, j.state as was, j.seq as old_seq,
+      coalesce(state_of(c.state, j.lane is not null), j.state) as state, c.state is null as is_kept, coalesce(c."keptVersion", v_tick + c.ordinality) as version,
+      coalesce(c.priority, j.priority) as priority, coalesce(c.attempts, j.attempts) as attempts,
+      case c.place when 'front' then -v_tick - c.ordinality when 'back' then v_tick + c.ordinality else j.place end as place,
+      case when c.place is null and j.state = ${is.delayed} then j.when_due else ${whenDue} end as when_due,
+      case when c.state is null then j.at_ms when c.state in ('waiting', 'blocked') then 0
+        else coalesce(c."atMs", p_now + c."delayMs", p_now) end as at_ms,
+      j.priority <> 0 as was_prioritized, j.attempts > 0 as was_retry, c."ifDelivery" is not null as is_fenced, j.is_starting as was_starting
+    from ${entries('p_changes')} join jobs j on j.name = v_prefix || c.id where ${isAsExpected}
+  ), moved as not materialized (
+    select *, priority <> 0 as is_prioritized, attempts > 0 as is_retry, rank_of(state, priority, at_ms) as rank,
+      case when not has_ended(state) then place when is_kept then old_seq else v_tick + n end as seq
+    from asked
+  ), removed as (
+    delete from jobs where ctid = any(array(select address from asked where state = ${is.none}))
+  ), changed as (
+    update jobs j set line = line_of(q.number, m.state), rank = m.rank, seq = m.seq, place = m.place, version = m.version, at_ms = m.at_ms,
+      attempts = m.attempts, priority = m.priority, state = m.state, when_due = m.when_due, is_starting = false,
+      delivery = case when m.is_kept then j.delivery else 0 end, worker = case when m.is_kept then j.worker else '' end,
+      note = coalesce(m.note, j.note), body = coalesce(m.body, j.body)
+    from moved m where j.ctid = m.address and m.state <> ${is.none}
+  )
+  select ${moves}, ${eventsOf('asked where was <> state or event is not null')}, array(select n from asked) into v_moves, v_events, v_done;
+  if v_done <> '{}' then q.tick := v_tick + jsonb_array_length(p_changes); end if;
+  return (record_moves(q, v_moves, v_events, p_now),
+    json_build_array(v_tick, case when cardinality(v_done) < jsonb_array_length(p_changes) then v_done end)::text);
+end $$;
+
+-- Whether every add or change of a command would succeed.
+create function can_apply(p_queue bigint, p_command jsonb, p_now bigint) returns boolean language plpgsql as $$
+begin
+  if p_command ? 'jobs' then
+    return not exists (select from ${entries(`p_command->'jobs'`)} join jobs j on j.name = p_queue || '/' || c.id where ${isInTheWay('p_now')});
+  end if;
+  return coalesce(jsonb_array_length(p_command->'changes'), 0) = (
+    select count(*) from ${entries(`p_command->'changes'`)} join jobs j on j.name = p_queue || '/' || c.id where ${isAsExpected});
+end $$;
+
+create function trim_jobs(q job_queues, p_trim jsonb, p_now bigint) returns job_outcome language plpgsql as $$
+declare
+  v_state int := state_of(p_trim->>'state', false);
+  v_excess bigint := coalesce(q.counts[v_state] - (p_trim->>'keep')::bigint, 0);
+  v_old_ms bigint := coalesce(p_now - (p_trim->>'ageMs')::bigint, -${never});
+  v_left bigint := p_trim->>'most';
+  v_names text[] := '{}';
+  v_has_spared boolean := false;
+  j record;
+begin
+  for j in
+    select name, rank, seq, unique_until_ms from jobs
+    where line = line_of(q.number, v_state) and (rank, seq) >= (q.head_rank[v_state], q.head_seq[v_state]) order by rank, seq
+  loop
+    exit when v_left <= 0 or v_excess <= 0 and j.rank > v_old_ms;
+    v_excess := v_excess - 1;
+    if j.unique_until_ms > p_now then v_has_spared := true; continue; end if;
+    v_names := array_append(v_names, j.name);
+    v_left := v_left - 1;
+    continue when v_has_spared;
+    q.head_rank[v_state] := j.rank;
+    q.head_seq[v_state] := j.seq;
+  end loop;
+  return (forget_ended(q, v_names), to_json(v_names)::text);
+end $$;
+
+create function configure_queue(inout q job_queues, p_change jsonb, p_now bigint) language plpgsql as $$
+declare
+  v_hold_ms bigint := p_change->>'holdMs';
+begin
+  if p_change->'limits' <> q.limits or p_change->'isPaused' = 'false' and q.is_paused or v_hold_ms is not null then
+    q.work_notices := q.work_notices + 1;
+  end if;
+  if p_change->'limits' <> q.limits then
+    q.limits := p_change->'limits';
+    update job_lanes set wake_ms = 1 where queue = q.number and wake_ms > 1;
+  end if;
+  if v_hold_ms = 0 then delete from job_starts where lane = q.number || '/'; end if;
+  q.held_until_ms := case v_hold_ms when 0 then 0 else coalesce(p_now + v_hold_ms, q.held_until_ms) end;
+  q.is_paused := coalesce((p_change->>'isPaused')::boolean, q.is_paused);
+  q.meta := jsonb_strip_nulls(q.meta || coalesce(p_change->'meta', '{}'));
+  q.last_number := greatest(q.last_number, (p_change->>'lastNumber')::bigint);
+  q.token := greatest(q.token, (p_change->>'lastToken')::bigint);
+end $$;
+
+-- The row stays for a minute, so that followers get the last events. A later drop purges it.
+create function drop_queue(inout q job_queues, p_now bigint) language plpgsql as $$
+declare
+  v_old job_queues;
+begin
+  if 0 <> any(q.counts) or q.dropped_ms is not null then return; end if;
+  delete from job_starts where queue = q.number;
+  select p_now, '{}', '{}', false, 0, 0, 0, 0, 0
+    into q.dropped_ms, q.limits, q.meta, q.is_paused, q.held_until_ms, q.last_number, q.added, q.completed, q.failed;
+  for v_old in select * from job_queues where dropped_ms < p_now - 60000 limit 8 loop
+    continue when not pg_try_advisory_xact_lock(queue_lock(v_old.name));
+    delete from job_queues where name = v_old.name and dropped_ms = v_old.dropped_ms;
+    continue when not found;
+    delete from job_events where queue = v_old.number;
+    update job_store set tick = greatest(tick, v_old.tick), token = greatest(token, v_old.token);
+  end loop;
+end $$;
+`

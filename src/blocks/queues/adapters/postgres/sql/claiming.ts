@@ -1,0 +1,174 @@
+import { eventsOf, moves } from './bookkeeping.ts'
+import { is, jobJson, never, replyBytesMax } from './tables.ts'
+
+/** Bounds the time for which one claim holds its queue. Where more is left, the worker is told to ask again. */
+const workMax = 1_000
+
+const fromHead = (state: number): string =>
+  `from jobs where line = line_of(q.number, ${state}) and (rank, seq) >= (q.head_rank[${state}], q.head_seq[${state}])`
+
+const bytes = 'octet_length(body) + octet_length(note) as bytes'
+
+/** A claim promotes due jobs, picks rows within the limits, and starts them all in one statement. */
+export const claiming = `
+create function promote_due(inout q job_queues, p_now bigint) language plpgsql as $$
+declare
+  v_changes jsonb;
+begin
+  select jsonb_agg(jsonb_build_object('id', split_part(name, '/', 2), 'state', 'waiting', 'keptVersion', version,
+    'place', case when_due when -1 then 'front' when 1 then 'back' end) order by rank, seq) into v_changes
+  from (select * ${fromHead(is.delayed)} and rank <= p_now order by rank, seq limit ${workMax}) due;
+  if v_changes is not null then q := (change_jobs(q, v_changes, p_now)).q; end if;
+  q.head_rank[${is.delayed}] := coalesce((select rank ${fromHead(is.delayed)} order by rank, seq limit 1), ${never});
+  q.head_seq[${is.delayed}] := -${never};
+end $$;
+
+-- How many more starts a rate allows, and when it allows another after those.
+create function rate_room(p_lane text, p_rate jsonb, p_starting bigint, p_now bigint, out room bigint, out free_ms bigint) language plpgsql as $$
+declare
+  v_per_ms bigint := ceil((p_rate->>'perMs')::numeric);
+  v_part record;
+begin
+  room := (p_rate->>'max')::numeric - p_starting;
+  free_ms := p_now + v_per_ms;
+  for v_part in select at_ms, starts from job_starts where lane = p_lane and at_ms > p_now - v_per_ms order by at_ms desc loop
+    exit when room <= 0;
+    room := room - v_part.starts;
+    free_ms := v_part.at_ms + v_per_ms;
+  end loop;
+end $$;
+
+-- 0 if the key may start another job, beside those that this claim has picked.
+create function lane_wake_ms(p_lane text, p_limits jsonb, p_picked int, p_now bigint) returns bigint language plpgsql strict as $$
+declare
+  v_concurrency numeric := p_limits->>'concurrency';
+  v_active bigint;
+  v_starting bigint;
+begin
+  if p_picked >= v_concurrency then return ${never}; end if;
+  select count(*), count(*) filter (where is_starting) into v_active, v_starting from jobs where lane = p_lane and state = ${is.active};
+  if v_active + p_picked >= v_concurrency
+    or v_concurrency = 1 and exists (select from jobs where lane = p_lane and state = ${is.delayed} and attempts > 0)
+  then return ${never}; end if;
+  if not p_limits ? 'rate' then return 0; end if;
+  return (select case when room > 0 then 0 else free_ms end from rate_room(p_lane, p_limits->'rate', v_starting + p_picked, p_now));
+end $$;
+
+create type job_pick as (q job_queues, addresses tid[], retry_ms bigint);
+
+create function pick_in_line(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
+declare
+  v_picked tid[] := '{}';
+  v_bytes bigint := 0;
+  j record;
+begin
+  for j in select ctid, rank, seq, ${bytes} ${fromHead(is.waiting)} order by rank, seq limit least(p_most, q.counts[${is.waiting}], ${workMax}) loop
+    v_picked := array_append(v_picked, j.ctid);
+    v_bytes := v_bytes + j.bytes;
+    exit when v_bytes > ${replyBytesMax};
+  end loop;
+  q.head_rank[${is.waiting}] := j.rank;
+  q.head_seq[${is.waiting}] := j.seq + 1;
+  return (q, v_picked, case when cardinality(v_picked) < least(p_most, q.counts[${is.waiting}]) then p_now end);
+end $$;
+
+create function pick_in_turns(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
+declare
+  v_picked tid[] := '{}';
+  v_lanes text[] := '{}';
+  v_bytes bigint := 0;
+  v_wake_ms bigint;
+  v_plain record;
+  l record;
+  j record;
+begin
+  update job_lanes set wake_ms = 0 where ctid = any(array(
+    select ctid from job_lanes where queue = q.number and wake_ms between 1 and p_now order by wake_ms, rank limit ${workMax}));
+  if found then q.head_rank[${is.keyed}] := -${never}; end if;
+  select ctid, rank, seq, ${bytes} into v_plain ${fromHead(is.waiting)} and q.counts[${is.waiting}] > 0 order by rank, seq limit 1;
+  for i in 1 .. ${workMax} loop
+    select ctid, * into l from job_lanes
+    where queue = q.number and wake_ms = 0 and (rank, turn) >= (q.head_rank[${is.keyed}], q.head_seq[${is.keyed}]) order by rank, turn limit 1;
+    if l.rank is null and v_plain.rank is null then
+      return (q, v_picked, (select wake_ms from job_lanes where queue = q.number and wake_ms between 1 and ${never - 1} order by wake_ms limit 1));
+    end if;
+    q.tick := q.tick + 1;
+    if l.rank is null or (v_plain.rank, q.turn) < (l.rank, l.turn) then
+      j := v_plain;
+      q.turn := q.tick;
+      q.head_rank[${is.waiting}] := j.rank;
+      q.head_seq[${is.waiting}] := j.seq + 1;
+      select ctid, rank, seq, ${bytes} into v_plain ${fromHead(is.waiting)} order by rank, seq limit 1;
+    else
+      q.head_rank[${is.keyed}] := l.rank;
+      q.head_seq[${is.keyed}] := l.turn;
+      v_wake_ms := lane_wake_ms(l.lane, q.limits->'perKey', cardinality(array_positions(v_lanes, l.lane)), p_now);
+      if v_wake_ms > 0 then update job_lanes set wake_ms = v_wake_ms where ctid = l.ctid; continue; end if;
+      select ctid, rank, seq, ${bytes} into j from jobs
+      where lane = l.lane and state = ${is.keyed} and priority = l.priority and place >= l.head order by place limit 1;
+      if not found then delete from job_lanes where ctid = l.ctid; continue; end if;
+      update job_lanes set turn = q.tick, head = j.seq + 1 where ctid = l.ctid;
+      v_lanes := array_append(v_lanes, l.lane);
+    end if;
+    v_picked := array_append(v_picked, j.ctid);
+    v_bytes := v_bytes + j.bytes;
+    if cardinality(v_picked) = p_most then return (q, v_picked, null::bigint); end if;
+    exit when v_bytes > ${replyBytesMax};
+  end loop;
+  return (q, v_picked, p_now);
+end $$;
+
+create function start_jobs(q job_queues, p_addresses tid[], p_worker text, p_is_rated boolean, p_now bigint) returns job_outcome language plpgsql as $$
+declare
+  v_moves job_move[];
+  v_events text;
+  v_jobs text;
+begin
+  q.token := greatest(q.token, (select revision from meta where id = 1)) + 1;
+  with moved as (
+    update jobs j set line = line_of(q.number, ${is.active}), state = ${is.active}, rank = 0, version = q.tick + n, at_ms = p_now,
+      delivery = q.token, attempts = attempts + 1, is_starting = p_is_rated, worker = p_worker
+    from unnest(p_addresses) with ordinality picked(address, n) where j.ctid = address
+    returning ${jobJson} as job, split_part(name, '/', 2) as id, attempts, worker as event, state_of('waiting', lane is not null) as was,
+      state, lane, rank, seq, priority <> 0 as was_prioritized, false as is_prioritized, attempts > 1 as was_retry, false as is_retry,
+      false as is_fenced, false as was_starting
+  )
+  select ${moves}, ${eventsOf('moved')}, (select string_agg(job, ',') from moved) into v_moves, v_events, v_jobs;
+  q.tick := q.tick + cardinality(p_addresses);
+  if p_is_rated then q.starting := q.starting + cardinality(p_addresses); end if;
+  return (record_moves(q, v_moves, v_events, p_now), v_jobs);
+end $$;
+
+-- Replies with [delivery, isRated, retryAfterMs]. The jobs go apart, since the session does not keep them.
+create function claim_jobs(inout q job_queues, p_claim jsonb, p_now bigint, out reply text, out claimed text) language plpgsql as $$
+declare
+  v_most bigint := least((p_claim->>'most')::numeric, (q.limits->>'concurrency')::numeric - q.counts[${is.active}]);
+  v_is_rated boolean := q.limits ? 'rate' or q.limits#>'{perKey,rate}' is not null;
+  v_retry_ms bigint;
+  v_rate record;
+  v_pick job_pick;
+  v_started job_outcome;
+begin
+  if q.head_rank[${is.delayed}] <= p_now then q := promote_due(q, p_now); end if;
+  if q.is_paused or q.counts[${is.waiting}] + q.counts[${is.keyed}] = 0 then
+    v_most := 0;
+  elsif q.held_until_ms > p_now then
+    v_most := 0;
+    v_retry_ms := q.held_until_ms;
+  elsif q.limits ? 'rate' then
+    v_rate := rate_room(q.number || '/', q.limits->'rate', q.starting, p_now);
+    if v_rate.room < v_most then v_most := v_rate.room; v_retry_ms := v_rate.free_ms; end if;
+  end if;
+  if v_most > 0 then
+    v_pick := case q.counts[${is.keyed}] when 0 then pick_in_line(q, v_most, p_now) else pick_in_turns(q, v_most, p_now) end;
+    q := v_pick.q;
+  end if;
+  if v_pick.addresses <> '{}' then
+    v_started := start_jobs(q, v_pick.addresses, p_claim->>'worker', v_is_rated, p_now);
+    q := v_started.q;
+    claimed := v_started.reply;
+  end if;
+  reply := json_build_array(case when claimed is not null then q.token end, v_is_rated,
+    least(v_retry_ms, v_pick.retry_ms, nullif(q.head_rank[${is.delayed}], ${never})) - p_now);
+end $$;
+`

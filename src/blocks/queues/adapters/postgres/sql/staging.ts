@@ -1,0 +1,99 @@
+import { entries, isInTheWay } from './changing.ts'
+import { entrySettings } from './tables.ts'
+
+/** The SQLSTATEs of a delivery that has ended, and of a transaction in another database. */
+export const staleState = 'AL001'
+export const foreignState = 'AL002'
+
+const stale = (path: string): string =>
+  `raise sqlstate '${staleState}' using message = format('the job %s has ended, or has gone to another worker', ${path})`
+
+/**
+ * A user's transaction only inserts into `job_staged`, so it locks nothing while it is open. Every call and read of a queue takes its committed rows in
+ * first: to all observers they took effect at the commit.
+ */
+export const staging = `
+create function job_name(p_path text) returns text language plpgsql stable as $$
+begin
+  return (select number from job_queues where name = split_part(p_path, '/', 1)) || '/' || split_part(p_path, '/', 2);
+end $$;
+
+-- Returns t or f for each job to add; for an end, the id of the transaction or savepoint.
+create function stage_jobs(p_request jsonb) returns text language plpgsql ${entrySettings} as $$
+declare
+  v_now bigint := now_ms();
+  v_queue text := p_request->>'queue';
+  v_entries jsonb := p_request->'entries';
+  v_top bigint := pg_current_xact_id()::text;
+  v_path text;
+  v_reply text := '';
+  c record;
+begin
+  if not exists (select from job_store where id = (p_request->>'store')::uuid) then raise sqlstate '${foreignState}'; end if;
+  for c in select * from ${entries('v_entries')} loop
+    v_path := v_queue || '/' || c.id;
+    if c."ifDelivery" is not null then
+      insert into job_staged (delivery, queue, path, entry)
+        select delivery, v_queue, v_path, v_entries->0 from jobs where name = job_name(v_path) and delivery = c."ifDelivery"
+        on conflict do nothing returning v_top + ((xmin::text::bigint - v_top) & 4294967295) into v_reply;
+      if not found then ${stale('v_path')}; end if;
+      return v_reply;
+    end if;
+    -- Reading job_staged would make serializable producers abort each other.
+    if exists (select from jobs j where name = job_name(v_path) and ${isInTheWay('v_now')})
+      or current_setting('transaction_isolation') <> 'serializable' and exists (select from job_staged where path = v_path and delivery is null)
+    then v_reply := v_reply || 'f'; continue; end if;
+    insert into job_staged (queue, path, entry)
+      values (v_queue, v_path, v_entries->(c.ordinality::int - 1) || jsonb_build_object('atMs', coalesce(c."atMs", v_now + c."delayMs")));
+    v_reply := v_reply || 't';
+  end loop;
+  perform pg_notify('althing_' || current_schema() || ':jobs', v_queue);
+  return v_reply;
+end $$;
+
+-- Runs during the user's commit, and keeps the delivery from ending otherwise until that is visible. The row lock detects an outdated snapshot.
+create function check_staged_end() returns trigger language plpgsql ${entrySettings} as $$
+begin
+  perform pg_advisory_xact_lock_shared(queue_lock(new.queue));
+  perform from jobs where name = job_name(new.path) and delivery = new.delivery for share;
+  if not found then ${stale('new.path')}; end if;
+  return null;
+end $$;
+
+create constraint trigger job_is_still_held after insert on job_staged initially deferred
+for each row when (new.delivery is not null) execute function check_staged_end();
+
+create function is_end_committed(p_transaction xid8, p_fence bytea, p_delivery bigint) returns boolean language plpgsql ${entrySettings} as $$
+begin
+  -- After a crash, another transaction may have got this id.
+  if exists (select from job_key(p_fence) where create_revision = p_delivery) then return false; end if;
+  return pg_xact_status(p_transaction) is not distinct from 'committed';
+exception when invalid_parameter_value then
+  -- A crash has made the server forget the transaction.
+  return false;
+end $$;
+
+-- The caller holds the queue. Returns false where more is staged than one statement should take.
+create function take_staged(p_name text) returns boolean language plpgsql as $$
+declare
+  v_before job_queues := (select k from job_queues k where name = p_name and dropped_ms is null);
+  q job_queues := coalesce(v_before, create_queue(p_name));
+  v_now bigint := now_ms();
+  v_adds jsonb;
+  v_ends jsonb;
+  v_is_all boolean;
+begin
+  with first as (
+    select ctid, sum(bytes) over (order by seq) - bytes < 8000000 as fits from job_staged where queue = p_name order by seq limit 2000
+  ), taken as (
+    delete from job_staged where ctid = any(array(select ctid from first where fits)) returning *
+  )
+  select jsonb_agg(entry order by seq) filter (where delivery is null), jsonb_agg(entry order by seq) filter (where delivery is not null),
+    (select count(*) < 2000 and bool_and(fits) is not false from first)
+  into v_adds, v_ends, v_is_all from (select distinct on (path, delivery) * from taken order by path, delivery, seq) once;
+  if v_ends is not null then q := (change_jobs(q, v_ends, v_now)).q; end if;
+  if v_adds is not null then q := (add_jobs(q, v_adds, null, v_now)).q; end if;
+  perform save_queue(q, v_before, v_now);
+  return v_is_all;
+end $$;
+`

@@ -1,0 +1,68 @@
+import type { World } from '../../core/contracts/world.ts'
+import type { ListenerEvents } from '../polling/server.ts'
+import type { PostgresClient, PostgresPool } from './library.ts'
+
+const answerMsMax = 2_500
+
+interface Subscriber extends Omit<ListenerEvents, 'heard'> {
+  readonly channel: string
+  notified(payload: string): void
+}
+
+/** One connection for the channels of several subscribers, since a pool may be small. It ends with the last of them, or when it breaks. */
+export class ListeningConnection {
+  isOver = false
+  readonly #world: World
+  readonly #subscribers = new Set<Subscriber>()
+  #client: PostgresClient | undefined
+  #last: Promise<void>
+
+  constructor(world: World, pool: PostgresPool) {
+    this.#world = world
+    this.#last = this.#connect(pool).catch(this.#end)
+  }
+
+  /** Returns what stops it. */
+  subscribe(subscriber: Subscriber): () => void {
+    const { channel } = subscriber
+    this.#subscribers.add(subscriber)
+    this.#send(`listen "${channel}"`, () => subscriber.listening())
+    return () => {
+      this.#subscribers.delete(subscriber)
+      if (this.#subscribers.size === 0) this.#end()
+      else if (![...this.#subscribers].some((other) => other.channel === channel))
+        this.#send(`unlisten "${channel}"`)
+    }
+  }
+
+  async #connect(pool: PostgresPool): Promise<void> {
+    const client = await pool.connect()
+    if (this.isOver) return client.release()
+    this.#client = client
+    client.on('error', this.#end)
+    client.on('end', this.#end)
+    client.on('notification', (notification) => {
+      const { channel, payload } = notification as { readonly channel: string; readonly payload: string }
+      for (const each of this.#subscribers) if (each.channel === channel) each.notified(payload)
+    })
+  }
+
+  /** A subscriber that distrusts the connection subscribes again. The time limit then finds a dead one. */
+  #send(text: string, done?: () => void): void {
+    const send = async (): Promise<void> => {
+      if (this.isOver) return
+      const timer = this.#world.timers.after(answerMsMax, this.#end)
+      await this.#client?.query({ text }).finally(() => timer.cancel())
+      done?.()
+    }
+    this.#last = this.#last.then(send).catch(this.#end)
+  }
+
+  readonly #end = (): void => {
+    if (this.isOver) return
+    this.isOver = true
+    // Closed, not given back: it listens.
+    this.#client?.release(true)
+    for (const each of [...this.#subscribers]) each.broken()
+  }
+}
