@@ -22,7 +22,7 @@ function isRange(operation: Operation): boolean {
 }
 
 /** Whether all comparisons hold. */
-export function evaluateCompares(keys: TxnKeys, compares: readonly Compare[]): boolean {
+export function evaluateCompares(keys: Pick<TxnKeys, 'get'>, compares: readonly Compare[]): boolean {
   return compares.every((compare) => evaluateCompare(keys.get(compare.key), compare))
 }
 

@@ -1,0 +1,44 @@
+import { asBuffer } from '../../../../core/base/bytes.ts'
+import type { CallOptions, Compare, KeyValue, Operation } from '../../../../core/contracts/store.ts'
+import type { OrderedMap } from '../../model/draft.ts'
+
+/** The store's keys at one revision. */
+export interface KeyView {
+  get(key: string): KeyValue | undefined
+  scan(from: string, end: string | null, limit: number, isDescending?: boolean): readonly KeyValue[]
+}
+
+/** The transaction that an evaluation of the model asks for. */
+export interface Effects {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
+export interface CommitLimits {
+  readonly txnOperationsMax: number
+  readonly txnBytesMax: number
+}
+
+/** Where the model's keys are. It may call `evaluate` many times, and only the last result counts. */
+export interface Backend {
+  readonly limits: CommitLimits
+  /** Evaluates and commits, again and again until the compares hold. Effects without writes are a linearizable read. */
+  commit<Result extends Effects>(
+    evaluate: (view: KeyView) => Result,
+    options: CallOptions,
+  ): Promise<{ readonly result: Result; readonly revision: number }>
+}
+
+export function textOf({ value }: KeyValue): string {
+  return asBuffer(value).toString()
+}
+
+export function mapOf(view: KeyView): OrderedMap {
+  return {
+    get(key) {
+      const kv = view.get(key)
+      return kv && textOf(kv)
+    },
+    scan: (...range) => view.scan(...range).map((kv) => [kv.key, textOf(kv)]),
+  }
+}

@@ -1,0 +1,251 @@
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { deleteKey, isPresent, writtenAt } from '../../../../core/block/key-operations.ts'
+import type { JobCommand, JobReply, JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
+import type { Compare, KeyRange, Operation } from '../../../../core/contracts/store.ts'
+import { isInRange, rangeEnd } from '../../../../core/model/key-space.ts'
+import { evaluateCompares } from '../../../../core/model/txn.ts'
+import { add, change, configure, drop, expectedJob, mayAdd, trim } from '../../model/changes.ts'
+import { claim } from '../../model/claim.ts'
+import type { OrderedMap, Room } from '../../model/draft.ts'
+import { QueueState, type ReadTime } from '../../model/queue-state.ts'
+import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.ts'
+
+/** How far a call has come: the replies to its steps, to the commands of the next step, and to the jobs of the next command. */
+export interface Progress {
+  readonly steps: JobStepReply[]
+  readonly commands: JobReply[]
+  readonly jobs: (string | number | undefined)[]
+}
+
+/** The most keys that one job's change writes. */
+const jobWritesMax = 12
+/** Larger commits would hold up the event loop. Only an atomic step makes one. */
+const usualMax: Room = { writes: 4_096, chars: 1024 * 1024 }
+
+/** Runs steps on the model until one transaction is full. A step that is not atomic may go on in the next. */
+export class CommitPlan {
+  /** Steps that it has begun or continued. */
+  stepCount = 0
+  readonly #view: KeyView
+  readonly #map: OrderedMap
+  readonly #readTime: ReadTime
+  readonly #stepsMax: number
+  readonly #size: Room
+  readonly #room: Room
+  readonly #queues = new Map<string, QueueState>()
+  readonly #compare: Compare[] = []
+  readonly #then: Operation[] = []
+  /** The key of a job that was added by a step that ends no delivery. */
+  #newWork: string | undefined
+  #isEmpty = true
+  #isClosed = false
+
+  constructor(view: KeyView, readTime: ReadTime, limits: CommitLimits, stepsMax: number) {
+    this.#view = view
+    this.#map = mapOf(view)
+    this.#readTime = readTime
+    this.#stepsMax = stepsMax
+    this.#size = {
+      writes: Math.min(usualMax.writes, limits.txnOperationsMax - jobWritesMax - 4),
+      // A character takes up to three bytes.
+      chars: Math.min(usualMax.chars, limits.txnBytesMax / 4),
+    }
+    this.#room = { ...this.#size }
+  }
+
+  /** Takes as much of a call as fits, and notes it in `progress`. True if that was all. */
+  take(steps: readonly JobStep[], progress: Progress): boolean {
+    for (const step of steps.slice(progress.steps.length)) {
+      if (this.stepCount >= this.#stepsMax || !this.#mayJoin(step)) return false
+      this.stepCount += 1
+      const reply = this.#step(step, progress)
+      if (reply === undefined) return false
+      progress.steps.push(reply)
+    }
+    return true
+  }
+
+  /** Ends the plan. */
+  effects(): Effects {
+    const compare = this.#compare
+    const then: Operation[] = []
+    for (const queue of this.#queues.values()) {
+      const head = `${queue.draft.prefix}head`
+      compare.push(writtenAt(head, this.#view.get(head)?.modRevision ?? 0))
+      if (queue.endedFence !== undefined) compare.push(isPresent(queue.endedFence))
+      appendWrites(queue, then)
+    }
+    // A full store tells new work by the first write, and the end of work by the fence; see `store-reserve.ts`.
+    const first = then.findIndex(({ key }) => (this.#newWork ? key === this.#newWork : key.endsWith('/head')))
+    if (first > 0) then.unshift(...then.splice(first, 1))
+    return { compare, then: then.concat(this.#then) }
+  }
+
+  committed(revision: number): void {
+    for (const { fences } of this.#queues.values()) for (const fence of fences) fence.token = revision
+  }
+
+  #queue(name: string): QueueState {
+    let queue = this.#queues.get(name)
+    if (queue === undefined)
+      this.#queues.set(name, (queue = new QueueState(this.#map, name, this.#readTime, this.#room)))
+    return queue
+  }
+
+  #fits(writes: number, chars: number): boolean {
+    return this.#isEmpty || (!this.#isClosed && writes < this.#room.writes && chars < this.#room.chars)
+  }
+
+  /** The store judges compares before a transaction, and lets it write a key once. So a step waits for the commit of the keys that it names. */
+  #mayJoin({ txn, unlessKeysIn }: JobStep): boolean {
+    if (!this.#fits(Math.max(txn?.then.length ?? 0, txn?.compare.length ?? 0), 0)) return false
+    if (unlessKeysIn !== undefined && this.#writes(unlessKeysIn)) return false
+    return txn === undefined || ![...txn.compare, ...txn.then].some((range) => this.#writes(range))
+  }
+
+  #writes(range: KeyRange): boolean {
+    const { key } = range
+    for (const { draft } of this.#queues.values())
+      if (key.startsWith(draft.prefix) && draft.writes.has(key.slice(draft.prefix.length))) return true
+    return this.#then.some((other) => covers(other, key) || covers(range, other.key))
+  }
+
+  #step(step: JobStep, progress: Progress): JobStepReply | undefined {
+    const { commands, txn, unlessKeysIn: range } = step
+    const isBegun = progress.commands.length + progress.jobs.length > 0
+    if (!isBegun && range !== undefined && this.#view.scan(range.key, rangeEnd(range), 1).length > 0)
+      return { refused: 'keys' }
+    const named = step.isAtomic === true || txn !== undefined ? new Map<string, Set<string>>() : undefined
+    // All checks run, so that a remote view learns of all their keys at once.
+    const holds = txn?.compare.map((compare) => evaluateCompares(this.#view, [compare]))
+    if (named !== undefined && commands.flatMap((command) => this.#check(command, named)).includes(false))
+      return { refused: 'job' }
+    if (holds?.includes(false) === true) return { refused: 'compare' }
+    if (txn !== undefined) this.#include(txn)
+    const newWork = this.#newWork
+    for (const command of commands.slice(progress.commands.length)) {
+      const reply = this.#command(command, progress.jobs, named?.get(command.queue))
+      if (reply === undefined) return undefined
+      progress.commands.push(reply)
+      this.#isEmpty = false
+    }
+    if (named !== undefined && commands.some(endsDelivery)) this.#newWork = newWork
+    return { replies: progress.commands.splice(0) }
+  }
+
+  #include({ compare, then }: Effects): void {
+    this.#compare.push(...compare)
+    this.#then.push(...then)
+    this.#room.writes -= Math.max(compare.length, then.length)
+    for (const each of then) this.#room.chars -= each.key.length + (each.op === 'put' ? each.value.length : 0)
+    this.#isEmpty = false
+  }
+
+  /** For each job of an atomic step's command: whether it is as expected. Notes the ids in `named`, by queue. */
+  #check(command: JobCommand, named: Map<string, Set<string>>): boolean[] {
+    const queue = this.#queue(command.queue)
+    const ids = named.get(command.queue) ?? new Set()
+    named.set(command.queue, ids)
+    const isFirst = (id: string): boolean => ids.size < ids.add(id).size
+    if (command.type === 'change')
+      return command.changes.map((each) => isFirst(each.id) && expectedJob(queue, each) !== undefined)
+    if (command.type !== 'add') return []
+    return command.jobs.map(
+      (job) => job.id === undefined || (isFirst(job.id) && mayAdd(queue, job, queue.job(job.id))),
+    )
+  }
+
+  /** `undefined`: it goes on in the next commit. That never happens in an atomic step, which has `named`. */
+  #command(
+    command: JobCommand,
+    done: Progress['jobs'],
+    named: Set<string> | undefined,
+  ): JobReply | undefined {
+    const isAtomic = named !== undefined
+    if (!isAtomic && !this.#mayBegin(command)) return undefined
+    const queue = this.#queue(command.queue)
+    const { type } = command
+    queue.isDropped = false
+    switch (type) {
+      case 'add':
+        return this.#each(command.jobs, done, isAtomic, (job) => {
+          const id = add(queue, job, named)
+          if (id !== undefined) this.#newWork ??= `${queue.draft.prefix}job/${id}`
+          return id
+        })
+          ? { type, ids: done.splice(0) as (string | undefined)[] }
+          : undefined
+      case 'change':
+        return this.#each(command.changes, done, isAtomic, (each) => change(queue, each))
+          ? { type, versions: done.splice(0) as (number | undefined)[] }
+          : undefined
+      case 'claim':
+        return claim(queue, command.worker, command.most)
+      case 'trim':
+        return trim(queue, command, done) || isAtomic ? { type, ids: done.splice(0) as string[] } : undefined
+      case 'configure':
+        configure(queue, command)
+        return { type }
+      case 'emit':
+        queue.emit({ id: '', attempts: 0, text: command.event })
+        return { type }
+      case 'drop':
+        drop(queue)
+        this.#isClosed = true
+        return { type }
+    }
+  }
+
+  #mayBegin(command: JobCommand): boolean {
+    // The events before a drop must reach the store's history.
+    if (command.type === 'drop') return this.#isEmpty
+    if (command.type !== 'claim') return this.#fits(0, command.type === 'emit' ? command.event.length : 0)
+    if (this.#queues.get(command.queue)?.hasSpentToken === true) return false
+    return this.#fits(
+      Math.min(this.#size.writes * 0.75, jobWritesMax + 3 * command.most),
+      this.#size.chars / 4,
+    )
+  }
+
+  #each<Item extends { readonly body?: string; readonly note?: string; readonly event?: string }>(
+    items: readonly Item[],
+    done: Progress['jobs'],
+    isAtomic: boolean,
+    apply: (item: Item) => string | number | undefined,
+  ): boolean {
+    while (done.length < items.length) {
+      const item = items[done.length] as Item
+      const chars = (item.body?.length ?? 0) + (item.note?.length ?? 0) + (item.event?.length ?? 0)
+      if (!isAtomic && !this.#fits(0, chars)) return false
+      const result = apply(item)
+      done.push(result)
+      // This bounds the reads too.
+      if (result === undefined) this.#room.writes -= 1
+      this.#isEmpty = false
+    }
+    return true
+  }
+}
+
+function covers(range: KeyRange, key: string): boolean {
+  return range.end === undefined ? range.key === key : isInRange(key, range.key, range.end)
+}
+
+function endsDelivery(command: JobCommand): boolean {
+  return command.type === 'change' && command.changes.some(({ ifDelivery }) => ifDelivery !== undefined)
+}
+
+function appendWrites(queue: QueueState, then: Operation[]): void {
+  const { prefix, writes } = queue.draft
+  if (queue.isDropped) {
+    then.push(deleteKey(`${prefix}head`), deleteKey(`${prefix}meta`))
+    for (const kind of ['job/', 'body/', 'note/', 'held/', 'line/', 'news/'])
+      then.push({ op: 'delete', ...prefixRange(prefix + kind) })
+    return
+  }
+  queue.finish()
+  for (const [name, text] of writes) {
+    const key = prefix + name
+    then.push(text === undefined ? { op: 'delete', key } : { op: 'put', key, value: Buffer.from(text) })
+  }
+}

@@ -1,0 +1,92 @@
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { deleteKey } from '../../../../core/block/key-operations.ts'
+import { randomId } from '../../../../core/block/names.ts'
+import { type CallOptions, type KeyValue, limitsOf, type Store } from '../../../../core/contracts/store.ts'
+import { pause } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import type { Backend, CommitLimits, Effects, KeyView } from './backend.ts'
+import { readRemotely } from './remote-view.ts'
+
+/** A client that keeps its turn for this long, and for this many round trips, is taken to be stalled or dead. */
+const turnMax = { ms: 200, looks: 10 }
+const ticketsMax = 8
+const headKey = /^\/althing\/queues\/[^/]+\/head$/
+
+/**
+ * Evaluates in the client, on any store. Of clients that race for a queue, the one with the fewest reads would always win. So a loser draws a ticket under `turns/`,
+ * and all take turns while there are tickets. Tickets only make it fair: the compares make it safe.
+ */
+export class RemoteBackend implements Backend {
+  readonly limits: CommitLimits
+  readonly #store: Store
+  readonly #world: World
+  #id: string | undefined
+
+  constructor(store: Store, world: World) {
+    this.limits = limitsOf(store.capabilities)
+    this.#store = store
+    this.#world = world
+  }
+
+  async commit<Result extends Effects>(
+    evaluate: (view: KeyView) => Result,
+    options: CallOptions,
+  ): Promise<{ result: Result; revision: number }> {
+    const look = (view: KeyView): { result: Result; isContended: boolean } => {
+      const result = evaluate(view)
+      const drawn = turnsOf(result).flatMap((turns) => view.scan(turns, prefixRange(turns).end, 1))
+      return { result, isContended: drawn.length > 0 }
+    }
+    let tickets: string[] = []
+    try {
+      for (;;) {
+        const { result, isContended } = await readRemotely(this.#store, look, options)
+        if (result.then.length === 0) return { result, revision: 0 }
+        if (!isContended || tickets.length > 0) {
+          const fits = result.then.length + tickets.length <= this.limits.txnOperationsMax
+          const then = fits ? [...result.then, ...tickets.map(deleteKey)] : result.then
+          const { succeeded, revision } = await this.#store.txn({ compare: result.compare, then }, options)
+          if (succeeded && fits) tickets = []
+          if (succeeded) return { result, revision }
+        }
+        const id = (this.#id ??= randomId(this.#world))
+        const lines = turnsOf(result)
+        tickets = [...new Set([...tickets, ...lines.map((turns) => turns + id)])]
+        // If this fails, the next read or commit tells why, and with the right outcome.
+        await this.#awaitTurn(lines, id, options).catch(() => {})
+      }
+    } finally {
+      if (tickets.length > 0) await this.#store.txn({ then: tickets.map(deleteKey) }, options).catch(() => {})
+    }
+  }
+
+  async #awaitTurn(lines: readonly string[], id: string, options: CallOptions): Promise<void> {
+    const { clock } = this.#world
+    const reads = lines.map((turns) => ({ op: 'range', ...prefixRange(turns) }) as const)
+    let writes: Effects['then'] = lines.map((turns) => ({
+      op: 'put',
+      key: turns + id,
+      value: new Uint8Array(),
+    }))
+    for (let turn = { revision: 0, sinceMs: 0, looks: 0 }; ; turn.looks++) {
+      const { replies } = await this.#store.txn({ then: [...writes, ...reads] }, options)
+      const drawn = replies
+        .flatMap((reply) => (reply.op === 'range' ? reply.kvs : []))
+        .sort((a, b) => a.createRevision - b.createRevision)
+      const ahead = drawn.findIndex(({ key }) => key.endsWith(id))
+      if (ahead <= 0) return
+      const { createRevision: revision, key } = drawn[0] as KeyValue
+      if (revision !== turn.revision) turn = { revision, sinceMs: clock.monotonicMs(), looks: 0 }
+      const waitedMs = clock.monotonicMs() - turn.sinceMs
+      writes = waitedMs > turnMax.ms && turn.looks > turnMax.looks ? [deleteKey(key)] : []
+      await pause(this.#world, Math.min(50, 2 * ahead - 1 + waitedMs / 8))
+    }
+  }
+}
+
+function turnsOf({ compare }: Effects): string[] {
+  return compare
+    .filter(({ key }) => headKey.test(key))
+    .slice(0, ticketsMax)
+    .map(({ key }) => key.replace(/head$/, 'turns/'))
+}

@@ -1,0 +1,109 @@
+import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import {
+  type CallOptions,
+  type KeyValue,
+  limitsOf,
+  type RangeRequest,
+  type Store,
+} from '../../../../core/contracts/store.ts'
+import type { KeyView } from './backend.ts'
+
+/** A round trip costs more than this many index entries. */
+const scanMin = 32
+
+/** Evaluates on one revision of a store. Each run names the keys that it lacks, and they are fetched together for the next. */
+export async function readRemotely<Result>(
+  store: Store,
+  evaluate: (view: KeyView) => Result,
+  options?: CallOptions,
+): Promise<Result> {
+  for (let view = new RemoteView(store, options), restarts = 0; ; ) {
+    const result = evaluate(view)
+    if (view.isComplete) return result
+    try {
+      await view.fetch()
+    } catch (error) {
+      if (!isAlthingError(error, 'compacted') || ++restarts > 3) throw error
+      view = new RemoteView(store, options)
+    }
+  }
+}
+
+interface Fetched {
+  readonly request: RangeRequest
+  readonly kvs: readonly KeyValue[]
+  readonly more: boolean
+}
+
+class RemoteView implements KeyView {
+  readonly #store: Store
+  readonly #options: CallOptions | undefined
+  readonly #keys = new Map<string, KeyValue | undefined>()
+  /** By their ends. */
+  readonly #ranges = new Map<string | null, Fetched[]>()
+  readonly #missing = new Map<string, RangeRequest>()
+  #revision: number | undefined
+
+  constructor(store: Store, options: CallOptions | undefined) {
+    this.#store = store
+    this.#options = options
+  }
+
+  get isComplete(): boolean {
+    return this.#missing.size === 0
+  }
+
+  get(key: string): KeyValue | undefined {
+    if (!this.#keys.has(key)) this.#missing.set(key, { key })
+    return this.#keys.get(key)
+  }
+
+  scan(from: string, end: string | null, limit: number, isDescending = false): readonly KeyValue[] {
+    if (end !== null && end <= from) return []
+    const order = isDescending ? 'descending' : 'ascending'
+    for (const { request, kvs, more } of this.#ranges.get(end) ?? []) {
+      if (request.key > from || request.order !== order) continue
+      const found = kvs.filter(({ key }) => key >= from)
+      if (!more || found.length >= limit) return found.slice(0, limit)
+    }
+    // A single entry may be a user's large value.
+    const asked = limit === 1 ? 1 : limit > 2 ** 30 ? 0 : Math.max(limit, scanMin)
+    this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked })
+    return []
+  }
+
+  async fetch(): Promise<void> {
+    const requests = [...this.#missing.values()]
+    this.#missing.clear()
+    while (requests.length > 0) {
+      const part = requests.splice(0, limitsOf(this.#store.capabilities).txnOperationsMax)
+      const then = part.map((request) => ({ op: 'range', ...request, revision: this.#revision }) as const)
+      const { replies, revision } = await this.#store.txn({ then }, this.#options)
+      this.#revision ??= revision
+      for (const [index, reply] of replies.entries()) {
+        if (reply.op !== 'range') continue
+        const fetched = { request: part[index] as RangeRequest, kvs: reply.kvs, more: reply.more }
+        this.#keep(reply.more ? await this.#completed(fetched) : fetched)
+      }
+    }
+  }
+
+  /** Reads on where the bound on a reply's bytes has cut it. */
+  async #completed({ request, kvs, more }: Fetched): Promise<Fetched> {
+    while (more && kvs.length < (request.limit || Infinity)) {
+      const last = kvs.at(-1)?.key
+      const rest =
+        last === undefined ? {} : request.order === 'descending' ? { end: last } : { key: `${last}\0` }
+      const reply = await this.#store.range({ ...request, ...rest, revision: this.#revision }, this.#options)
+      kvs = kvs.concat(reply.kvs)
+      more = reply.more
+    }
+    return { request, kvs, more }
+  }
+
+  #keep(fetched: Fetched): void {
+    const { key, end } = fetched.request
+    if (end === undefined) this.#keys.set(key, fetched.kvs[0])
+    else this.#ranges.set(end, [fetched, ...(this.#ranges.get(end) ?? [])])
+  }
+}

@@ -1,0 +1,163 @@
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { isAbsent } from '../../../../core/block/key-operations.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
+import type {
+  JobEventBatch,
+  JobEventsOptions,
+  JobQuery,
+  JobStep,
+  JobStepReply,
+  JobStore,
+  QueueNotice,
+  QueueStatus,
+  StoredJob,
+  StoredJobPage,
+} from '../../../../core/contracts/job-store.ts'
+import { type CallOptions, type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { prefixOf, queuesRoot } from '../../model/layout.ts'
+import { QueueState } from '../../model/queue-state.ts'
+import { pageOf, statusOf } from '../../model/reads.ts'
+import { type KeyView, mapOf } from './backend.ts'
+import { followEvents, followNotices } from './queue-news.ts'
+import { RemoteBackend } from './remote-backend.ts'
+import { readRemotely } from './remote-view.ts'
+import type { SteadyClock } from './steady-clock.ts'
+import { StepRunner } from './step-runner.ts'
+
+/** Runs the model: in the client, or where an engine has the keys. */
+export interface Evaluator extends Pick<JobStore, 'atomicJobsMax' | 'run'> {
+  readonly clock: SteadyClock
+  read<Result>(evaluate: (view: KeyView) => Result, options?: CallOptions): Promise<Result>
+  close?(): void
+}
+
+/** A new job with a key writes five keys, and its queue three. */
+export function atomicJobsIn(operations: number): number {
+  return Math.max(1, Math.floor((operations - 3) / 5))
+}
+
+export function clientEvaluator(store: Store, world: World): Evaluator {
+  const runner = new StepRunner(world, new RemoteBackend(store, world))
+  return {
+    atomicJobsMax: atomicJobsIn(limitsOf(store.capabilities).txnOperationsMax),
+    clock: runner.clock,
+    run: (steps, options) => runner.run(steps, options),
+    read: (evaluate, options) => readRemotely(store, evaluate, options),
+  }
+}
+
+/** The queue contract on the keys of a store. */
+export class StoreJobs implements JobStore {
+  readonly #store: Store
+  readonly #world: World
+  readonly #evaluator: Evaluator
+  readonly #watches = new Set<AbortController>()
+  #isClosed = false
+
+  constructor(store: Store, world: World, evaluator = clientEvaluator(store, world)) {
+    this.#store = store
+    this.#world = world
+    this.#evaluator = evaluator
+  }
+
+  get atomicJobsMax(): number {
+    return this.#evaluator.atomicJobsMax
+  }
+
+  async run(steps: readonly JobStep[], options?: CallOptions): Promise<readonly JobStepReply[]> {
+    this.#assertOpen()
+    return steps.length === 0 ? [] : await this.#evaluator.run(steps, options)
+  }
+
+  get(
+    queue: string,
+    ids: readonly string[],
+    options?: CallOptions,
+  ): Promise<readonly (StoredJob | undefined)[]> {
+    return this.#read(queue, options, (state) =>
+      ids.map((id) => state.job(id)).map((job) => job && state.shown(job)),
+    )
+  }
+
+  list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage> {
+    return this.#read(queue, options, (state) => pageOf(state, query))
+  }
+
+  status(queue: string, options?: CallOptions): Promise<QueueStatus> {
+    return this.#read(queue, options, (state, view) =>
+      statusOf(state, view.get(`${prefixOf(queue)}head`)?.modRevision ?? 0),
+    )
+  }
+
+  async queues(options?: CallOptions): Promise<readonly string[]> {
+    this.#assertOpen()
+    const names: string[] = []
+    for (let range = prefixRange(queuesRoot); ; ) {
+      const [found] = (await this.#store.range({ ...range, limit: 1, keysOnly: true }, options)).kvs
+      if (found === undefined) return names.sort()
+      const [name = '', kind] = found.key.slice(queuesRoot.length).split('/')
+      const head = `${prefixOf(name)}head`
+      if (found.key === head) names.push(name)
+      const next = found.key < head ? head : prefixRange(prefixOf(name)).end
+      range = { ...range, key: kind === undefined ? `${found.key}\0` : next }
+    }
+  }
+
+  async *events(queue: string, { after, signal }: JobEventsOptions): AsyncGenerator<JobEventBatch> {
+    this.#assertOpen()
+    if (signal?.aborted === true) return
+    const watch = this.#newWatch()
+    signal?.addEventListener('abort', watch.stop)
+    try {
+      yield* followEvents(this.#store, queue, after, watch.signal)
+    } finally {
+      signal?.removeEventListener('abort', watch.stop)
+      watch.stop()
+    }
+  }
+
+  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
+    const { signal, stop } = this.#newWatch()
+    if (!this.#isClosed) void followNotices({ store: this.#store, world: this.#world }, queue, hear, signal)
+    return stop
+  }
+
+  isAbsent(queue: string, id: string): Compare {
+    return isAbsent(`${prefixOf(queue)}job/${id}`)
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true
+    for (const watch of this.#watches) watch.abort()
+    this.#evaluator.close?.()
+    return Promise.resolve()
+  }
+
+  #newWatch(): { readonly signal: AbortSignal; readonly stop: () => void } {
+    const watch = new AbortController()
+    this.#watches.add(watch)
+    const stop = (): void => {
+      this.#watches.delete(watch)
+      watch.abort()
+    }
+    return { signal: watch.signal, stop }
+  }
+
+  async #read<Result>(
+    queue: string,
+    options: CallOptions | undefined,
+    read: (state: QueueState, view: KeyView) => Result,
+  ): Promise<Result> {
+    this.#assertOpen()
+    const readTime = this.#evaluator.clock.reader(false)
+    return await this.#evaluator.read(
+      (view) => read(new QueueState(mapOf(view), queue, readTime), view),
+      options,
+    )
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw refusal('closed', 'the queues are closed')
+  }
+}

@@ -1,0 +1,186 @@
+// The commands of the queue contract, except `claim`.
+import type { JobChange, JobCommand, JobToAdd, QueueChange } from '../../../core/contracts/job-store.ts'
+import { lines, timeOf } from './layout.ts'
+import type { QueueState } from './queue-state.ts'
+import { flags, type Job } from './records.ts'
+
+/** A trim passes over so many unique jobs. The next one goes on from there. */
+const sparedMax = 1_000
+const whenDue = flags.frontWhenDue | flags.backWhenDue
+
+export function mayAdd(queue: QueueState, given: JobToAdd, old: Job | undefined): boolean {
+  if (old === undefined) return true
+  if (given.replacesEnded !== true) return false
+  if (old.state === 'dead') return true
+  return (old.state === 'completed' || old.state === 'cancelled') && old.uniqueUntilMs <= queue.time.nowMs
+}
+
+/** Returns the id, unless it is taken. A job without one gets no number that is `reserved`. */
+export function add(queue: QueueState, given: JobToAdd, reserved?: ReadonlySet<string>): string | undefined {
+  const { head } = queue
+  const old = given.id === undefined ? undefined : queue.job(given.id)
+  if (!mayAdd(queue, given, old)) return undefined
+  if (old !== undefined) queue.replace(old, undefined)
+  const tick = ++head.tick
+  const job: Job = {
+    id: given.id ?? nextNumber(queue, reserved),
+    state: 'waiting',
+    version: tick,
+    order: tick,
+    priority: 0,
+    attempts: 0,
+    atMs: 0,
+    since: 0,
+    uniqueUntilMs: given.uniqueForMs ? wholeMs(queue.time.nowMs + given.uniqueForMs) : 0,
+    flags: 0,
+    key: given.key ?? '',
+    worker: '',
+    note: '',
+    body: '',
+  }
+  setFields(queue, job, given)
+  queue.replace(undefined, job)
+  head.totals.added += 1
+  queue.emit({ id: job.id, from: undefined, to: job.state, attempts: job.attempts, text: given.event ?? '' })
+  return job.id
+}
+
+function nextNumber(queue: QueueState, reserved: ReadonlySet<string> | undefined): string {
+  while (Number.isSafeInteger(++queue.head.lastNumber)) {
+    const id = String(queue.head.lastNumber)
+    if (queue.job(id) === undefined && reserved?.has(id) !== true) return id
+  }
+  throw new RangeError('the queue has no number left for a job')
+}
+
+/** The job, if it is as the change expects. */
+export function expectedJob(queue: QueueState, given: JobChange): Job | undefined {
+  const { ifVersion, ifDelivery, ifState } = given
+  const { origin } = queue.head
+  const job = queue.job(given.id)
+  if (job === undefined || ifState?.includes(job.state) === false) return undefined
+  if (ifVersion !== undefined && ifVersion !== origin + job.version) return undefined
+  return ifDelivery === undefined || (job.state === 'active' && ifDelivery === origin + job.since)
+    ? job
+    : undefined
+}
+
+/** Returns the new version, as `JobReply` has it. */
+export function change(queue: QueueState, given: JobChange): number | undefined {
+  const before = expectedJob(queue, given)
+  if (before === undefined) return undefined
+  const { head } = queue
+  const from = before.state
+  const to = given.state ?? from
+  const after = to === 'removed' ? undefined : { ...before }
+  if (after !== undefined) {
+    after.version = ++head.tick
+    setFields(queue, after, given)
+  }
+  queue.replace(before, after)
+  if (to !== from || given.event !== undefined)
+    queue.emit({ id: given.id, from, to, attempts: (after ?? before).attempts, text: given.event ?? '' })
+  const isLimitedByKey = before.key !== '' && head.limits.perKey?.concurrency !== undefined
+  if (from === 'delayed' && isLimitedByKey) queue.notify('work')
+  if (from === 'active' && to !== from) {
+    const isOwn = given.ifDelivery !== undefined
+    if (to === 'completed' || (to === 'removed' && isOwn)) head.totals.completed += 1
+    if (to === 'delayed' || to === 'dead') head.totals.failed += 1
+    if (!isOwn) queue.notify('taken')
+    if (head.counts.waiting > 0 && (isLimitedByKey || head.limits.concurrency !== undefined))
+      queue.notify('work')
+  }
+  return after === undefined ? 0 : head.origin + after.version
+}
+
+/** The job has its new version already, which also serves as its new place. */
+function setFields(queue: QueueState, job: Job, given: JobToAdd | JobChange): void {
+  const { state, place } = given
+  job.priority = given.priority ?? job.priority
+  job.attempts = given.attempts ?? job.attempts
+  job.note = given.note ?? job.note
+  job.body = given.body ?? job.body
+  job.flags &= ~(flags.queueStart | flags.keyStart | (place === undefined ? 0 : whenDue))
+  if (place === 'front' || place === 'back') job.order = place === 'back' ? job.version : -job.version
+  if (state !== undefined && state !== 'removed' && !(state === 'delayed' && job.state === state)) {
+    job.state = state
+    job.worker = ''
+    job.flags = 0
+    job.since = job.version
+    job.atMs = state === 'waiting' || state === 'blocked' ? 0 : wholeMs(given.atMs ?? queue.time.nowMs)
+  }
+  if (job.state === 'delayed') setDue(queue, job, given)
+  if (job.state === 'delayed' || job.state === 'waiting') queue.notify('work')
+}
+
+function setDue(queue: QueueState, job: Job, { atMs, delayMs, place }: JobToAdd | JobChange): void {
+  if (place === 'front-when-due') job.flags |= flags.frontWhenDue
+  if (place === 'back-when-due') job.flags |= flags.backWhenDue
+  if (atMs !== undefined) {
+    job.atMs = wholeMs(atMs)
+    job.flags &= ~flags.steady
+  } else if (delayMs !== undefined) {
+    // The clock is rounded down, and a delay must not end early.
+    job.atMs = wholeMs(queue.time.steadyMs + delayMs + Math.sign(delayMs))
+    job.flags |= flags.steady
+  }
+}
+
+function wholeMs(ms: number): number {
+  return Math.max(0, Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER))
+}
+
+/** Appends the removed jobs to `ids`. False if the commit has no room for the rest. */
+export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, ids: unknown[]): boolean {
+  const { state, most, keep = Infinity, ageMs = Infinity } = command
+  const { head, draft, time } = queue
+  const line = draft.line(lines[state])
+  const known = head.spared[state]
+  const spared =
+    known !== undefined && known.untilMs > time.nowMs
+      ? { ...known }
+      : { place: '', count: 0, untilMs: Infinity }
+  for (let passed = 0; ids.length < most && head.counts[state] > spared.count; ) {
+    const surplus = head.counts[state] - spared.count - keep
+    if (surplus <= 0 && ageMs === Infinity) break
+    const entry = line.first(Math.min(surplus, most) + 1, spared.place)
+    if (entry === undefined || (surplus <= 0 && timeOf(entry[0]) > time.nowMs - ageMs)) break
+    const [id = '', uniqueUntilMs] = entry[1].split('/')
+    if (Number(uniqueUntilMs) > time.nowMs) {
+      spared.place = entry[0]
+      spared.count += 1
+      spared.untilMs = Math.min(spared.untilMs, Number(uniqueUntilMs))
+      if (++passed < sparedMax) continue
+      head.spared[state] = spared
+      break
+    }
+    const job = queue.job(id)
+    if (job === undefined) line.set(entry[0], undefined)
+    else queue.replace(job, undefined)
+    ids.push(id)
+    if (draft.room.writes <= 0 || draft.room.chars <= 0) return false
+  }
+  return true
+}
+
+export function configure(queue: QueueState, given: QueueChange): void {
+  const { head } = queue
+  const { limits = head.limits, isPaused = head.isPaused, holdMs, lastNumber = 0 } = given
+  if (JSON.stringify(limits.perKey) !== JSON.stringify(head.limits.perKey)) head.epoch += 1
+  if (limits !== head.limits || isPaused !== head.isPaused || holdMs !== undefined) queue.notify('work')
+  head.limits = limits
+  head.isPaused = isPaused
+  head.lastNumber = Math.max(head.lastNumber, lastNumber)
+  if (holdMs !== undefined) head.heldUntilMs = holdMs === 0 ? 0 : wholeMs(queue.time.steadyMs + holdMs)
+  if (holdMs === 0) head.starts.aging = []
+  if (given.meta === undefined) return
+  const { meta } = queue
+  const entries = Object.entries({ ...meta, ...given.meta }).filter(([, value]) => value !== null)
+  const text = JSON.stringify(Object.fromEntries(entries))
+  if (text !== JSON.stringify(meta)) queue.draft.set('meta', text)
+}
+
+export function drop(queue: QueueState): void {
+  queue.isDropped =
+    queue.draft.get('head') !== undefined && Object.values(queue.head.counts).every((count) => count === 0)
+}

@@ -1,0 +1,139 @@
+import type { ClaimedJob, ClaimReply } from '../../../core/contracts/job-store.ts'
+import type { Line } from './draft.ts'
+import { firstPart, lines, sortable, timeOf } from './layout.ts'
+import { heldKey, type QueueState } from './queue-state.ts'
+import { charsOf, flags, type Job } from './records.ts'
+import { startsLeft } from './starts.ts'
+
+/** A claim stops at the first job beyond these. */
+const claimMax = { jobs: 1_000, chars: 512 * 1024 }
+
+export function claim(queue: QueueState, worker: string, most: number): ClaimReply {
+  const { head, draft, time } = queue
+  const { concurrency = Infinity, rate, perKey } = head.limits
+  wakeDue(queue)
+  const isStopped = head.isPaused || head.heldUntilMs > time.steadyMs
+  const allowed = Math.min(
+    most,
+    concurrency - head.counts.active,
+    startsLeft(head.starts, rate, time.steadyMs),
+  )
+  const jobs: ClaimedJob[] = []
+  let chars = 0
+  let isCut = false
+  for (let left = isStopped ? 0 : allowed, looks = 0; left > 0 && head.counts.waiting > 0; looks++) {
+    const hasRoom = looks === 0 || (draft.room.writes > 0 && draft.room.chars > 0)
+    isCut = !hasRoom || looks >= claimMax.jobs || chars > claimMax.chars
+    const job = isCut ? 'none' : nextJob(queue, left)
+    if (job === 'none') break
+    if (job !== 'held-back') left -= 1
+    if (typeof job === 'string') continue
+    chars += charsOf(job)
+    jobs.push(start(queue, job, worker))
+  }
+  const afterMs = jobs.length >= most ? Infinity : isCut ? 0 : idleMs(queue)
+  return {
+    type: 'claim',
+    jobs,
+    retryAfterMs: afterMs === Infinity ? undefined : afterMs,
+    isRated: (rate ?? perKey?.rate) !== undefined,
+  }
+}
+
+function idleMs(queue: QueueState): number {
+  const heldForMs = queue.head.counts.waiting > 0 ? queue.heldForMs : 0
+  return Math.max(
+    0,
+    Math.min(nextDelayed(queue)?.inMs ?? Infinity, queue.lanes.restMs, heldForMs || Infinity),
+  )
+}
+
+/** Leaves half of the commit's room to the claim itself. */
+function wakeDue(queue: QueueState): void {
+  const { room } = queue.draft
+  const { writes, chars } = room
+  for (let looks = 0; looks < claimMax.jobs; looks++) {
+    const hasWoken = queue.lanes.wakeOne()
+    if (!promoteOne(queue) && !hasWoken) return
+    queue.notify('work')
+    if (room.writes <= writes / 2 || room.chars <= chars / 2) return
+  }
+}
+
+function promoteOne(queue: QueueState): boolean {
+  const due = nextDelayed(queue)
+  if (due === undefined || due.inMs > 0) return false
+  const job = queue.job(due.id)
+  due.line.set(due.place, undefined)
+  if (job === undefined) return true
+  let { order } = job
+  if (job.flags & flags.backWhenDue) order = ++queue.head.tick
+  if (job.flags & flags.frontWhenDue) order = -++queue.head.tick
+  queue.replace(job, { ...job, state: 'waiting', atMs: 0, flags: 0, order })
+  queue.emit({ id: job.id, from: 'delayed', to: 'waiting', attempts: job.attempts, text: '' })
+  return true
+}
+
+interface Delayed {
+  readonly line: Line
+  readonly place: string
+  readonly id: string
+  readonly inMs: number
+}
+
+function nextDelayed({ head, draft, time }: QueueState): Delayed | undefined {
+  if (head.counts.delayed === 0) return undefined
+  const firstOf = (line: Line, nowMs: number): Delayed | undefined => {
+    const entry = line.first()
+    return entry && { line, place: entry[0], id: entry[1], inMs: timeOf(entry[0]) - nowMs }
+  }
+  const delay = firstOf(draft.line(lines.delays), time.steadyMs)
+  const moment = firstOf(draft.line(lines.moments), time.nowMs)
+  if (delay === undefined || moment === undefined) return delay ?? moment
+  const isDelayFirst = delay.inMs === moment.inMs ? delay.place < moment.place : delay.inMs < moment.inMs
+  return isDelayFirst ? delay : moment
+}
+
+/** The job whose turn it is. After `held-back` and `missing`, the next look finds another. */
+function nextJob(queue: QueueState, wanted: number): Job | 'none' | 'held-back' | 'missing' {
+  const { head, draft, lanes } = queue
+  let line = draft.line(lines.plain)
+  let entry = line.first(wanted)
+  const turn = head.lanes === 0 ? undefined : draft.line(lines.turns).first(wanted)
+  if (turn !== undefined && (entry === undefined || turn[0] < firstPart(entry[0]) + sortable(head.turn))) {
+    const [place, key] = turn
+    if (!lanes.mayStart(key)) {
+      lanes.update(key)
+      return 'held-back'
+    }
+    line = draft.line(lines.ofKey(key))
+    entry = line.first()
+    const job = entry && queue.job(entry[1])
+    if (job !== undefined) return job
+    if (entry !== undefined) line.set(entry[0], undefined)
+    draft.line(lines.turns).set(place, undefined)
+    lanes.update(key, (lane) => (lane.turn = undefined))
+    return 'missing'
+  }
+  if (entry === undefined) return 'none'
+  head.turn = ++head.tick
+  const job = queue.job(entry[1])
+  if (job === undefined) line.set(entry[0], undefined)
+  return job ?? 'missing'
+}
+
+function start(queue: QueueState, waiting: Job, worker: string): ClaimedJob {
+  const { rate, perKey } = queue.head.limits
+  const job = { ...waiting }
+  job.state = 'active'
+  job.worker = worker
+  job.version = job.since = ++queue.head.tick
+  job.attempts += 1
+  job.atMs = queue.time.nowMs
+  job.flags = (rate ? flags.queueStart : 0) | (perKey?.rate && job.key !== '' ? flags.keyStart : 0)
+  queue.replace(waiting, job)
+  queue.emit({ id: job.id, from: 'waiting', to: 'active', attempts: job.attempts, text: worker })
+  const fence = { key: queue.draft.prefix + heldKey(job), token: 0 }
+  queue.fences.push(fence)
+  return Object.assign(queue.shown(job), { fence })
+}

@@ -1,0 +1,206 @@
+import type { QueueNotice, StoredJob } from '../../../core/contracts/job-store.ts'
+import { Draft, type OrderedMap, type Room } from './draft.ts'
+import { type Lane, Lanes } from './lanes.ts'
+import { lines, prefixOf, sortable } from './layout.ts'
+import {
+  decodeJob,
+  encodeEvent,
+  encodeJob,
+  flags,
+  type Head,
+  type Job,
+  type JobEvent,
+  newHead,
+  type StoredClock,
+} from './records.ts'
+import { beginAging, nextStartMs } from './starts.ts'
+
+export interface QueueTime {
+  readonly nowMs: number
+  /** Ignores steps of the wall clock. Delays, holds and rates go by it. */
+  readonly steadyMs: number
+  /** Stored with a change. */
+  readonly clock: StoredClock | undefined
+}
+
+export type ReadTime = (queue: string, stored: StoredClock | undefined) => QueueTime
+
+const inlineCharsMax = 512
+const eventPartChars = 64 * 1024
+
+/** One queue at one moment, with the changes made to it since. It keeps counts and indexes in step with the jobs. */
+export class QueueState {
+  readonly draft: Draft
+  readonly head: Head
+  readonly time: QueueTime
+  readonly lanes: Lanes
+  /** Of the claims. The commit gives them their token. */
+  readonly fences: { readonly key: string; token: number }[] = []
+  /** The fence of a committed delivery that has ended here. */
+  endedFence: string | undefined
+  /** A delivery began and ended here. The job's next one needs a greater token, and so another commit. */
+  hasSpentToken = false
+  isDropped = false
+  readonly #headBefore: string
+  readonly #tickBefore: number
+  readonly #events: string[] = []
+  readonly #notices = new Set<QueueNotice>()
+
+  constructor(map: OrderedMap, queue: string, readTime: ReadTime, room: Room = { writes: 0, chars: 0 }) {
+    this.draft = new Draft(map, prefixOf(queue), room)
+    const text = this.draft.get('head')
+    const stored = text === undefined ? undefined : (JSON.parse(text) as Head)
+    this.time = readTime(queue, stored?.clock)
+    this.head = stored ?? newHead(this.time.nowMs)
+    this.#headBefore = text ?? JSON.stringify(this.head)
+    this.#tickBefore = this.head.tick
+    this.lanes = new Lanes(this.draft, this.head, this.time.steadyMs)
+    // For `finish`: the head, the events and two notices.
+    room.writes -= 4
+  }
+
+  get heldForMs(): number {
+    const { heldUntilMs, starts, limits } = this.head
+    const { steadyMs } = this.time
+    return Math.max(heldUntilMs, nextStartMs(starts, limits.rate, steadyMs)) - steadyMs
+  }
+
+  get meta(): Record<string, string> {
+    return JSON.parse(this.draft.get('meta') ?? '{}') as Record<string, string>
+  }
+
+  job(id: string): Job | undefined {
+    const text = this.draft.get(`job/${id}`)
+    return text === undefined ? undefined : decodeJob(id, text)
+  }
+
+  /** The job as the contract has it. */
+  shown(job: Job): StoredJob {
+    const { id, body, note } = job
+    const { origin } = this.head
+    return {
+      id,
+      state: job.state,
+      version: origin + job.version,
+      order: job.order,
+      priority: job.priority,
+      key: job.key,
+      attempts: job.attempts,
+      atMs: job.flags & flags.steady ? job.atMs - this.time.steadyMs + this.time.nowMs : job.atMs,
+      worker: job.worker,
+      delivery: job.state === 'active' ? origin + job.since : 0,
+      uniqueUntilMs: job.uniqueUntilMs,
+      body: typeof body === 'string' ? body : (this.draft.get(`body/${id}`) ?? ''),
+      note: typeof note === 'string' ? note : (this.draft.get(`note/${id}`) ?? ''),
+    }
+  }
+
+  /** Adds, changes or removes a job. Both forms have the same id and key. */
+  replace(before: Job | undefined, after: Job | undefined): void {
+    const { id, key } = (before ?? after) as Job
+    if (before !== undefined) this.#file(before, -1)
+    if (after !== undefined) this.#file(after, 1)
+    this.#hold(before, after)
+    this.#storeText('body', id, before?.body, after)
+    this.#storeText('note', id, before?.note, after)
+    this.draft.set(`job/${id}`, after && encodeJob(after))
+    if (key !== '' && (isInLane(before) || isInLane(after)))
+      this.lanes.update(key, (lane) => {
+        if (before !== undefined) this.#countInLane(lane, before, -1)
+        if (after !== undefined) this.#countInLane(lane, after, 1)
+        if (before?.state === 'waiting' && after?.state === 'active') lane.turn = undefined
+      })
+  }
+
+  emit(event: JobEvent): void {
+    const text = encodeEvent(event)
+    const last = this.#events.at(-1)
+    this.draft.room.chars -= text.length
+    if (last === undefined || last.length + text.length > eventPartChars) this.#events.push(text)
+    else this.#events[this.#events.length - 1] = last + text
+  }
+
+  notify(notice: QueueNotice): void {
+    this.#notices.add(notice)
+  }
+
+  /** Completes the draft, which stays empty if nothing has changed. */
+  finish(): void {
+    const { draft, head } = this
+    const events = this.#events
+    if (draft.writes.size + events.length === 0 && JSON.stringify(head) === this.#headBefore) return
+    for (let part = 0; part < Math.max(events.length, head.eventParts); part++)
+      draft.set(`news/events/${sortable(part)}`, events[part])
+    for (const notice of this.#notices) draft.set(`news/notice/${notice}`, '')
+    head.eventParts = events.length
+    head.clock = this.time.clock
+    draft.set('head', JSON.stringify(head))
+  }
+
+  /** Enters the job in the counts and in the index of its state, or takes it out. */
+  #file(job: Job, sign: 1 | -1): void {
+    const { head, draft } = this
+    const { state } = job
+    const id = sign > 0 ? job.id : undefined
+    head.counts[state] += sign
+    if (job.attempts > 0 && (state === 'waiting' || state === 'delayed')) head.retrying[state] += sign
+    if (state === 'waiting') {
+      const place = sortable(-job.priority) + sortable(job.order)
+      if (job.priority !== 0) head.prioritized += sign
+      draft.line(job.key === '' ? lines.plain : lines.keyed).set(place, id)
+      if (job.key !== '') draft.line(lines.ofKey(job.key)).set(place, id)
+    } else if (state === 'delayed') {
+      const line = job.flags & flags.steady ? lines.delays : lines.moments
+      draft.line(line).set(sortable(job.atMs) + sortable(job.order), id)
+    } else if (state === 'blocked') draft.line(lines.blocked).set(sortable(job.order), id)
+    else if (state !== 'active') {
+      const place = sortable(job.atMs) + sortable(job.since)
+      draft.line(lines[state]).set(place, id && `${id}/${job.uniqueUntilMs}`)
+      if (place <= (head.spared[state]?.place ?? '')) head.spared[state] = undefined
+    } else if (job.flags & flags.queueStart) {
+      if (sign > 0) head.starts.pending += 1
+      else beginAging(head.starts, head.limits.rate, this.time.steadyMs)
+    }
+  }
+
+  #hold(before: Job | undefined, after: Job | undefined): void {
+    if (after?.state === 'active') {
+      if (before?.state !== 'active' || before.order !== after.order)
+        this.draft.set(heldKey(after), `${after.id}/${after.order}`)
+    } else if (before?.state === 'active') {
+      this.draft.set(heldKey(before), undefined)
+      if (before.since > this.#tickBefore) this.hasSpentToken = true
+      else this.endedFence ??= this.draft.prefix + heldKey(before)
+    }
+  }
+
+  #storeText(
+    kind: 'body' | 'note',
+    id: string,
+    was: string | number | undefined,
+    job: Job | undefined,
+  ): void {
+    const text = job?.[kind] ?? ''
+    if (typeof text === 'number') return
+    if (job !== undefined && text.length > inlineCharsMax) {
+      this.draft.set(`${kind}/${id}`, text)
+      job[kind] = text.length
+    } else if (typeof was === 'number') this.draft.set(`${kind}/${id}`, undefined)
+  }
+
+  #countInLane(lane: Lane, job: Job, sign: 1 | -1): void {
+    if (job.state === 'active') lane.active += sign
+    if (job.state === 'delayed' && job.attempts > 0) lane.retrying += sign
+    if (!(job.flags & flags.keyStart)) return
+    if (sign > 0) lane.starts.pending += 1
+    else beginAging(lane.starts, this.head.limits.perKey?.rate, this.time.steadyMs)
+  }
+}
+
+export function heldKey({ worker, since }: Job): string {
+  return `held/${worker}/${since}`
+}
+
+function isInLane(job: Job | undefined): boolean {
+  return job?.state === 'waiting' || job?.state === 'active' || (job?.state === 'delayed' && job.attempts > 0)
+}

@@ -1,0 +1,86 @@
+import type { JobQuery, QueueStatus, StoredJob, StoredJobPage } from '../../../core/contracts/job-store.ts'
+import type { Entry } from './draft.ts'
+import { firstPart, lastPlace, lines, sortable, timeOf } from './layout.ts'
+import type { QueueState } from './queue-state.ts'
+import { charsOf } from './records.ts'
+
+const pageCharsMax = 4 * 1024 * 1024
+
+export function statusOf(queue: QueueState, lastToken: number): QueueStatus {
+  const { counts, prioritized, retrying, totals, limits, isPaused, lastNumber } = queue.head
+  const workers = new Map<string, number>()
+  for (const [place] of queue.draft.stored('held/', '', lastPlace, Infinity)) {
+    const worker = firstName(place)
+    workers.set(worker, (workers.get(worker) ?? 0) + 1)
+  }
+  return {
+    nowMs: queue.time.nowMs,
+    counts,
+    prioritized,
+    retrying,
+    totals,
+    workers: Object.fromEntries(workers),
+    limits,
+    isPaused,
+    heldForMs: queue.heldForMs,
+    meta: queue.meta,
+    lastNumber,
+    lastToken,
+  }
+}
+
+/** The cursor is the place of the page's last job. */
+export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
+  const { limit, offset = 0, isDescending = false } = query
+  const entries = candidates(queue, query, offset + limit + 1)
+    .sort(([a], [b]) => (a < b === isDescending ? 1 : -1))
+    .slice(offset)
+  const jobs: StoredJob[] = []
+  let chars = 0
+  let cursor: string | undefined
+  for (const [index, [place, value]] of entries.entries()) {
+    if (index >= limit || chars > pageCharsMax) return { jobs, cursor }
+    cursor = place
+    const job = queue.job(firstName(value))
+    if (job === undefined) continue
+    chars += charsOf(job)
+    jobs.push(queue.shown(job))
+  }
+  return { jobs }
+}
+
+/** At least the first `count` entries of each index that the state has. */
+function candidates({ draft, time }: QueueState, query: JobQuery, count: number): Entry[] {
+  const { state, cursor, isDescending = false, worker } = query
+  const priority = state === 'waiting' ? query.priority : undefined
+  let from = priority === undefined ? '' : sortable(-Math.min(priority.max, 2 ** 31))
+  let end = priority === undefined ? lastPlace : sortable(1 - Math.max(priority.min, -(2 ** 31)))
+  if (cursor !== undefined && isDescending) end = cursor
+  else if (cursor !== undefined) from = `${cursor}\0`
+  const read = (line: string): Entry[] => draft.stored(line, from, end, count, isDescending)
+  if (state === 'waiting') return [...read(lines.plain), ...read(lines.keyed)]
+  if (state === 'active')
+    return draft
+      .stored(worker === undefined ? 'held/' : `held/${worker}/`, '', lastPlace, Infinity)
+      .map(([, value]): Entry => [sortable(Number(value.split('/')[1])), value])
+      .filter(([place]) => place >= from && place < end)
+  if (state !== 'delayed') return read(lines[state])
+  const aheadMs = time.steadyMs - time.nowMs
+  const delays = draft.stored(
+    lines.delays,
+    shifted(from, aheadMs),
+    shifted(end, aheadMs),
+    count,
+    isDescending,
+  )
+  return [...read(lines.moments), ...delays.map(([place, id]): Entry => [shifted(place, -aheadMs), id])]
+}
+
+function shifted(place: string, byMs: number): string {
+  if (place === '' || place === lastPlace) return place
+  return sortable(timeOf(place) + byMs) + place.slice(firstPart(place).length)
+}
+
+function firstName(text: string): string {
+  return text.split('/', 1)[0] as string
+}

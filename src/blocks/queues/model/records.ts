@@ -1,0 +1,183 @@
+// The model's values and their stored forms. None holds a revision of the store, so they can be copied to another.
+import {
+  type EndedState,
+  type QueueLimits,
+  type StoredJobEvent,
+  type StoredState,
+  storedStates,
+} from '../../../core/contracts/job-store.ts'
+import { noStarts, type Starts } from './starts.ts'
+
+/** How a queue's steady clock passes from one process to the next. */
+export interface StoredClock {
+  /** Of the wall clock. */
+  readonly aheadMs: number
+  /** It has shown this time, and never goes back. */
+  readonly lastMs: number
+}
+
+export interface Head {
+  /** Added to versions and deliveries, so that they differ from those of a dropped queue of this name. */
+  readonly origin: number
+  /** The source of versions, deliveries, orders and turns. */
+  tick: number
+  lastNumber: number
+  readonly counts: Record<StoredState, number>
+  prioritized: number
+  /** Keys that have a lane. */
+  lanes: number
+  readonly retrying: { waiting: number; delayed: number }
+  readonly totals: { added: number; completed: number; failed: number }
+  /** The turn of the jobs without a key. */
+  turn: number
+  limits: QueueLimits
+  /** Grows when the limits of keys change. */
+  epoch: number
+  isPaused: boolean
+  heldUntilMs: number
+  readonly starts: Starts
+  /** The `count` ended jobs up to `place` are all unique until `untilMs`, so a trim begins behind them. */
+  readonly spared: { [State in EndedState]?: { place: string; count: number; untilMs: number } | undefined }
+  eventParts: number
+  clock?: StoredClock | undefined
+}
+
+export function newHead(nowMs: number): Head {
+  return {
+    origin: nowMs * 1_000,
+    tick: 0,
+    lastNumber: 0,
+    counts: { waiting: 0, delayed: 0, blocked: 0, active: 0, completed: 0, cancelled: 0, dead: 0 },
+    prioritized: 0,
+    lanes: 0,
+    retrying: { waiting: 0, delayed: 0 },
+    totals: { added: 0, completed: 0, failed: 0 },
+    turn: 0,
+    limits: {},
+    epoch: 0,
+    isPaused: false,
+    heldUntilMs: 0,
+    starts: noStarts(),
+    spared: {},
+    eventParts: 0,
+  }
+}
+
+export const flags = {
+  /** `atMs` is by the steady clock. */
+  steady: 1,
+  frontWhenDue: 2,
+  backWhenDue: 4,
+  /** Its start is pending in the rate of the queue, or of its key. */
+  queueStart: 8,
+  keyStart: 16,
+} as const
+
+export interface Job {
+  readonly id: string
+  state: StoredState
+  version: number
+  order: number
+  priority: number
+  attempts: number
+  atMs: number
+  /** The tick at which it was claimed or ended. */
+  since: number
+  readonly uniqueUntilMs: number
+  flags: number
+  readonly key: string
+  worker: string
+  /** The text, or the length of one that has a key of its own. */
+  note: string | number
+  body: string | number
+}
+
+const sizeOf = (text: string | number): number => (typeof text === 'string' ? text.length : -text)
+const inline = (text: string | number): string => (typeof text === 'string' ? text : '')
+
+export function charsOf(job: Job): number {
+  return Math.abs(sizeOf(job.note)) + Math.abs(sizeOf(job.body))
+}
+
+export function encodeJob(job: Job): string {
+  const { note, body } = job
+  return (
+    `${storedStates.indexOf(job.state)}/${job.version}/${job.order}/${job.priority}/${job.attempts}/` +
+    `${job.atMs}/${job.since}/${job.uniqueUntilMs}/${job.flags}/${job.key}/${job.worker}/` +
+    `${sizeOf(note)}/${inline(note)}${sizeOf(body)}/${inline(body)}`
+  )
+}
+
+export function decodeJob(id: string, text: string): Job {
+  const fields = new Fields(text)
+  return {
+    id,
+    state: storedStates[fields.integer()] as StoredState,
+    version: fields.integer(),
+    order: fields.integer(),
+    priority: fields.integer(),
+    attempts: fields.integer(),
+    atMs: fields.integer(),
+    since: fields.integer(),
+    uniqueUntilMs: fields.integer(),
+    flags: fields.integer(),
+    key: fields.name(),
+    worker: fields.name(),
+    note: fields.text(),
+    body: fields.text(),
+  }
+}
+
+export type JobEvent = Omit<StoredJobEvent, 'position'>
+const eventStates = [undefined, 'removed', ...storedStates] as const
+
+export function encodeEvent({ id, from, to, attempts, text }: JobEvent): string {
+  return `${id}/${eventStates.indexOf(from)}/${eventStates.indexOf(to)}/${attempts}/${text.length}/${text}`
+}
+
+export function decodeEvents(text: string): JobEvent[] {
+  const events: JobEvent[] = []
+  for (const fields = new Fields(text); !fields.isAtEnd; )
+    events.push({
+      id: fields.name(),
+      from: eventStates[fields.integer()] as JobEvent['from'],
+      to: eventStates[fields.integer()],
+      attempts: fields.integer(),
+      text: String(fields.text()),
+    })
+  return events
+}
+
+/** Reads fields that end with a slash. Texts follow their length, so they need no escaping and keep their size. */
+class Fields {
+  readonly #text: string
+  #at = 0
+
+  constructor(text: string) {
+    this.#text = text
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at >= this.#text.length
+  }
+
+  name(): string {
+    const from = this.#at
+    this.#at = this.#text.indexOf('/', from) + 1
+    if (this.#at === 0) throw new SyntaxError('a record of the queue ends early')
+    return this.#text.slice(from, this.#at - 1)
+  }
+
+  integer(): number {
+    const value = Number(this.name())
+    if (!Number.isInteger(value)) throw new SyntaxError('a record of the queue has a malformed number')
+    return value
+  }
+
+  text(): string | number {
+    const size = this.integer()
+    if (size < 0) return -size
+    this.#at += size
+    return this.#text.slice(this.#at - size, this.#at)
+  }
+}
