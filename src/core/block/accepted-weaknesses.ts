@@ -3,7 +3,7 @@ import { objectFromBytes, jsonBytes } from '../base/json-bytes.ts'
 import type { KeyValue, ReadOptions, Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
-import type { Guarantee } from './guarantees.ts'
+import { type Guarantee, isBestEffort } from './guarantees.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import { onOwnLease } from '../leases/own-lease.ts'
 import { randomId } from './names.ts'
@@ -21,6 +21,9 @@ export interface AcceptedWeakness {
 
 /** One key `/althing/accepted/RECIPE/ID` for each, on a lease of the program. */
 export const acceptedPrefix = '/althing/accepted/'
+
+const bestEffortRisk =
+  'runs on a server that can lose acknowledged writes: a crash or a failover may lose work, or repeat it (docs/engines/README.md)'
 
 const leaseTtl = '30s'
 const retryMs = 5_000
@@ -46,10 +49,10 @@ export class AcceptanceNotices {
 
   /** Returns at once, and never fails: a store that is away is told when it is back. */
   publish(recipe: string, missing: readonly Guarantee[]): void {
-    const { world, program } = this.#options
+    const { store, world, program } = this.#options
     world.logger.log(
       'warn',
-      'a recipe runs on a store that lacks what it needs, as its caller has accepted',
+      isBestEffort(store.capabilities, recipe) ? `${recipe} ${bestEffortRisk}` : 'a recipe runs on a store that lacks what it needs, as its caller has accepted',
       {
         recipe,
         missing,

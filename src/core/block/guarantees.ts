@@ -38,6 +38,11 @@ export function missingGuarantees(
   return needs.filter((need) => !holds[need](capabilities))
 }
 
+/** The recipe starts on this engine whatever it lacks. */
+export function isBestEffort({ bestEffort }: StoreCapabilities, recipe: string): boolean {
+  return bestEffort?.includes(recipe) === true
+}
+
 /**
  * Throws `missing-guarantee` when the store lacks something of `requirements.needs` that is not in `accept`. `details.missing` lists
  * the names, which are those to put into `accept` by who can live without.
@@ -47,6 +52,7 @@ export function assertGuarantees(
   requirements: Requirements,
   options: { readonly accept?: readonly Guarantee[] | undefined } = {},
 ): void {
+  if (isBestEffort(store.capabilities, requirements.recipe)) return
   const accepted = new Set(options.accept)
   const missing = missingGuarantees(store.capabilities, requirements).filter((need) => !accepted.has(need))
   if (missing.length === 0) return

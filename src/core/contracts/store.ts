@@ -131,6 +131,8 @@ export interface StoreCapabilities {
   readonly leaseTtlStepMs?: number
   /** A watch reports progress no more often than this, whatever was asked for. Default 0: as asked for. */
   readonly watchProgressMsMin?: number
+  /** Recipes that start here with a warning, where others need `accept`. Default: none. */
+  readonly bestEffort?: readonly string[]
 }
 
 /** 1..2^53-1. Assigned by the store; never used twice. */

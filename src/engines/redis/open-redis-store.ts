@@ -1,4 +1,5 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -32,7 +33,7 @@ export type RedisStore = RenewingStore
 export async function connectRedis(
   world: World,
   options: RedisStoreOptions,
-  { redisLog }: EngineAdapters,
+  { redisLog, redisJobs }: EngineAdapters,
 ): Promise<RedisStore> {
   const checked = checkOptions(options)
   const { place, timeoutMs, history, source } = checked
@@ -62,7 +63,13 @@ export async function connectRedis(
             ...{ config: source.config, name: place.name, identity, timeoutMs, mayBeginAnew },
           } satisfies RenewalEngine)
         : {}
-    return new PollingStore({
+    const makeRoom = (): void => {
+      commands.isFull = true
+      store.makeRoom()
+    }
+    const openJobs = async (): Promise<JobStore> =>
+      await (redisJobs?.({ world, factory, connection, place, timeoutMs, makeRoom }) ?? noAdapter('queues'))
+    const store = new PollingStore({
       calls,
       connection,
       commands,
@@ -70,8 +77,10 @@ export async function connectRedis(
       history,
       epoch,
       openLog,
+      openJobs,
       ...renewal,
     })
+    return store
   } catch (error) {
     await connection.close()
     throw error

@@ -67,7 +67,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly #ranges: RangeReader
   readonly #inspect: () => Promise<void>
   /** A write was refused, and the history has not been purged since. */
-  #isFull = false
+  isFull = false
 
   constructor({ calls, place, inspect = () => Promise.resolve() }: RedisCommandsOptions) {
     this.writes = writeBatches(place, calls.world.random)
@@ -91,7 +91,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
 
   txnReplyOf(reply: unknown, txn: TxnMutation): TxnReply {
     const [head] = reply as readonly unknown[]
-    if (typeof head !== 'number' && String(head) === 'no-space') this.#isFull = true
+    if (typeof head !== 'number' && String(head) === 'no-space') this.isFull = true
     return txnReplyOf(accepted(reply) as RawTxnReply, txn)
   }
 
@@ -144,9 +144,9 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   /** Where all is cleared, the server's settings are looked at too. */
   async shortenHistory({ keepRevisions, keepMs }: HistoryBounds, attempt: Attempt): Promise<boolean> {
     await this.#run(attempt, scripts.mark, [String(keepRevisions), String(keepMs)])
-    const waitMs = this.#isFull ? graceWhenFullMs : graceMs
+    const waitMs = this.isFull ? graceWhenFullMs : graceMs
     const purged = await this.#run(attempt, scripts.purge, [String(purgedPerStep), String(waitMs)])
-    this.#isFull &&= purged === 1
+    this.isFull &&= purged === 1
     if (purged !== 1) await this.#inspect()
     return purged === 1
   }
@@ -208,7 +208,7 @@ function accepted(reply: unknown): readonly unknown[] {
   throw refusalOf(name.toString(), first, second)
 }
 
-function refusalOf(name: string, first = 0, second = 0): Error {
+export function refusalOf(name: string, first = 0, second = 0): Error {
   switch (name) {
     case 'too-many':
       return refusal(

@@ -1,4 +1,5 @@
 import { backoffMs } from '../../core/base/backoff.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -35,11 +36,11 @@ export interface RedisConnectionOptions {
 /** The connection of a store, made anew when it breaks. */
 export class RedisConnection implements ServerConnection<ScriptCall, unknown> {
   readonly #options: RedisConnectionOptions
+  readonly #closing = sharedAbortController()
   #identity: string
   #link: Link | undefined
   #opening: Promise<Link> | undefined
   #failures = 0
-  #isClosed = false
 
   constructor(options: RedisConnectionOptions) {
     this.#options = options
@@ -55,8 +56,12 @@ export class RedisConnection implements ServerConnection<ScriptCall, unknown> {
     return this.#options.place.name
   }
 
+  get closing(): AbortSignal {
+    return this.#closing.signal
+  }
+
   close(): Promise<void> {
-    this.#isClosed = true
+    this.#closing.abort()
     this.#link?.abandon(new Error('the store is closed'))
     return Promise.resolve()
   }
@@ -120,7 +125,7 @@ export class RedisConnection implements ServerConnection<ScriptCall, unknown> {
   async #open(): Promise<Link> {
     const { world, factory, silentMsMax } = this.#options
     if (this.#failures > 0) await pause(world, backoffMs(world.random, callBackoff, this.#failures - 1))
-    if (this.#isClosed) throw new Error('the store is closed')
+    if (this.closing.aborted) throw new Error('the store is closed')
     const link = new Link(world, factory(), silentMsMax)
     this.#link = link
     try {

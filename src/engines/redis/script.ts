@@ -12,7 +12,7 @@ import {
 } from './scripts/keeping.ts'
 import { prelude, scanning, timekeeping } from './scripts/prelude.ts'
 import { getsMain, pageMain, reading, readTxnMain, versionsMain } from './scripts/reading.ts'
-import { applyMain, writing } from './scripts/writing.ts'
+import { applyMain, room, writing } from './scripts/writing.ts'
 
 /** One atomic command of the store, as the server runs it. It is known there by its digest, and sent again where the server has forgotten it. */
 export interface Script {
@@ -26,7 +26,7 @@ const whereFull = '#!lua flags=allow-oom\n'
 
 export const scripts = {
   found: script('found', whereFull, prelude, timekeeping, foundMain),
-  apply: script('apply', prelude, timekeeping, scanning, reading, writing, applyMain),
+  apply: script('apply', prelude, timekeeping, scanning, reading, writing, room, applyMain),
   readTxn: script('readTxn', prelude, scanning, reading, readTxnMain),
   gets: script('gets', getsMain),
   page: script('page', prelude, scanning, pageMain),

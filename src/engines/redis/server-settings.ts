@@ -101,6 +101,8 @@ export function capabilitiesOf(settings: ServerSettings, known: KnownSetUp): Sto
     fencing: keeps,
     watchResume: true,
     exactlyOnce: true,
+    // Queues on Redis commonly run with its default persistence, and handlers must bear a repeated job anyway.
+    ...(keeps ? {} : { bestEffort: ['queue'] }),
   }
 }
 

@@ -1,7 +1,7 @@
 import { grouped } from '../../core/base/grouped.ts'
 import type { StoreCapabilities } from '../../core/contracts/store.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
-import { missingGuarantees } from '../../core/block/guarantees.ts'
+import { isBestEffort, missingGuarantees } from '../../core/block/guarantees.ts'
 import { blocks } from '../../blocks/services.ts'
 import { type Finding, ok, warning } from './finding.ts'
 
@@ -15,7 +15,7 @@ export function guaranteeFindings(
 ): Finding[] {
   const refused = recipes
     .map((recipe) => ({ recipe: recipe.recipe, missing: missingGuarantees(capabilities, recipe) }))
-    .filter(({ missing }) => missing.length > 0)
+    .filter(({ recipe, missing }) => missing.length > 0 && !isBestEffort(capabilities, recipe))
   const whole = ok(
     'guarantees',
     `the store guarantees what ${recipes.map(({ recipe }) => recipe).join(', ')} need`,
@@ -34,7 +34,7 @@ function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number):
     return warning(
       'guarantees',
       message,
-      'their code accepts it. Check that their work can bear it, or choose another engine',
+      'check that their work can bear it, or choose another engine',
       {
         subject: what,
         forMs,

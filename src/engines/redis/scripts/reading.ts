@@ -1,7 +1,9 @@
+import { jobKeys } from './job-keys.ts'
+
 /**
  * The reading half of a transaction. Refusals are tables whose first member is a name; \`kvs\` are lists of { key, head, record }, as they lie in HEADS and DATA.
  */
-export const reading = String.raw`
+export const reading = String.raw`${jobKeys}
 local shownMax, walkedMax = 10000, 100000
 -- What the operations of the running transaction have changed so far: { key, mod revision before, put }.
 local pending = {}
@@ -50,6 +52,7 @@ end
 
 local function signOf(compare)
   local _, create, mod, version, lease = headOf(compare.key)
+  if not create and compare.target ~= 'value' then _, create, mod, version, lease = jobHeadOf(compare.key) end
   if compare.target == 'value' then
     if not create then return nil end
     local value = string.sub(call('HGET', DATA, field(mod, compare.key)), 25)
@@ -184,6 +187,8 @@ local function readRange(range, budget)
     end)
   else
     count = call('ZLEXCOUNT', INDEX, range.low, range.high)
+    local job = count == 0 and jobKeyWithin(range.low, range.high)
+    if job then return { 1, 0, range.countOnly and {} or { job } }, 0 end
     if not range.countOnly then
       scan(range.low, range.high, range.descending, function(key)
         local _, _, mod = headOf(key)
@@ -222,7 +227,7 @@ return { revision, held and 1 or 0, replies }
  * -> { revision, head, record, head, record, ... }, empty where there is none. Stops at the bytes of a reply: the rest is asked for again.
  */
 export const getsMain = String.raw`
-local META, HEADS, DATA, call = KEYS[1], KEYS[2], KEYS[3], redis.call
+local META, HEADS, DATA, call = KEYS[1], KEYS[2], KEYS[3], redis.call${jobKeys}
 local bytesMax, atOnce = 8388608, 8
 if not string.find(call('INFO', 'replication'), 'role:master', 1, true) then return redis.error_reply('READONLY this server is a replica') end
 local meta = call('HMGET', META, 'id', 'revision')
@@ -245,7 +250,7 @@ for first = 2, #ARGV, atOnce do
     end
     bytes = bytes + #record
     if bytes > bytesMax and first + i > 3 then return answer end
-    answer[#answer + 1] = head or ''
+    answer[#answer + 1] = head or jobHeadOf(ARGV[first + i - 1]) or ''
     answer[#answer + 1] = record
   end
 end
@@ -256,7 +261,7 @@ return answer
  * A page of the keys as they are now. ARGV: store, low, high, descending, keys only, keys at most, bytes at most.
  * -> { run, revision, compacted, count, whether there are more, kvs }
  */
-export const pageMain = String.raw`
+export const pageMain = String.raw`${jobKeys}
 enter()
 local low, high, descending, keysOnly = take(), take(), take() == '1', take() == '1'
 local keysMax, bytesMax = takeNumber(), takeNumber()
@@ -273,7 +278,10 @@ if keysMax > 0 then
     kvs[#kvs + 1] = { key, head, record }
   end)
 end
-return { run, revision, compacted, call('ZLEXCOUNT', INDEX, low, high), more, kvs }
+local count = call('ZLEXCOUNT', INDEX, low, high)
+local job = count == 0 and jobKeyWithin(low, high)
+if job then count, kvs[1] = 1, keysMax > 0 and job or nil end
+return { run, revision, compacted, count, more, kvs }
 `
 
 /** Versions by their fields. ARGV: store, bytes at most, fields of DATA. -> { run, purged, record, record, ... }: at least one, '' where it is gone, and no more than the bytes allow. */

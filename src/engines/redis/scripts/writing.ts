@@ -138,6 +138,28 @@ local function endLease(lease)
 end
 `
 
+/** Whether a write fits where the memory is full. */
+export const room = String.raw`
+local function isOutOfMemory(result)
+  if type(result) ~= 'table' or not result.err then return false end
+  if string.find(result.err, '^OOM') then return true end
+  error(result)
+end
+
+-- The reserve lies above maxmemory. A user who may not call INFO has none.
+local function fitsReserve(share)
+  if share == 0 then return false end
+  local info = redis.pcall('INFO', 'memory')
+  if type(info) ~= 'string' then return false end
+  local function figure(name) return tonumber(string.match(info, '\n' .. name .. ':(%d+)')) or 0 end
+  local used, max = figure('used_memory') - figure('mem_not_counted_for_evict'), figure('maxmemory')
+  return max > 0 and used <= max + share * math.max(${reserveSize.bytesMin}, max * ${reserveSize.share})
+end
+`
+
+/** How long the server remembers the last answer to a client. */
+export const sessionMs = 86_400_000
+
 /**
  * The commands of one client that wait together, in order, each whole and at a revision of its own.
  *
@@ -150,15 +172,9 @@ end
  */
 export const applyMain = String.raw`
 local SESSION = KEYS[11]
-local workMax, bytesMax, sessionMs = 4096, 8388608, 86400000
+local workMax, bytesMax, sessionMs = 4096, 8388608, ${sessionMs}
 local channel, sequence, isRepeat, grows, budget, count
 local isFull, hasWritten, replies, bytes = false, false, {}, 0
-
-local function isOutOfMemory(result)
-  if type(result) ~= 'table' or not result.err then return false end
-  if string.find(result.err, '^OOM') then return true end
-  error(result)
-end
 
 -- The first write of the script tells whether there is room: after it everything is let in.
 local function lookForRoom()
@@ -166,15 +182,9 @@ local function lookForRoom()
   hasWritten = not isFull
 end
 
--- The reserve lies above maxmemory. A user who may not call INFO has none.
 local function hasRoom(share)
   if not isFull then return true end
-  if share == 0 then return false end
-  local info = redis.pcall('INFO', 'memory')
-  if type(info) ~= 'string' then return false end
-  local function figure(name) return tonumber(string.match(info, '\n' .. name .. ':(%d+)')) or 0 end
-  local used, max = figure('used_memory') - figure('mem_not_counted_for_evict'), figure('maxmemory')
-  if max == 0 or used > max + share * math.max(${reserveSize.bytesMin}, max * ${reserveSize.share}) then return false end
+  if not fitsReserve(share) then return false end
   -- A deletion is let in, and counts as the first write.
   call('HDEL', SESSION, 'touched')
   return true

@@ -1,0 +1,163 @@
+import { createDeferred } from '../../../../core/base/deferred.ts'
+import { asAlthingError, invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
+import type {
+  JobEventBatch,
+  JobEventsOptions,
+  JobQuery,
+  JobStep,
+  JobStepReply,
+  JobStore,
+  QueueNotice,
+  QueueStatus,
+  StoredJob,
+  StoredJobPage,
+} from '../../../../core/contracts/job-store.ts'
+import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
+import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
+import { untilAborted } from '../../../../core/contracts/waiting.ts'
+import type { RedisJobsOptions } from '../../../../engines/engine-adapters.ts'
+import { BatchQueue } from '../../../../engines/polling/batch-queue.ts'
+import { Calls, mayPass } from '../../../../engines/polling/calls.ts'
+import type { RedisArgument } from '../../../../engines/redis/library.ts'
+import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
+import { jobPresenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
+import { Channels } from './channels.ts'
+import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
+import { readScript } from './scripts/read.ts'
+import { atomicJobsMax, stepArgs, stepBatches } from './steps.ts'
+
+/** Of one script: the whole server waits for it. */
+const pageJobsMax = 10_000
+
+type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer][]]
+
+/** The queue contract as scripts, on the connection of the store. */
+export class RedisJobs implements JobStore {
+  readonly atomicJobsMax = atomicJobsMax
+  readonly #options: RedisJobsOptions
+  readonly #calls: Calls<ScriptCall, unknown>
+  readonly #runs: BatchQueue<RedisArgument[], RawStepReply[], ScriptCall, unknown>
+  readonly #channels: Channels
+
+  constructor(options: RedisJobsOptions) {
+    const { world, connection, factory, place, timeoutMs } = options
+    this.#options = options
+    this.#calls = new Calls(world, connection, timeoutMs)
+    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random), { isMutation: true, sentMax: 1 })
+    this.#channels = new Channels(world, factory)
+    if (connection.closing.aborted) this.#close()
+    else connection.closing.addEventListener('abort', this.#close)
+  }
+
+  async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
+    const encoded = steps.map(stepArgs)
+    const sent = encoded.filter((each) => Array.isArray(each))
+    const raw = await this.#runs.submit([String(sent.length), ...sent.flat()], options)
+    let next = 0
+    return encoded.map((each, i) => {
+      if (!Array.isArray(each)) return { refused: 'error', error: each }
+      const reply = stepReplyOf(steps[i] as JobStep, raw[next++] as RawStepReply)
+      if (reply.refused === 'error' && isStoreFull(reply.error)) this.#options.makeRoom()
+      return reply
+    })
+  }
+
+  async get(queue: string, ids: readonly string[], options?: CallOptions): Promise<(StoredJob | undefined)[]> {
+    const found = new Map<string, StoredJob>()
+    for (let next = 0; next < ids.length; ) {
+      const some = ids.slice(next, next + pageJobsMax)
+      const [count, jobs] = await this.#read<[number, Buffer]>('get', queue, some, options)
+      for (const job of jobsOf(jobs)) found.set(job.id, job)
+      next += count
+    }
+    return ids.map((id) => found.get(id))
+  }
+
+  async list(queue: string, query: JobQuery, options?: CallOptions): Promise<StoredJobPage> {
+    const { limit, offset = 0, priority, cursor = '' } = query
+    const bounded = {
+      ...query,
+      offset,
+      limit: Math.min(limit, pageJobsMax),
+      priority: priority && { min: Math.max(priority.min, -(2 ** 31)), max: Math.min(priority.max, 2 ** 31) },
+    }
+    const after = Buffer.from(cursor, 'base64url')
+    const [jobs, last] = await this.#read<[Buffer, Buffer]>('list', queue, bounded, options, after)
+    return { jobs: jobsOf(jobs), cursor: last.length === 0 ? undefined : last.toString('base64url') }
+  }
+
+  async status(queue: string, options?: CallOptions): Promise<QueueStatus> {
+    return statusOf(await this.#read<RawStatus>('status', queue, 0, options))
+  }
+
+  async queues(options?: CallOptions): Promise<string[]> {
+    return (await this.#read<Buffer[]>('queues', '', 0, options)).map(String)
+  }
+
+  async *events(queue: string, { after, signal }: JobEventsOptions): AsyncIterable<JobEventBatch> {
+    if (after !== undefined && !/^\d{1,16}-\d{1,16}$/.test(after))
+      throw invalidArgument('after', after, "the position of an event, such as '12-3'")
+    let woken = createDeferred<void>()
+    const stop = this.#channels.listen(this.#channel(queue, 'events'), () => woken.resolve())
+    try {
+      const [newestAtStart, forgottenAtStart] = await this.#entries(queue, Number.MAX_SAFE_INTEGER, signal)
+      const position = after === '0-0' ? `${forgottenAtStart + 1}-0` : (after ?? `${newestAtStart + 1}-0`)
+      yield { kind: 'watching', position }
+      for (let [from = 0, seen = 0] = position.split('-').map(Number); ; seen = 0) {
+        woken = createDeferred()
+        const [newest, forgotten, ...entries] = await this.#entries(queue, from, signal)
+        if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
+        const events = entries.flatMap(([entry, bytes]) => eventsOf(entry, bytes).slice(entry === from ? seen : 0))
+        if (events.length > 0) yield { kind: 'events', events }
+        from = (entries.at(-1)?.[0] ?? newest) + 1
+        if (from > newest) await untilAborted(woken.promise, signal)
+      }
+    } catch (error) {
+      if (signal?.aborted !== true) throw error
+    } finally {
+      stop()
+    }
+  }
+
+  listen(queue: string, hear: (notice: QueueNotice) => void): () => void {
+    return this.#channels.listen(this.#channel(queue, 'notices'), (message) => {
+      if (message !== 'taken') hear('work')
+      if (message !== 'work') hear('taken')
+    })
+  }
+
+  isAbsent(queue: string, id: string): Compare {
+    return { target: 'createRevision', key: jobPresenceKey(queue, id), op: '=', value: 0 }
+  }
+
+  close(): Promise<void> {
+    return Promise.resolve(this.#close())
+  }
+
+  readonly #close = (): void => {
+    this.#options.connection.closing.removeEventListener('abort', this.#close)
+    this.#runs.close()
+    this.#calls.close()
+    this.#channels.close()
+  }
+
+  /** Outlasts an outage, as a watch does. */
+  async #entries(queue: string, from: number, signal: AbortSignal | undefined): Promise<RawEvents> {
+    for (;;) {
+      try {
+        return await this.#read('events', queue, from, { signal })
+      } catch (error) {
+        if (!isAlthingError(error, 'timeout') && !mayPass(asAlthingError(error))) throw error
+      }
+    }
+  }
+
+  #channel(queue: string, name: string): string {
+    return `{${this.#options.place.name}}:queues/${queue}/${name}`
+  }
+
+  #read<Reply>(name: string, queue: string, argument: unknown, options: CallOptions = {}, cursor: RedisArgument = ''): Promise<Reply> {
+    const call = { script: readScript, args: [name, queue, JSON.stringify(argument), cursor] }
+    return this.#calls.repeat(options, (attempt) => this.#calls.run(() => call, attempt) as Promise<Reply>)
+  }
+}

@@ -1,0 +1,170 @@
+import { refusal } from '../../../../core/contracts/errors.ts'
+import {
+  type ClaimedJob,
+  type JobCommand,
+  type JobReply,
+  type JobStep,
+  type JobStepReply,
+  type QueueLimits,
+  type QueueStatus,
+  type StoredJob,
+  type StoredJobEvent,
+  type StoredState,
+  storedStates,
+} from '../../../../core/contracts/job-store.ts'
+import { refusalOf } from '../../../../engines/redis/redis-commands.ts'
+import { jobFenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
+
+const statesByCode = [undefined, ...storedStates, 'removed'] as const
+
+/** Reads what Lua's `struct.pack` wrote. */
+class Unpacker {
+  readonly #bytes: Buffer
+  #at = 0
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes
+  }
+
+  get hasMore(): boolean {
+    return this.#at < this.#bytes.length
+  }
+
+  /** Returns where the skipped bytes begin. */
+  skip(bytes: number): number {
+    this.#at += bytes
+    return this.#at - bytes
+  }
+
+  state(): StoredState {
+    return statesByCode[this.#bytes.readUInt8(this.skip(1))] as StoredState
+  }
+
+  integer(): number {
+    return this.#bytes.readInt32BE(this.skip(4))
+  }
+
+  double(): number {
+    return this.#bytes.readDoubleBE(this.skip(8))
+  }
+
+  text(bytes: number): string {
+    return bytes === 0 ? '' : this.#bytes.toString('utf8', this.skip(bytes), this.#at)
+  }
+
+  terminated(): string {
+    const text = this.text(this.#bytes.indexOf(0, this.#at) - this.#at)
+    this.skip(1)
+    return text
+  }
+}
+
+/** Of `shown` in `scripts/layout.ts`. */
+function claimedJobsOf(queue: string, bytes: Buffer): ClaimedJob[] {
+  const jobs: ClaimedJob[] = []
+  for (const from = new Unpacker(bytes); from.hasMore; ) {
+    const [id, token, worker] = [from.terminated(), from.double(), from.terminated()]
+    const job = {
+      id,
+      worker,
+      fence: { key: jobFenceKey(queue, worker, id), token },
+      key: from.terminated(),
+      state: from.state(),
+      priority: from.integer(),
+      attempts: from.double(),
+      version: from.double(),
+      order: from.double(),
+      atMs: from.double(),
+      delivery: from.double(),
+      uniqueUntilMs: from.double(),
+      body: '',
+      note: '',
+    }
+    const [bodyBytes, noteBytes] = [from.integer(), from.integer()]
+    from.skip(2)
+    job.body = from.text(bodyBytes)
+    job.note = from.text(noteBytes)
+    if (job.state !== 'active') job.delivery = 0
+    jobs.push(job)
+  }
+  return jobs
+}
+
+export function jobsOf(bytes: Buffer): StoredJob[] {
+  return claimedJobsOf('', bytes).map(({ fence: _, ...job }) => job)
+}
+
+/** A position names an entry, and how many of its events are behind. That of its last event is the start of the next number. */
+export function eventsOf(entry: number, bytes: Buffer): StoredJobEvent[] {
+  const events: StoredJobEvent[] = []
+  for (const from = new Unpacker(bytes); from.hasMore; )
+    events.push({
+      id: from.terminated(),
+      from: from.state(),
+      to: from.state(),
+      attempts: from.double(),
+      text: from.terminated(),
+      position: from.hasMore ? `${entry}-${events.length + 1}` : `${entry + 1}-0`,
+    })
+  return events
+}
+
+export type RawStepReply = readonly [refusal: Buffer | 0, ...rest: unknown[]]
+
+export function stepReplyOf({ commands }: JobStep, [head, ...rest]: RawStepReply): JobStepReply {
+  if (head === 0) return { replies: commands.map((command, i) => replyOf(command, rest[i])) }
+  const name = head.toString()
+  if (name === 'keys' || name === 'job' || name === 'compare') return { refused: name }
+  const error =
+    name === 'malformed'
+      ? refusal('invalid-argument', 'a text of a job has half of a surrogate pair, but must be well-formed')
+      : refusalOf(name, ...(rest as [number?, number?]))
+  return { refused: 'error', error }
+}
+
+function replyOf(command: JobCommand, raw: unknown): JobReply {
+  const { type } = command
+  if (type === 'add') {
+    const idOf = (number: number, i: number): string | undefined =>
+      number === 0 ? undefined : (command.jobs[i]?.id ?? String(number))
+    return { type, ids: (raw as number[]).map(idOf) }
+  }
+  if (type === 'change') return { type, versions: (raw as number[]).map(unlessNegative) }
+  if (type === 'trim') return { type, ids: (raw as Buffer[]).map(String) }
+  if (type !== 'claim') return { type }
+  const [bytes, afterMs, isRated] = raw as [Buffer, number, number]
+  const jobs = claimedJobsOf(command.queue, bytes)
+  return { type, jobs, retryAfterMs: unlessNegative(afterMs), isRated: isRated === 1 }
+}
+
+function unlessNegative(number: number): number | undefined {
+  return number < 0 ? undefined : number
+}
+
+export type RawStatus = readonly [
+  counts: number[],
+  retrying: number[],
+  totals: number[],
+  workers: [Buffer, number][],
+  limits: Buffer,
+  meta: Buffer[],
+  numbers: number[],
+]
+
+export function statusOf([counts, retrying, totals, workers, limits, meta, numbers]: RawStatus): QueueStatus {
+  const rest = named(['nowMs', 'prioritized', 'isPaused', 'heldForMs', 'lastNumber', 'lastToken'], numbers)
+  return {
+    ...rest,
+    isPaused: rest.isPaused === 1,
+    counts: named(storedStates, counts),
+    retrying: named(['waiting', 'delayed'], retrying),
+    totals: named(['added', 'completed', 'failed'], totals),
+    workers: Object.fromEntries(workers.map(([worker, count]) => [String(worker), count])),
+    limits: JSON.parse(String(limits)) as QueueLimits,
+    meta: Object.fromEntries(meta.flatMap((name, i) => (i % 2 === 0 ? [[String(name), String(meta[i + 1])]] : []))),
+  }
+}
+
+function named<Name extends string>(names: readonly Name[], values: number[]): Record<Name, number> {
+  return Object.fromEntries(names.map((name, i) => [name, values[i]])) as Record<Name, number>
+}

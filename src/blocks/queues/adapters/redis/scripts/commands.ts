@@ -1,0 +1,302 @@
+/** The commands of the queue contract. Each takes the queue and the command as JSON has it, and returns what `replies.ts` reads. */
+export const commands = String.raw`
+local claimedMax, dueMax, sparedMax = 1000, 1000, 1000
+local commands = {}
+
+local function wholeMs(ms)
+  return max(0, min(math.ceil(ms), never - 1))
+end
+
+local function emit(q, id, from, to, attempts, text)
+  q.isChanged = true
+  q.events[#q.events + 1] = pack('>sBBds', id, stateCodes[from] or 0, stateCodes[to] or 0, attempts, text or '')
+end
+
+-- Enters a job in the indexes and counts of its state (1), or takes it out (-1).
+local function index(q, job, sign)
+  local head, state, member, isIn = q.head, job.state, memberOf(job), sign > 0
+  local code, key = stateCodes[state], job.key ~= '' and not ended[state] and touch(q, job.key)
+  head.counts[code] = head.counts[code] + sign
+  if job.attempts > 0 and head.retrying[code] then head.retrying[code] = head.retrying[code] + sign end
+  write(q, key and state == 'waiting' and 'keyed' or state, member, isIn)
+  if state == 'waiting' then
+    if job.priority ~= 0 then head.prioritized = head.prioritized + sign end
+    if key then
+      head.keyed = head.keyed + sign
+      write(q, 'lanes', job.key .. '\0' .. member, isIn)
+    end
+  elseif state == 'active' then
+    write(q, 'held', job.worker .. '\0' .. member, isIn)
+    if key then key.active = key.active + sign end
+  elseif key and state == 'delayed' and job.attempts > 0 then key.retrying = key.retrying + sign end
+end
+
+local function save(q, job)
+  index(q, job, 1)
+  write(q, 'jobs', job.id, recordOf(job))
+end
+
+-- Returns the new length.
+local function setText(q, name, text, bytes)
+  if bytes + #text > 0 then write(q, 'texts', name, #text > 0 and text) end
+  return #text
+end
+
+local function remove(q, job)
+  index(q, job, -1)
+  write(q, 'jobs', job.id, false)
+  setText(q, job.id, '', job.bodyBytes)
+  if job.noteBytes > 0 then setText(q, job.id .. '/', '', job.noteBytes) end
+  q.jobs[job.id], q.isChanged = false, true
+end
+
+local function place(q, job, side)
+  q.head.order = q.head.order + 1
+  job.order, job.whenDue = side * q.head.order, 0
+end
+
+local function setFields(q, job, given, state)
+  local isMoved = state ~= job.state
+  job.state, job.version = state, nextStamp(q)
+  job.priority, job.attempts = given.priority or job.priority, given.attempts or job.attempts
+  if given.body then job.bodyBytes = setText(q, job.id, given.body, job.bodyBytes) end
+  if given.note then job.noteBytes = setText(q, job.id .. '/', given.note, job.noteBytes) end
+  if isMoved then job.worker, job.token, job.mark, job.atMs, job.whenDue = '', 0, 0, 0, 0 end
+  if state == 'delayed' then
+    -- The clock is rounded down, and a delay must not end early.
+    local delayMs = (given.delayMs or 0) > 0 and given.delayMs + 1 or 0
+    if isMoved or given.atMs or given.delayMs then job.atMs = wholeMs(given.atMs or now + delayMs) end
+    q.hasNewTime = true
+  elseif ended[state] then
+    if given.state then job.atMs, job.mark = wholeMs(given.atMs or now), job.version end
+  elseif state == 'waiting' then q.mayHaveWork = true end
+  if given.place then
+    local side = sub(given.place, 1, 5) == 'front' and -1 or 1
+    if #given.place <= 5 then place(q, job, side) else job.whenDue = side end
+  end
+  save(q, job)
+end
+
+local function canAdd(job, given)
+  return not job or (given.replacesEnded and ended[job.state] and (job.state == 'dead' or job.uniqueUntil <= now))
+end
+
+local function nextNumber(q)
+  local id
+  repeat
+    q.head.number = q.head.number + 1
+    id = digits(q.head.number)
+  until not jobAt(q, id) and not (q.promised and q.promised[id])
+  return id
+end
+
+-- -> for each job 0 (taken), -1 (added under its own id), or its number
+function commands.add(q, command)
+  local replies = {}
+  loadJobs(q, command.jobs, idOfGiven)
+  for i, given in ipairs(command.jobs) do
+    local id = given.id or nextNumber(q)
+    replies[i] = 0
+    if canAdd(q.jobs[id], given) then
+      if q.jobs[id] then remove(q, q.jobs[id]) end
+      local job = { id = id, token = 0, worker = '', key = given.key or '', state = '', priority = 0, attempts = 0, version = 0, order = 0, atMs = 0,
+        mark = 0, uniqueUntil = (given.uniqueForMs or 0) > 0 and wholeMs(now + given.uniqueForMs) or 0, bodyBytes = 0, noteBytes = 0, whenDue = 0, starts = 0 }
+      q.jobs[id], q.head.added, replies[i] = job, q.head.added + 1, given.id and -1 or q.head.number
+      place(q, job, 1)
+      setFields(q, job, given, given.state or 'waiting')
+      emit(q, id, nil, job.state, job.attempts, given.event)
+    end
+  end
+  return replies
+end
+
+local function canChange(job, given)
+  if not job or (given.ifVersion and given.ifVersion ~= job.version) then return false end
+  if given.ifDelivery and (job.state ~= 'active' or given.ifDelivery ~= job.mark) then return false end
+  if not given.ifState then return true end
+  for _, state in ipairs(given.ifState) do
+    if state == job.state then return true end
+  end
+  return false
+end
+
+local function change(q, job, given)
+  local head, from, to = q.head, job.state, given.state or job.state
+  if job.starts % 2 == 1 then beginAging(head.starts, q.limits.rate) end
+  if job.starts >= 2 then beginAging(touch(q, job.key).starts, keyRate(q)) end
+  job.starts = 0
+  if head.limits ~= '{}' and (from ~= to or from == 'delayed') then q.mayHaveWork = true end
+  if from == 'active' and to ~= from then
+    if not given.ifDelivery then q.isTaken = true end
+    if to == 'completed' or (to == 'removed' and given.ifDelivery) then head.completed = head.completed + 1
+    elseif to == 'delayed' or to == 'dead' then head.failed = head.failed + 1 end
+  end
+  if to == 'removed' then remove(q, job)
+  else
+    index(q, job, -1)
+    setFields(q, job, given, to)
+  end
+  if from ~= to or given.event then emit(q, job.id, from, to, job.attempts, given.event) end
+  return to == 'removed' and 0 or job.version
+end
+
+-- -> for each job its version, or -1
+function commands.change(q, command)
+  local versions = {}
+  loadJobs(q, command.changes, idOfGiven)
+  for i, given in ipairs(command.changes) do
+    local job = q.jobs[given.id]
+    versions[i] = canChange(job, given) and change(q, job, given) or -1
+  end
+  return versions
+end
+
+-- Returns when the next delayed job is due.
+local function promote(q)
+  if q.head.counts[stateCodes.delayed] == 0 then return never end
+  local due = members(q, 'delayed', '-', '(' .. pack('>d', now + 1), dueMax)
+  loadJobs(q, due, idOfMember)
+  for _, member in ipairs(due) do
+    local job = q.jobs[idOfMember(member)]
+    index(q, job, -1)
+    if job.whenDue ~= 0 then place(q, job, job.whenDue) end
+    job.state, job.atMs, q.mayHaveWork = 'waiting', 0, true
+    save(q, job)
+    emit(q, job.id, 'delayed', 'waiting', job.attempts)
+  end
+  local first = members(q, 'delayed', '-', '+', '1')[1]
+  return first and unpackStruct('>d', first) or never
+end
+
+local function start(q, job, worker)
+  local head = q.head
+  index(q, job, -1)
+  head.token = max(head.token, revision) + 1
+  job.state, job.worker, job.token, job.atMs, job.attempts = 'active', worker, head.token, now, job.attempts + 1
+  job.version = nextStamp(q)
+  job.mark = job.version
+  if q.limits.rate then head.starts[1], job.starts = head.starts[1] + 1, 1 end
+  if job.key == '' then head.turn = job.version
+  else
+    local key = touch(q, job.key)
+    key.turn = nil
+    if keyRate(q) then key.starts[1], job.starts = key.starts[1] + 1, job.starts + 2 end
+  end
+  save(q, job)
+  emit(q, job.id, 'waiting', 'active', job.attempts, worker)
+end
+
+-- The key whose turn comes before that of this job without a key.
+local function keyBefore(q, plain)
+  if q.head.keyed == 0 then return nil end
+  local turn = members(q, 'turns', '-', plain and '(' .. sub(plain, 1, 8) .. pack('>d', q.head.turn) or '+', '1')[1]
+  return turn and idOfMember(turn)
+end
+
+-- Returns the jobs, and when more may start.
+local function startJobs(q, worker, most)
+  local jobs, bytes, taken = {}, 0, 0
+  local plain = heldUntil(q) > now and {} or members(q, 'waiting', '-', '+', min(most, claimedMax))
+  loadJobs(q, plain, idOfMember)
+  for _ = 1, claimedMax do
+    if #jobs >= most then return jobs, never end
+    local time = heldUntil(q)
+    if time > now or bytes >= pageBytesMax then return jobs, time end
+    local member = plain[taken + 1]
+    local key = keyBefore(q, member)
+    -- The limits may have become stricter since the key got its turn.
+    if key then member = keyFreeAt(q, touch(q, key)) <= now and firstOfKey(q, key)
+    elseif member then taken = taken + 1
+    else return jobs, never end
+    if member then
+      local job = jobAt(q, idOfMember(member))
+      start(q, job, worker)
+      jobs[#jobs + 1], bytes = job, bytes + job.bodyBytes + job.noteBytes
+    end
+    settleKeys(q)
+  end
+  return jobs, now
+end
+
+-- -> { jobs, milliseconds until more may start or -1, whether a rate applies }
+function commands.claim(q, command)
+  local head, jobs, time = q.head, {}, never
+  local dueAt = promote(q)
+  if head.hasKeys then wakeKeys(q, dueMax) end
+  settleKeys(q)
+  local most = min(command.most, (q.limits.concurrency or never) - head.counts[stateCodes.active])
+  if most > 0 and not head.isPaused and head.counts[stateCodes.waiting] > 0 then
+    jobs, time = startJobs(q, command.worker, most)
+    if head.keyed > 0 then time = min(time, nextWake(q)) end
+  end
+  time = #jobs < command.most and min(time, dueAt) or never
+  return { shown(q, jobs), time == never and -1 or max(0, time - now), (q.limits.rate or keyRate(q)) and 1 or 0 }
+end
+
+-- After many unique jobs a trim stops. The next goes on from there, until the first of them is no longer unique.
+function commands.trim(q, command)
+  local ids, low, untilMs, spared, known = {}, '-', never, 0, q.head.spared[command.state]
+  local surplus = q.head.counts[stateCodes[command.state]] - (command.keep or never)
+  if known and known[2] > now then
+    low, untilMs = known[1], known[2]
+    surplus = surplus - call('ZLEXCOUNT', flushed(q, command.state), '-', low .. '\0')
+  end
+  while #ids < command.most and spared < sparedMax and (surplus > 0 or command.ageMs) do
+    local high = surplus > 0 and '+' or '(' .. pack('>d', max(0, now - command.ageMs + 1))
+    local page = members(q, command.state, low, high, min(command.most - #ids, surplus > 0 and surplus or never, sparedMax))
+    if #page == 0 then break end
+    loadJobs(q, page, idOfMember)
+    for _, member in ipairs(page) do
+      local job = q.jobs[idOfMember(member)]
+      if job.uniqueUntil > now then spared, untilMs = spared + 1, min(untilMs, job.uniqueUntil)
+      else
+        remove(q, job)
+        ids[#ids + 1] = job.id
+      end
+    end
+    low, surplus = '(' .. page[#page], surplus - #page
+  end
+  if spared >= sparedMax then q.head.spared[command.state], q.isChanged = { low, untilMs }, true end
+  return ids
+end
+
+-- The limits come as text, and meta as a list of { name, value or false }.
+function commands.configure(q, command)
+  local head = q.head
+  local function set(name, value)
+    if value == nil or value == (head[name] or false) then return false end
+    head[name], q.isChanged, q.mayHaveWork = value, true, true
+    return true
+  end
+  if set('limits', command.limits) then q.limits, head.limitsVersion = cjson.decode(head.limits), head.limitsVersion + 1 end
+  set('isPaused', command.isPaused)
+  set('heldUntil', command.holdMs and (command.holdMs > 0 and wholeMs(now + command.holdMs) or 0))
+  if command.holdMs == 0 and head.starts[2] then set('starts', { head.starts[1] }) end
+  set('number', max(head.number, command.lastNumber or 0))
+  set('token', max(head.token, command.lastToken or 0))
+  for _, entry in ipairs(command.meta) do
+    if call('HGET', flushed(q, 'meta'), entry[1]) ~= entry[2] then
+      write(q, 'meta', entry[1], entry[2])
+      q.isChanged = true
+    end
+  end
+  return 0
+end
+
+function commands.emit(q, command)
+  emit(q, '', nil, nil, 0, command.event)
+  return 0
+end
+
+function commands.drop(q)
+  if max(unpack(q.head.counts)) > 0 or (q.isNew and not q.isChanged) then return 0 end
+  for part in pairs(q.writes) do flushed(q, part) end
+  for _, part in ipairs({ 'head', 'keys', 'turns', 'parked', 'meta', 'events' }) do call('UNLINK', q.prefix .. part) end
+  call('ZREM', QUEUES, q.name)
+  call('HSET', META, 'droppedToken', digits(max(q.head.token, tonumber(call('HGET', META, 'droppedToken') or 0))))
+  queues[q.name] = nil
+  local fresh = queueOf(q.name)
+  fresh.isDropped, fresh.isTaken, fresh.head.stamp = true, q.isTaken, q.head.stamp
+  return 0
+end
+`

@@ -1,0 +1,108 @@
+import { script } from '../../../../../engines/redis/script.ts'
+import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
+import { reading } from '../../../../../engines/redis/scripts/reading.ts'
+import { layout } from './layout.ts'
+import { rates } from './turns.ts'
+
+const main = String.raw`
+local reads = {}
+
+-- -> { how many of the items fit into a reply, their jobs }
+local function pageOf(q, items, idOf)
+  local jobs, bytes, count = {}, 0, 0
+  loadJobs(q, items, idOf)
+  while count < #items and bytes < pageBytesMax do
+    count = count + 1
+    local job = q.jobs[idOf(items[count])]
+    if job then jobs[#jobs + 1], bytes = job, bytes + job.bodyBytes + job.noteBytes end
+  end
+  return { count, shown(q, jobs) }
+end
+
+function reads.get(q, ids)
+  return pageOf(q, ids, tostring)
+end
+
+-- The members of an index that a query covers, by rank. Returns a function that reads some of them.
+local function spanOf(q, part, query, cursor)
+  local key, prefix = q.prefix .. part, part == 'held' and query.worker .. '\0' or ''
+  local function rank(bound) return call('ZLEXCOUNT', key, '-', '(' .. prefix .. bound) end
+  local priority = query.state == 'waiting' and query.priority
+  local first = rank(priority and pack('>d', 2 ^ 31 - priority.max) or '\0')
+  local stop = rank(priority and pack('>d', 2 ^ 31 - priority.min + 1) or '\255')
+  if query.isDescending then
+    local size = call('ZCARD', key)
+    first, stop = size - (cursor == '' and stop or min(stop, rank(cursor))), size - first
+  elseif cursor ~= '' then first = max(first, rank(cursor .. '\0')) end
+  return function(offset, count)
+    if first + offset >= stop then return {} end
+    local found = call(query.isDescending and 'ZREVRANGE' or 'ZRANGE', key, first + offset, min(first + offset + count, stop) - 1)
+    for i = 1, #found do found[i] = sub(found[i], #prefix + 1) end
+    return found
+  end
+end
+
+-- A page of two spans as if they were one. Each round skips half of the offset.
+local function merged(left, right, query)
+  local function isFirst(a, b) return not b or (a and less(a, b) ~= (query.isDescending == true)) end
+  local l, r, page = 0, 0, {}
+  while l + r < query.offset do
+    local step = math.ceil((query.offset - l - r) / 2)
+    if isFirst(left(l + step - 1, 1)[1], right(r + step - 1, 1)[1]) then l = l + step else r = r + step end
+  end
+  local a, b, i, k = left(l, query.limit + 1), right(r, query.limit + 1), 1, 1
+  for n = 1, min(#a + #b, query.limit + 1) do
+    if isFirst(a[i], b[k]) then page[n], i = a[i], i + 1 else page[n], k = b[k], k + 1 end
+  end
+  return page
+end
+
+-- -> { jobs, cursor }
+function reads.list(q, query)
+  local cursor = take()
+  local span = spanOf(q, query.state == 'active' and query.worker and 'held' or query.state, query, cursor)
+  local found = query.state == 'waiting' and merged(span, spanOf(q, 'keyed', query, cursor), query) or span(query.offset, query.limit + 1)
+  local total = #found
+  found[query.limit + 1] = nil
+  local page = pageOf(q, found, idOfMember)
+  return { page[2], page[1] < total and found[page[1]] or '' }
+end
+
+function reads.status(q)
+  local head, workers, low = q.head, {}, '-'
+  while true do
+    local member = members(q, 'held', low, '+', '1')[1]
+    if not member then break end
+    local worker = unpackStruct('s', member)
+    low = '(' .. worker .. '\1'
+    workers[#workers + 1] = { worker, call('ZLEXCOUNT', q.prefix .. 'held', '[' .. member, low) }
+  end
+  readClock()
+  return { head.counts, head.retrying, { head.added, head.completed, head.failed }, workers, head.limits, call('HGETALL', q.prefix .. 'meta'),
+    { now, head.prioritized, head.isPaused and 1 or 0, heldUntil(q) - now, head.number, head.token } }
+end
+
+function reads.queues()
+  return call('ZRANGE', QUEUES, 0, -1)
+end
+
+-- The entries from a number on. -> { newest entry, newest forgotten entry, { entry, events }... }
+function reads.events(q, from)
+  local newest, bytes = q.head.lastEntry or 0, 0
+  local answer = { newest, q.head.forgotten }
+  while from <= newest and bytes < pageBytesMax / 4 and #answer < 1000 do
+    for _, entry in ipairs(call('XRANGE', q.prefix .. 'events', digits(from), '+', 'COUNT', '16')) do
+      from, bytes = tonumber(sub(entry[1], 1, -3)) + 1, bytes + #entry[2][2]
+      answer[#answer + 1] = { from - 1, entry[2][2] }
+    end
+    if bytes == 0 then break end
+  end
+  return answer
+end
+
+enter()
+return reads[take()](queueOf(take()), cjson.decode(take()))
+`
+
+/** ARGV: store, the name of a read, queue, its argument as JSON, cursor. */
+export const readScript = script('readJobs', prelude, timekeeping, scanning, reading, layout, rates, main)

@@ -1,0 +1,119 @@
+import { script } from '../../../../../engines/redis/script.ts'
+import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
+import { reading } from '../../../../../engines/redis/scripts/reading.ts'
+import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/writing.ts'
+import { commands } from './commands.ts'
+import { layout } from './layout.ts'
+import { rates, turns } from './turns.ts'
+
+const main = String.raw`
+local SESSION = KEYS[11]
+local workMax, eventBytesMax, eventBytesWhenFull = 4096, 4194304, 65536
+local isFull
+
+local function jobsAreAsExpected(step)
+  for _, command in ipairs(step) do
+    local q, list = queueOf(command.queue), command.jobs or command.changes or {}
+    local can = command.jobs and canAdd or canChange
+    loadJobs(q, list, idOfGiven)
+    for _, given in ipairs(list) do
+      if given.id and not can(q.jobs[given.id], given) then return false end
+      -- No numbered job may take an id that this step adds later.
+      if given.id and command.jobs then
+        q.promised = q.promised or {}
+        q.promised[given.id] = true
+      end
+    end
+  end
+  return true
+end
+
+local function refusalOfTxn(txn)
+  -- The compares may ask for fences.
+  for _, q in pairs(queues) do flushed(q, 'jobs') end
+  if isStale() then refresh() end
+  local reply = applyTxn(txn, pageBytesMax)
+  if type(reply[1]) == 'string' then return reply end
+  if reply[2] == 0 then return { 'compare' } end
+end
+
+-- A script is not undone, so every refusal comes before the first change.
+local function applyStep()
+  local isJson, step = pcall(cjson.decode, take())
+  local share, flags = string.match(take(), '([^ ]*) (.*)')
+  local range = string.find(flags, 'k') and { take(), take() }
+  local txn = string.find(flags, 't') and takeTxn()
+  if not isJson then return { 'malformed' } end
+  if range and call('ZLEXCOUNT', INDEX, range[1], range[2]) > 0 then return { 'keys' } end
+  if (txn or string.find(flags, 'a')) and not jobsAreAsExpected(step) then return { 'job' } end
+  if isFull and share ~= '' and not fitsReserve(tonumber(share)) then return { 'no-space' } end
+  local refusal = txn and refusalOfTxn(txn)
+  if refusal then return refusal end
+  local replies = { 0 }
+  for i, command in ipairs(step) do replies[i + 1] = commands[command.type](queueOf(command.queue), command) end
+  return replies
+end
+
+local function storeEvents(q)
+  local head, key, entry = q.head, q.prefix .. 'events', table.concat(q.events)
+  while head.eventBytes > (isFull and eventBytesWhenFull or eventBytesMax) do
+    local oldest = call('XRANGE', key, '-', '+', 'COUNT', '1')[1]
+    call('XDEL', key, oldest[1])
+    head.eventBytes, head.forgotten = head.eventBytes - #oldest[2][2], tonumber(sub(oldest[1], 1, -3))
+  end
+  head.eventBytes, head.lastEntry = head.eventBytes + #entry, nextStamp(q)
+  call('XADD', key, digits(head.lastEntry) .. '-0', '', entry)
+  redis.pcall('PUBLISH', key, '')
+end
+
+local function storeQueue(q)
+  settleKeys(q)
+  if q.isTaken then redis.pcall('PUBLISH', q.prefix .. 'notices', 'taken') end
+  if not q.isChanged then return q.isDropped end
+  for part in pairs(q.writes) do flushed(q, part) end
+  if #q.events > 0 then storeEvents(q) end
+  call('SET', q.prefix .. 'head', cmsgpack.pack(q.head))
+  if q.isNew then call('ZADD', QUEUES, '0', q.name) end
+  if q.hasNewTime or (q.mayHaveWork and q.head.counts[stateCodes.waiting] > 0) then redis.pcall('PUBLISH', q.prefix .. 'notices', 'work') end
+  return true
+end
+
+enter()
+local channel, sequence, mustRemember = take(), takeNumber(), take() == '1'
+local last = tonumber(call('HGET', SESSION, 'sequence') or '0')
+if last == sequence then return cmsgpack.unpack(call('HGET', SESSION, 'answer')) end
+if last > sequence then fail('ALTHINGLATE', 'batch ' .. digits(sequence) .. ' came after batch ' .. digits(last)) end
+readClock()
+-- Neither command changes anything. The first tells whether the memory is full, and after the second every write is let in.
+isFull = isOutOfMemory(redis.pcall('SET', QUEUES .. '/', '', 'XX'))
+if isFull then call('DEL', QUEUES .. '/') end
+local before, answer = revision, {}
+while at < #ARGV and work < workMax do
+  answer[#answer + 1] = takeList(function()
+    for _, q in pairs(queues) do q.promised = nil end
+    return applyStep()
+  end)
+end
+for _, q in pairs(queues) do mustRemember = storeQueue(q) or mustRemember end
+if revision > before then
+  call('HSET', META, 'revision', digits(revision))
+  redis.pcall('PUBLISH', channel, digits(revision))
+end
+if mustRemember or revision > before then
+  call('HSET', SESSION, 'sequence', digits(sequence), 'answer', cmsgpack.pack(answer))
+  call('PEXPIRE', SESSION, '${sessionMs}')
+end
+return answer
+`
+
+/**
+ * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.
+ *
+ * KEYS[11]: the session. ARGV: store, channel, batch, whether to remember a batch that changes nothing, and for each call the number of steps and the steps of `steps.ts`.
+ * -> for each step of each call { 0, replies... } or a refusal
+ */
+export const runScript = script(
+  'runJobs',
+  ...[prelude, timekeeping, scanning, reading, writing, room],
+  ...[layout, rates, turns, commands, main],
+)

@@ -1,0 +1,100 @@
+import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
+import { reserveShare, reserveShares } from '../../../../core/contracts/store-reserve.ts'
+import { storeLimits } from '../../../../core/contracts/store.ts'
+import type { Random } from '../../../../core/contracts/world.ts'
+import { validateMutation } from '../../../../core/model/validate.ts'
+import type { Batches } from '../../../../engines/polling/server.ts'
+import { boundArgs, bytesOf, flag, txnArgs } from '../../../../engines/redis/command-args.ts'
+import type { RedisArgument } from '../../../../engines/redis/library.ts'
+import type { Place } from '../../../../engines/redis/place.ts'
+import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
+import type { RawStepReply } from './replies.ts'
+import { runScript } from './scripts/run.ts'
+
+/** The server does nothing else during a step. */
+export const atomicJobsMax = 50_000
+
+/** Calls that wait together, under a number by which the server knows a repeat. */
+export function stepBatches(place: Place, random: Random): Batches<RedisArgument[], RawStepReply[], ScriptCall, unknown> {
+  const session = place.session(Buffer.from(random.bytes(16)).toString('hex'))
+  // An unanswered batch may still be on its way. The server refuses it only if it remembers a later one.
+  let isUnanswered = false
+  return {
+    bytesOf,
+    callOf: (calls, number) => {
+      const args = [place.channel, String(number), flag(isUnanswered), ...calls.flat()]
+      isUnanswered = true
+      return { script: runScript, session, args }
+    },
+    repliesOf: (answer) => {
+      isUnanswered = false
+      return answer as RawStepReply[][]
+    },
+  }
+}
+
+/** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
+export function stepArgs(step: JobStep): RedisArgument[] | AlthingError {
+  const { commands, isAtomic = false, unlessKeysIn } = step
+  const txn = step.txn && ({ ...step.txn, type: 'txn', else: [] } as const)
+  const json = JSON.stringify(commands.map(sentForm))
+  try {
+    if (txn !== undefined) validateMutation(txn)
+    assertFits(step, json)
+  } catch (error) {
+    return asAlthingError(error)
+  }
+  return [
+    json,
+    `${shareOf(step) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}`,
+    ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
+    ...(txn === undefined ? [] : txnArgs(txn)),
+  ]
+}
+
+function sentForm(command: JobCommand): object {
+  if (command.type === 'claim' || command.type === 'trim')
+    return { ...command, most: Math.min(command.most, atomicJobsMax) }
+  if (command.type !== 'configure') return command
+  const meta = Object.entries(command.meta ?? {}).map(([name, value]) => [name, value ?? false])
+  return { ...command, limits: JSON.stringify(command.limits), meta }
+}
+
+function jobsOf(command: JobCommand): readonly (JobToAdd | JobChange)[] {
+  return command.type === 'add' ? command.jobs : command.type === 'change' ? command.changes : []
+}
+
+function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
+  // JSON has null for NaN and Infinity. A script would fail on it halfway, and is not undone.
+  const field = json.includes('":null') ? /[{,]"(\w+)":null/.exec(json)?.[1] : undefined
+  if (field !== undefined) throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
+  const count = commands.reduce((sum, command) => sum + jobsOf(command).length, 0)
+  if (count > atomicJobsMax && (isAtomic === true || txn !== undefined))
+    throw tooLarge(`an atomic step has ${count} jobs`, atomicJobsMax)
+  const limit = storeLimits.valueBytesMax
+  if (3 * json.length <= limit) return
+  for (const { body = '', note = '' } of commands.flatMap(jobsOf)) {
+    const bytes = Math.max(Buffer.byteLength(body), Buffer.byteLength(note))
+    if (bytes > limit) throw tooLarge(`a job has ${bytes} bytes`, limit)
+  }
+}
+
+function tooLarge(what: string, limit: number): AlthingError {
+  return refusal('too-large', `${what}, but at most ${limit} are allowed`, { limit })
+}
+
+/** How much of a full server's reserve the step may use. `undefined`: it only frees room. */
+function shareOf({ commands, txn }: JobStep): number | undefined {
+  const has = (type: JobCommand['type']): boolean => commands.some((command) => command.type === type)
+  const changes = (test: (change: JobChange) => boolean): boolean =>
+    commands.some((command) => command.type === 'change' && command.changes.some(test))
+  const puts = txn?.then.some(({ op }) => op === 'put') === true
+  if (has('claim')) return reserveShares.start
+  if (!puts && !has('add') && !has('emit') && !has('configure') && !changes(({ state }) => state !== 'removed'))
+    return undefined
+  if (changes(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
+  // Jobs that take the place of keys are not new work.
+  if (has('add')) return txn?.then.some(({ op }) => op === 'delete') === true ? reserveShares.start : reserveShares.none
+  return txn === undefined ? reserveShares.upkeep : reserveShare({ ...txn, else: [] })
+}

@@ -1,0 +1,34 @@
+const prefix = '/althing/queues/'
+
+/** Exists while the worker has the job. Its create revision is the delivery's token. */
+export function jobFenceKey(queue: string, worker: string, id: string): string {
+  return `${prefix}${queue}/active/${worker}/${id}`
+}
+
+/** Exists while the queue has a job of this id. */
+export function jobPresenceKey(queue: string, id: string): string {
+  return `${prefix}${queue}/stored/${id}`
+}
+
+/** A job's record begins with its token and its worker, in this format of Lua's `struct`. */
+export const jobRecordStart = '>ds'
+
+/** Jobs are not store keys. Compares and reads of one key answer the two keys above from the job's record, unless a real key has that name. */
+export const jobKeys = String.raw`
+-- As headOf.
+local function jobHeadOf(key)
+  local queue, path, id = string.match(key, '^${prefix}([^/]+)/(.+)/([^/]+)$')
+  local record = queue and call('HGET', string.sub(META, 1, -5) .. 'queues/' .. queue .. '/jobs', id)
+  if not record then return nil end
+  local token, worker = struct.unpack('${jobRecordStart}', record)
+  if path == 'stored' then token = 1
+  elseif token == 0 or path ~= 'active/' .. worker then return nil end
+  return struct.pack('>dddd', token, token, 1, 0), token, token, 1, 0
+end
+
+-- The same for two bounds of the index that name one key.
+local function jobKeyWithin(low, high)
+  local head = low == high and jobHeadOf(string.sub(low, 2))
+  return head and { string.sub(low, 2), head, '' }
+end
+`
