@@ -13,6 +13,7 @@ import type { LocalStoreOptions } from './local/local-store.ts'
 import type { JetStreamClient, JetStreamManager, NatsConnection } from './nats/nats-library.ts'
 import type { PostgresAccess } from './postgres/open-postgres-store.ts'
 import type { ClientFactory } from './redis/library.ts'
+import type { Place } from './redis/place.ts'
 import type { RedisConnection } from './redis/redis-connection.ts'
 import type { PartitionOptions } from '../cluster/storage/storage.ts'
 
@@ -23,6 +24,7 @@ export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   redisLog?(options: RedisTopicsOptions): Promise<Log>
   natsLog?(access: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Promise<Log>
   postgresJobs?(access: PostgresAccess): Promise<JobStore>
+  redisJobs?(options: RedisAccess): Promise<JobStore>
   shardedStore?(world: World, options: ShardedStoreOptions, adapters: EngineAdapters): Promise<Store>
 }
 
@@ -54,6 +56,17 @@ export interface RedisTopicsOptions {
   readonly connection: RedisConnection
   readonly timeoutMs: number
   readonly durability: LogCapabilities['durability']
+}
+
+/** The queues share these with their store. */
+export interface RedisAccess {
+  readonly world: World
+  readonly factory: ClientFactory
+  readonly connection: RedisConnection
+  readonly place: Place
+  readonly timeoutMs: number
+  /** Frees the store's history on a full server. */
+  makeRoom(): void
 }
 
 /** What the topics share with their store. */

@@ -52,7 +52,9 @@ export class AcceptanceNotices {
     const { store, world, program } = this.#options
     world.logger.log(
       'warn',
-      isBestEffort(store.capabilities, recipe) ? `${recipe} ${bestEffortRisk}` : 'a recipe runs on a store that lacks what it needs, as its caller has accepted',
+      isBestEffort(store.capabilities, recipe)
+        ? `${recipe} ${bestEffortRisk}`
+        : 'a recipe runs on a store that lacks what it needs, as its caller has accepted',
       {
         recipe,
         missing,

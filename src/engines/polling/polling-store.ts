@@ -125,6 +125,11 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     return this.#feed.add(request, this.#tooLong(request, 'watch'))
   }
 
+  /** The server has refused a write for lack of room. If this fails, the next refusal tries again. */
+  makeRoom(): void {
+    this.#dropHistory().catch(() => {})
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -179,8 +184,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     try {
       return read(await this.#writes.submit(this.#commands.commandOf(mutation), options))
     } catch (error) {
-      // The next refusal tries again.
-      if (isStoreFull(error)) this.#dropHistory().catch(() => {})
+      if (isStoreFull(error)) this.makeRoom()
       throw error
     }
   }

@@ -31,15 +31,10 @@ function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number):
     const forMs = Math.max(0, nowMs - Math.min(...programs.map(({ sinceMs }) => sinceMs)))
     const who = programs.map(({ program }) => program).join('; ')
     const message = `${what} runs in ${programs.length} program${programs.length === 1 ? '' : 's'}: ${who}`
-    return warning(
-      'guarantees',
-      message,
-      'check that their work can bear it, or choose another engine',
-      {
-        subject: what,
-        forMs,
-      },
-    )
+    return warning('guarantees', message, 'check that their work can bear it, or choose another engine', {
+      subject: what,
+      forMs,
+    })
   })
 }
 

@@ -7,7 +7,7 @@ export function jobFenceKey(queue: string, worker: string, id: string): string {
 
 /** Exists while the queue has a job of this id. */
 export function jobPresenceKey(queue: string, id: string): string {
-  return `${prefix}${queue}/stored/${id}`
+  return `${prefix}${queue}/job/${id}`
 }
 
 /** A job's record begins with its token and its worker, in this format of Lua's `struct`. */
@@ -21,7 +21,7 @@ local function jobHeadOf(key)
   local record = queue and call('HGET', string.sub(META, 1, -5) .. 'queues/' .. queue .. '/jobs', id)
   if not record then return nil end
   local token, worker = struct.unpack('${jobRecordStart}', record)
-  if path == 'stored' then token = 1
+  if path == 'job' then token = 1
   elseif token == 0 or path ~= 'active/' .. worker then return nil end
   return struct.pack('>dddd', token, token, 1, 0), token, token, 1, 0
 end

@@ -15,7 +15,7 @@ import type {
 import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
 import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
-import type { RedisJobsOptions } from '../../../../engines/engine-adapters.ts'
+import type { RedisAccess } from '../../../../engines/engine-adapters.ts'
 import { BatchQueue } from '../../../../engines/polling/batch-queue.ts'
 import { Calls, mayPass } from '../../../../engines/polling/calls.ts'
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
@@ -34,16 +34,19 @@ type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer
 /** The queue contract as scripts, on the connection of the store. */
 export class RedisJobs implements JobStore {
   readonly atomicJobsMax = atomicJobsMax
-  readonly #options: RedisJobsOptions
+  readonly #options: RedisAccess
   readonly #calls: Calls<ScriptCall, unknown>
   readonly #runs: BatchQueue<RedisArgument[], RawStepReply[], ScriptCall, unknown>
   readonly #channels: Channels
 
-  constructor(options: RedisJobsOptions) {
+  constructor(options: RedisAccess) {
     const { world, connection, factory, place, timeoutMs } = options
     this.#options = options
     this.#calls = new Calls(world, connection, timeoutMs)
-    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random), { isMutation: true, sentMax: 1 })
+    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random), {
+      isMutation: true,
+      sentMax: 1,
+    })
     this.#channels = new Channels(world, factory)
     if (connection.closing.aborted) this.#close()
     else connection.closing.addEventListener('abort', this.#close)
@@ -62,7 +65,11 @@ export class RedisJobs implements JobStore {
     })
   }
 
-  async get(queue: string, ids: readonly string[], options?: CallOptions): Promise<(StoredJob | undefined)[]> {
+  async get(
+    queue: string,
+    ids: readonly string[],
+    options?: CallOptions,
+  ): Promise<(StoredJob | undefined)[]> {
     const found = new Map<string, StoredJob>()
     for (let next = 0; next < ids.length; ) {
       const some = ids.slice(next, next + pageJobsMax)
@@ -107,7 +114,9 @@ export class RedisJobs implements JobStore {
         woken = createDeferred()
         const [newest, forgotten, ...entries] = await this.#entries(queue, from, signal)
         if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }
-        const events = entries.flatMap(([entry, bytes]) => eventsOf(entry, bytes).slice(entry === from ? seen : 0))
+        const events = entries.flatMap(([entry, bytes]) =>
+          eventsOf(entry, bytes).slice(entry === from ? seen : 0),
+        )
         if (events.length > 0) yield { kind: 'events', events }
         from = (entries.at(-1)?.[0] ?? newest) + 1
         if (from > newest) await untilAborted(woken.promise, signal)
@@ -156,7 +165,13 @@ export class RedisJobs implements JobStore {
     return `{${this.#options.place.name}}:queues/${queue}/${name}`
   }
 
-  #read<Reply>(name: string, queue: string, argument: unknown, options: CallOptions = {}, cursor: RedisArgument = ''): Promise<Reply> {
+  #read<Reply>(
+    name: string,
+    queue: string,
+    argument: unknown,
+    options: CallOptions = {},
+    cursor: RedisArgument = '',
+  ): Promise<Reply> {
     const call = { script: readScript, args: [name, queue, JSON.stringify(argument), cursor] }
     return this.#calls.repeat(options, (attempt) => this.#calls.run(() => call, attempt) as Promise<Reply>)
   }

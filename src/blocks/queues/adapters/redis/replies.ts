@@ -161,7 +161,9 @@ export function statusOf([counts, retrying, totals, workers, limits, meta, numbe
     totals: named(['added', 'completed', 'failed'], totals),
     workers: Object.fromEntries(workers.map(([worker, count]) => [String(worker), count])),
     limits: JSON.parse(String(limits)) as QueueLimits,
-    meta: Object.fromEntries(meta.flatMap((name, i) => (i % 2 === 0 ? [[String(name), String(meta[i + 1])]] : []))),
+    meta: Object.fromEntries(
+      meta.flatMap((name, i) => (i % 2 === 0 ? [[String(name), String(meta[i + 1])]] : [])),
+    ),
   }
 }
 

@@ -16,7 +16,10 @@ import { runScript } from './scripts/run.ts'
 export const atomicJobsMax = 50_000
 
 /** Calls that wait together, under a number by which the server knows a repeat. */
-export function stepBatches(place: Place, random: Random): Batches<RedisArgument[], RawStepReply[], ScriptCall, unknown> {
+export function stepBatches(
+  place: Place,
+  random: Random,
+): Batches<RedisArgument[], RawStepReply[], ScriptCall, unknown> {
   const session = place.session(Buffer.from(random.bytes(16)).toString('hex'))
   // An unanswered batch may still be on its way. The server refuses it only if it remembers a later one.
   let isUnanswered = false
@@ -68,7 +71,8 @@ function jobsOf(command: JobCommand): readonly (JobToAdd | JobChange)[] {
 function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
   // JSON has null for NaN and Infinity. A script would fail on it halfway, and is not undone.
   const field = json.includes('":null') ? /[{,]"(\w+)":null/.exec(json)?.[1] : undefined
-  if (field !== undefined) throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
+  if (field !== undefined)
+    throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
   const count = commands.reduce((sum, command) => sum + jobsOf(command).length, 0)
   if (count > atomicJobsMax && (isAtomic === true || txn !== undefined))
     throw tooLarge(`an atomic step has ${count} jobs`, atomicJobsMax)
@@ -91,10 +95,17 @@ function shareOf({ commands, txn }: JobStep): number | undefined {
     commands.some((command) => command.type === 'change' && command.changes.some(test))
   const puts = txn?.then.some(({ op }) => op === 'put') === true
   if (has('claim')) return reserveShares.start
-  if (!puts && !has('add') && !has('emit') && !has('configure') && !changes(({ state }) => state !== 'removed'))
+  if (
+    !puts &&
+    !has('add') &&
+    !has('emit') &&
+    !has('configure') &&
+    !changes(({ state }) => state !== 'removed')
+  )
     return undefined
   if (changes(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
   // Jobs that take the place of keys are not new work.
-  if (has('add')) return txn?.then.some(({ op }) => op === 'delete') === true ? reserveShares.start : reserveShares.none
+  if (has('add'))
+    return txn?.then.some(({ op }) => op === 'delete') === true ? reserveShares.start : reserveShares.none
   return txn === undefined ? reserveShares.upkeep : reserveShare({ ...txn, else: [] })
 }
