@@ -68,6 +68,17 @@ export interface DoorWork {
   readonly operations: readonly DoorOperation[]
 }
 
+const queueOperations = ['done', 'add', 'delay', 'serial', 'mixed'] as const
+export type QueueOperation = (typeof queueOperations)[number]
+
+interface QueueWork {
+  readonly operations: readonly QueueOperation[]
+  /** The large backlog of `queue-size`. */
+  readonly jobs: number | undefined
+  /** With these, `queue-size` makes one long run. */
+  readonly minutes: number | undefined
+}
+
 export interface AgoraOptions {
   readonly agents: number
   /** Interactions a second. */
@@ -102,6 +113,8 @@ export interface BenchOptions {
   readonly doors?: readonly DoorWork[]
   /** Of areas `agora` and `agora-size`. */
   readonly agora?: AgoraOptions
+  /** Of areas `queue` and `queue-size`. */
+  readonly queue?: QueueWork
   readonly json: boolean
   /** Measure only one side. Without it, both in turn. */
   readonly only: 'ours' | 'peer' | undefined
@@ -130,8 +143,8 @@ Areas
   scale               watchers, leases, memory, idle-groups and restart, one after the other
   engines             the same recipes on every engine, and our layer beside each engine's bare client
   lock                acquire and release: three members beside etcd's lock, and the embedded engine beside redlock on one Redis
-  queue               jobs added and done: the embedded engine and three members beside BullMQ on one Redis
-  queue-size          the cost of a job while 1,000, 100,000 and 1,000,000 wait
+  queue               jobs added and done: Redis, embedded and three members beside BullMQ; PostgreSQL beside pg-boss and graphile-worker
+  queue-size          rate, first job and a worker's memory while millions wait (--jobs N); with --minutes N, decay over a long run
   topic               batches, single messages, consumption and delay: embedded, one node and three beside Redis Streams and NATS
   topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
   streams             a windowed count and a join, rate and delay, beside the same written by hand over Redis Streams
@@ -167,11 +180,12 @@ Options
   --operation NAME[,NAME]  of area store: ${measurements.join(', ')} (default all)
                      of area engines: ${engineMeasurements.join(', ')} (default all)
                      of area front-doors: ${doorOperations.etcd.join(', ')} (etcd); ${doorOperations.zookeeper.join(', ')} (ZooKeeper)
-  --engine NAME[,NAME]  of areas engines and transactions: ${engineNames.join(', ')} (default all)
+                     of area queue: ${queueOperations.join(', ')} (default all)
+  --engine NAME[,NAME]  of areas engines, queue, queue-size and transactions: ${engineNames.join(', ')} (default all)
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
                      and of get in area engines and of lock (default 1,16,64), and of shards (one number, default 256);
                      all else is measured with 64
-  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2)
+  --seconds N        length of one measurement (default 3; areas engines and queue 1; area front-doors 2)
   --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area start-up 15; area failover: kills, default 5)
   --minutes N        length of election-stability (default 2)
   --busy-loops N     of election-stability (default one for each core; 0 where other work keeps the cores busy)
@@ -189,6 +203,7 @@ const texts = {
   'busy-loops': { type: 'string' },
   operation: { type: 'string' },
   engine: { type: 'string' },
+  jobs: { type: 'string' },
   only: { type: 'string' },
 } as const
 
@@ -218,6 +233,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
+  if (area === 'queue') return { clients: '1', seconds: '1', rounds: '3' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'
@@ -233,6 +249,7 @@ export function parseOptions(args: readonly string[]): BenchOptions {
   })
   const area = oneOf('area', positionals[0], areas)
   const isOfDoors = area === 'front-doors'
+  const isOfQueues = area === 'queue' || area === 'queue-size'
   const peer = isOfDoors ? peers[0] : oneOf('--peer', values.peer ?? peers[0], peers)
   const defaults = defaultsOf(area, peer)
   return {
@@ -248,7 +265,8 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       values['busy-loops'] === undefined
         ? undefined
         : wholeNumber('--busy-loops', values['busy-loops'], 256, 0),
-    ...operationsOf(area, peer, isOfDoors ? undefined : values.operation),
+    ...operationsOf(area, peer, isOfDoors || isOfQueues ? undefined : values.operation),
+    ...(isOfQueues && { queue: queueOf(values) }),
     ...(isOfDoors && { doors: doorsOf(values.peer, values.operation) }),
     engines:
       values.engine === undefined
@@ -257,6 +275,15 @@ export function parseOptions(args: readonly string[]): BenchOptions {
     only: values.only === undefined ? undefined : oneOf('--only', values.only, ['ours', 'peer'] as const),
     ...agoraOf(area, values),
     json: values.json,
+  }
+}
+
+function queueOf({ operation, jobs, minutes }: Partial<Record<keyof typeof texts, string>>): QueueWork {
+  return {
+    operations:
+      operation?.split(',').map((each) => oneOf('--operation', each, queueOperations)) ?? queueOperations,
+    jobs: jobs === undefined ? undefined : wholeNumber('--jobs', jobs, 100_000_000),
+    minutes: minutes === undefined ? undefined : wholeNumber('--minutes', minutes, 1_440),
   }
 }
 

@@ -1,110 +1,127 @@
-import { setTimeout as pause } from 'node:timers/promises'
-import { open } from 'althing'
-import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import { formatTable } from '../../src/core/base/format-table.ts'
+import type { EngineName } from '../engines/engine.ts'
+import { engineTable } from '../engines/engine-table.ts'
+import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
+import { millisecondsOf } from '../milliseconds-of.ts'
+import type { BenchOptions } from '../options.ts'
+import { Crew, rateOf, type WorkerReport } from '../queues/crew.ts'
 import type { AreaResult } from '../report.ts'
-import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
-import { rounded } from '../statistics.ts'
 
-const sizes = [1_000, 100_000, 1_000_000] as const
-const sample = 5_000
-const payload = 'x'.repeat(100)
+/** Jobs of one round, and the small backlog. */
+const sample = 30_000
+const bounds = { firstJobMs: 200, workerMebibytes: 150 }
 
-interface SizeFigures {
-  readonly waiting: number
-  readonly addUs: number
-  readonly takeUs: number
-  readonly bytesPerJob: number
-  readonly startMs: number
-}
+type Print = (text: string) => void
+type Round = Record<'rate' | 'inspectMs' | 'openMs' | keyof typeof bounds, number>
 
-/** Processor time to add a job and to do one while so many wait, the memory of each, and the start with them. On the embedded engine. */
-export async function benchQueueSize(print: (text: string) => void): Promise<AreaResult> {
-  const folder = temporaryFolder('queue-size')
-  const figures: SizeFigures[] = []
-  try {
-    for (const waiting of sizes) figures.push(await figuresAt(`file:${folder.path}`, waiting))
-  } finally {
-    folder.remove()
+/** A queue with millions of jobs beside a short one. With `--minutes`: the end of a long run beside its start. */
+export async function benchQueueSize(options: BenchOptions, print: Print): Promise<AreaResult> {
+  const minutes = options.queue?.minutes
+  const defaults: EngineName[] = minutes === undefined ? ['postgres', 'redis', 'file'] : ['postgres']
+  const figures: Figure[] = []
+  for (const name of options.engines ?? defaults) {
+    const reason = engineTable[name].unavailable()
+    if (reason !== undefined) {
+      print(`Not measured: ${name}: ${reason}`)
+      continue
+    }
+    const engine = await engineTable[name].start()
+    const crew = new Crew({ kind: 'althing', url: engine.url, name: 'size' })
+    try {
+      const own = await (minutes === undefined
+        ? backlog(crew, name, options, print)
+        : decay(crew, name, minutes, print))
+      print(`\n${name}: ${engine.description}\n${tableOfFigures(own)}`)
+      figures.push(...own.map((figure) => ({ ...figure, name: `${figure.name}: ${name}` })))
+    } finally {
+      await crew.close()
+      await engine.stop()
+    }
   }
-  print(
-    formatTable([
-      ['waiting jobs', 'add, µs of CPU', 'take and do, µs of CPU', 'bytes of memory each', 'start, ms'],
-      ...figures.map((each) => Object.values(each).map(String)),
-    ]),
-  )
-  const [small, , large] = figures as [SizeFigures, SizeFigures, SizeFigures]
   return {
     area: 'queue-size',
-    ours: large.addUs + large.takeUs,
-    peer: small.addUs + small.takeUs,
-    ratio: null,
-    unit: 'µs',
-    setup: { sample, figures, ours: 'one process, file:', peer: 'the same with 1,000 waiting jobs' },
+    ...headlineOf(figures[0]),
+    setup: {
+      ours:
+        minutes === undefined ? 'a new worker process on the large backlog' : 'the last quarter of the run',
+      peer: minutes === undefined ? `the same on ${sample} jobs, or the bound` : 'its first quarter',
+      figures: figures.map(reportOf),
+      notMet: figures.filter((figure) => verdictOf(figure) === 'no').map(({ name }) => name),
+    },
   }
 }
 
-async function figuresAt(url: string, waiting: number): Promise<SizeFigures> {
-  await fill(url, waiting)
-  const memory = await memoryBytes()
-  const beganMs = performance.now()
-  const althing = await open(url)
-  const queue = althing.queues.open('size', { jobsMax: 10_000_000, results: { most: 0 } })
-  let left = 0
-  let finished: () => void = () => undefined
-  const handler = (): void => {
-    left -= 1
-    if (left === 0) finished()
-  }
-  // The first job is begun once all are known.
-  const started = new Promise<void>((resolve) => {
-    finished = resolve
-    left = 1
+async function backlog(
+  crew: Crew,
+  engine: EngineName,
+  { rounds, queue }: BenchOptions,
+  print: Print,
+): Promise<Figure[]> {
+  const hasGoals = engine === 'postgres' || engine === 'redis'
+  const jobs = queue?.jobs ?? (hasGoals ? 5_000_000 : 1_000_000)
+  const [small, large]: [Round[], Round[]] = [[], []]
+  while (small.length < rounds) small.push(await roundOf(crew))
+  print(
+    `${engine}: ${jobs} jobs added in ${Math.round((await millisecondsOf(() => crew.fill(jobs))) / 1_000)} s`,
+  )
+  while (large.length < rounds) large.push(await roundOf(crew))
+  const figure = (name: string, unit: string, field: keyof Round): Figure => ({
+    ...{ name, unit, better: field === 'rate' ? 'more' : 'less' },
+    ours: large.map((round) => round[field]),
+    peer: small.map((round) => round[field]),
   })
-  const first = queue.process(handler, { concurrency: 1 })
-  await started
-  const startMs = Math.round(performance.now() - beganMs)
-  await first.drain()
-  const bytesPerJob = Math.round(((await memoryBytes()) - memory) / waiting)
-  const addUs = await processorUs(async () => {
-    const adder = async (): Promise<void> => {
-      for (let job = 0; job < sample / 50; job++) await queue.add({ payload })
+  const bounded = (name: string, unit: string, field: keyof typeof bounds): Figure => ({
+    ...figure(name, unit, field),
+    ...(hasGoals && {
+      name: `${name}, beside its bound`,
+      peer: large.map(() => bounds[field]),
+      goal: { must: 1 },
+    }),
+  })
+  return [
+    { ...figure(`done while ${jobs} wait`, 'jobs/s', 'rate'), goal: hasGoals ? { must: 0.8 } : undefined },
+    figure('start of Node.js and open()', 'ms', 'openMs'),
+    bounded('process() to the first job', 'ms', 'firstJobMs'),
+    bounded("the worker's peak memory", 'MiB', 'workerMebibytes'),
+    figure('counts and a page', 'ms', 'inspectMs'),
+  ]
+}
+
+async function roundOf(crew: Crew): Promise<Round> {
+  await crew.fill(sample)
+  const inspectMs = await millisecondsOf(async () => (await crew.member()).ask('inspect', undefined))
+  await crew.close()
+  const openMs = await millisecondsOf(() => crew.member())
+  await crew.work()
+  const [report] = (await crew.stopAfter(sample)) as [WorkerReport]
+  const firstJobMs = report.firstMs - report.startMs
+  return { rate: rateOf([report]), inspectMs, openMs, firstJobMs, workerMebibytes: report.peakMebibytes }
+}
+
+/** One worker at full speed, while a producer keeps the backlog level. */
+async function decay(crew: Crew, engine: EngineName, minutes: number, print: Print): Promise<Figure[]> {
+  const [parts, refill, producer] = [20, 2_000, engine === 'file' ? 0 : 1]
+  const rates: number[] = []
+  await crew.fill(sample, producer)
+  await crew.work()
+  for (let added = 0; rates.length < parts; ) {
+    const [before, beganMs] = [await crew.done(), performance.now()]
+    for (; performance.now() - beganMs < (60_000 * minutes) / parts; added += refill) {
+      await crew.untilDone(added)
+      await crew.fill(refill, producer)
     }
-    await Promise.all(Array.from({ length: 50 }, adder))
-  })
-  left = sample
-  const done = new Promise<void>((resolve) => {
-    finished = resolve
-  })
-  const worker = queue.process(handler, { concurrency: 50 })
-  // Reading all jobs is the start, and not part of each.
-  const takeUs = await processorUs(() => done)
-  await worker.drain()
-  await althing.close()
-  return { waiting, addUs, takeUs, bytesPerJob, startMs }
-}
-
-async function fill(url: string, waiting: number): Promise<void> {
-  const althing = await open(url)
-  const queue = althing.queues.open('size', { jobsMax: 10_000_000 })
-  const known = (await althing.queues.overview.list()).find(({ name }) => name === 'size')
-  for (let left = waiting - (known?.waiting ?? 0); left > 0; left -= 1_000)
-    await queue.addMany(Array.from({ length: Math.min(left, 1_000) }, () => ({ data: { payload } })))
-  await althing.close()
-}
-
-async function processorUs(run: () => Promise<unknown>): Promise<number> {
-  const before = process.cpuUsage()
-  await run()
-  const { user, system } = process.cpuUsage(before)
-  return rounded((user + system) / sample)
-}
-
-/** One collection is not enough: buffers are freed after it, and pending callbacks keep what was just closed. */
-async function memoryBytes(): Promise<number> {
-  for (let i = 0; i < 3; i++) {
-    heapMebibytesInUse()
-    await pause(20)
+    rates.push(Math.round((1_000 * ((await crew.done()) - before)) / (performance.now() - beganMs)))
+    print(`${engine}, part ${rates.length} of ${parts}: ${rates.at(-1)} jobs/s`)
   }
-  return heapMebibytesInUse() * 1024 * 1024 + process.memoryUsage().external
+  await crew.stopAfter(0)
+  const [peer, ours] = [rates.slice(0, parts / 4), rates.slice(-parts / 4)]
+  return [
+    {
+      name: `added and done for ${minutes} min`,
+      unit: 'jobs/s',
+      better: 'more',
+      ours,
+      peer,
+      goal: { must: 0.9 },
+    },
+  ]
 }

@@ -1,103 +1,112 @@
 import { loadavg } from 'node:os'
-import { RedisServer, redisUnavailable } from '../../test/engines/servers/redis-server.ts'
-import type { Contender } from '../cluster.ts'
+import type { EngineName, RunningEngine } from '../engines/engine.ts'
+import { engineTable } from '../engines/engine-table.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures, verdictOf } from '../figure.ts'
-import type { Goal } from '../goals.ts'
-import type { QueuesReport } from '../load/load.ts'
-import { runLoad } from '../load/run-load.ts'
 import type { BenchOptions } from '../options.ts'
-import type { QueueTarget } from '../queues/queue-driver.ts'
+import { Crew } from '../queues/crew.ts'
+import { type Match, matches, type Subject } from '../queues/queue-matches.ts'
+import { bulkName, type Trial, trials } from '../queues/queue-trials.ts'
 import type { AreaResult } from '../report.ts'
 import { rounded } from '../statistics.ts'
-import { startSides, stopSides } from './sides.ts'
 
-const jobs = 20_000
-const headline = 'added and done at once, by 50: embedded / BullMQ'
+/** For each subject and round, the values of one trial. */
+type Rounds = ReadonlyMap<Crew | undefined, readonly (readonly number[])[]>
 
-const subjects = ['embedded', 'cluster', 'bullmq'] as const
-type Subject = (typeof subjects)[number]
-
-const measures: readonly {
-  readonly name: string
-  readonly pick: keyof QueuesReport
-  readonly goal?: Goal
-}[] = [
-  { name: 'added, 50 in flight', pick: 'added' },
-  { name: 'done, one at a time', pick: 'doneBy1' },
-  { name: 'done, 50 at a time', pick: 'doneBy50' },
-  { name: 'added and done at once, by 50', pick: 'both', goal: { must: 1.5 } },
-  { name: 'from add to the handler, p50', pick: 'p50Ms', goal: { must: 2 } },
-  { name: 'from add to the handler, p99', pick: 'p99Ms', goal: { must: 2 } },
-]
-
-/** The embedded engine and a cluster of three beside BullMQ on one Redis; all sync every write. */
-export async function benchQueue(
-  ours: Contender,
-  { rounds }: BenchOptions,
-  print: (text: string) => void,
-): Promise<AreaResult> {
+/** Each engine beside its peers, on the same server where they share one. All sync every commit. */
+export async function benchQueue(options: BenchOptions, print: (text: string) => void): Promise<AreaResult> {
+  const { engines, only, rounds, seconds, queue } = options
   const loadAtStart = rounded(loadavg()[0] ?? 0)
-  const noRedis = redisUnavailable()
-  const redis = noRedis === undefined ? await RedisServer.start() : undefined
-  const sides = await startSides(ours, ours, 'ours')
+  const chosen = matches.filter(({ ours }) => engines?.includes(ours.engine) ?? true)
+  const sides = only === undefined ? (['ours', 'peer'] as const) : [only]
+  const subjectsOf = (some: readonly Match[]) => [
+    ...new Set(some.flatMap((match) => sides.map((side) => match[side]))),
+  ]
+  const running = new Map<EngineName, RunningEngine>()
+  const crews = new Map<Subject, Crew>()
+  const figures = new Map(chosen.map((match) => [match, [] as Figure[]]))
   try {
-    const cluster = await sides.clusters.get('ours')?.target()
-    const targets = new Map<Subject, QueueTarget>([['embedded', { kind: 'althing', url: 'file:' }]])
-    if (cluster !== undefined)
-      targets.set('cluster', { kind: 'althing', url: `althing://${cluster.addresses.join(',')}` })
-    if (redis !== undefined) {
-      const [host = '', port] = redis.address.split(':')
-      targets.set('bullmq', { kind: 'bullmq', host, port: Number(port) })
+    for (const subject of subjectsOf(chosen)) {
+      const reason = unavailable(subject)
+      if (reason !== undefined) {
+        print(`Not measured: ${subject.kind} on ${subject.engine}: ${reason}`)
+        continue
+      }
+      const engine = running.get(subject.engine) ?? (await engineTable[subject.engine].start())
+      running.set(subject.engine, engine)
+      crews.set(subject, new Crew({ ...subject, url: engine.url, name: `bench_${crews.size}` }))
     }
-    const figures = figuresOf(await measure(targets, rounds))
-    print(`\n${tableOfFigures(figures)}`)
-    const first = figures.find(({ name }) => name === headline)
-    return {
-      area: 'queue',
-      ...headlineOf(first),
-      setup: {
-        headline,
-        jobs,
-        rounds,
-        loadAtStart,
-        ours: sides.descriptions.ours,
-        peer: noRedis === undefined ? 'BullMQ, one Redis, appendfsync always' : `not available: ${noRedis}`,
-        figures: figures.map(reportOf),
-        notMet: figures.filter((figure) => verdictOf(figure) === 'no').map(({ name }) => name),
-      },
+    for (const trial of trials.filter(({ operation }) => queue?.operations.includes(operation))) {
+      const playing = chosen.filter(
+        ({ ours, goals }) => trial.operation in goals && (ours.engine !== 'file' || trial.processes === 1),
+      )
+      const values = await measure(
+        trial,
+        subjectsOf(playing).flatMap((subject) => crews.get(subject) ?? []),
+        options,
+      )
+      for (const match of playing) figures.get(match)?.push(...figuresOf(match, trial, crews, values))
     }
   } finally {
-    await redis?.stop()
-    await stopSides(sides)
+    await Promise.all([...crews.values()].map((crew) => crew.close()))
+    await Promise.all([...running.values()].map((engine) => engine.stop()))
+  }
+  const all = [...figures].flatMap(([{ title }, own]) => {
+    if (own.length > 0) print(`\n${title}\n${tableOfFigures(own)}`)
+    return own.map((figure) => ({ ...figure, name: `${figure.name}: ${title}` }))
+  })
+  return {
+    area: 'queue',
+    ...headlineOf(all[0]),
+    setup: {
+      ...{ headline: all[0]?.name, rounds, seconds, loadAtStart },
+      ours: [...running.values()].map(({ description }) => description).join('; '),
+      peer: 'on the same Redis and PostgreSQL',
+      figures: all.map(reportOf),
+      notMet: all.filter((figure) => verdictOf(figure) === 'no').map(({ name }) => name),
+    },
   }
 }
 
-/** All of them in each round, in the other order in every second one, so that a drift of the machine hits all alike. */
-async function measure(
-  targets: ReadonlyMap<Subject, QueueTarget>,
-  rounds: number,
-): Promise<Readonly<Record<Subject, readonly QueuesReport[]>>> {
-  const all: Record<Subject, QueuesReport[]> = { embedded: [], cluster: [], bullmq: [] }
-  for (let round = 0; round < rounds; round++)
-    for (const subject of round % 2 === 0 ? subjects : subjects.toReversed()) {
-      const target = targets.get(subject)
-      if (target !== undefined) all[subject].push(await runLoad({ kind: 'queues', target, jobs }))
-    }
-  return all
+function unavailable({ kind, engine }: Subject): string | undefined {
+  const isTooOld =
+    engine === 'postgres' && kind !== 'althing' && Number.parseInt(process.versions.node, 10) < 22
+  return isTooOld ? 'it needs Node.js 22 or later' : engineTable[engine].unavailable()
 }
 
-function figuresOf(rounds: Readonly<Record<Subject, readonly QueuesReport[]>>): readonly Figure[] {
-  return (['embedded', 'cluster'] as const).flatMap((subject) =>
-    measures.map(({ name, pick, goal }): Figure => {
-      const isTime = pick.endsWith('Ms')
-      return {
-        name: `${name}: ${subject} / BullMQ`,
-        ours: rounds[subject].map((report) => report[pick]),
-        peer: rounds.bullmq.map((report) => report[pick]),
-        unit: isTime ? 'ms' : 'jobs/s',
-        better: isTime ? 'less' : 'more',
-        ...(goal !== undefined && subject === 'embedded' ? { goal } : {}),
-      }
-    }),
-  )
+/** Round 0 warms up. Every second round goes in reverse, so that a drift of the machine hits all alike. */
+async function measure(
+  trial: Trial,
+  crews: readonly Crew[],
+  { rounds, seconds }: BenchOptions,
+): Promise<Rounds> {
+  const values = new Map(crews.map((crew) => [crew, [] as (readonly number[])[]]))
+  const warmUp = { seconds: 0.3, jobs: trial.operation === 'done' ? 4_000 * Math.sqrt(trial.processes) : 300 }
+  for (let round = 0; round <= rounds; round++)
+    for (const crew of round % 2 === 0 ? crews : crews.toReversed()) {
+      const rate = values.get(crew)?.at(-1)?.[0]
+      const size = rate === undefined ? warmUp : { seconds, jobs: Math.ceil(rate * seconds) }
+      values.get(crew)?.push(await trial.run(crew, size))
+    }
+  for (const each of values.values()) each.shift()
+  return values
+}
+
+function figuresOf(
+  match: Match,
+  { names, operation }: Trial,
+  crews: ReadonlyMap<Subject, Crew>,
+  rounds: Rounds,
+): Figure[] {
+  return names.map((name, i) => {
+    const valuesOf = (subject: Subject) =>
+      rounds.get(crews.get(subject))?.map((values) => values[i] as number) ?? []
+    return {
+      name,
+      ours: valuesOf(match.ours),
+      peer: valuesOf(match.peer),
+      unit: operation === 'delay' ? 'ms' : 'jobs/s',
+      better: operation === 'delay' ? 'less' : 'more',
+      goal: match.goals[name === bulkName ? 'add' : operation] ?? undefined,
+    }
+  })
 }

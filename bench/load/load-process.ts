@@ -6,7 +6,6 @@ import { runEngineRecipe } from './engine-recipes.ts'
 import { runFanOut } from './fan-out.ts'
 import type { LoadRequest } from './load.ts'
 import { runLocks } from './locks.ts'
-import { runQueues } from './queues.ts'
 import { runStreams } from './streams.ts'
 import { runTopics } from './topics.ts'
 import { runZnodes } from './znodes.ts'
@@ -16,7 +15,6 @@ async function run(request: LoadRequest): Promise<unknown> {
   if (request.kind === 'engine-recipe') return await runEngineRecipe(request)
   if (request.kind === 'znodes') return await runZnodes(request)
   if (request.kind === 'locks') return await runLocks(request)
-  if (request.kind === 'queues') return await runQueues(request)
   if (request.kind === 'topics') return await runTopics(request)
   if (request.kind === 'streams') return await runStreams(request)
   if (request.kind === 'cache-rush') return await runCacheRush(request)

@@ -3,7 +3,6 @@ import type { LoadTarget, Operation } from '../cluster.ts'
 import type { BareTarget } from '../engines/bare/bare-client.ts'
 import type { LockTarget } from '../locks/lock-driver.ts'
 import type { TopicTarget } from '../topics/topic-driver.ts'
-import type { QueueTarget } from '../queues/queue-driver.ts'
 
 /** What a load process is asked to do. Travels as JSON. */
 export type LoadRequest =
@@ -13,7 +12,6 @@ export type LoadRequest =
   | EngineRatesRequest
   | EngineRecipeRequest
   | LocksRequest
-  | QueuesRequest
   | TopicsRequest
   | StreamsRequest
   | CacheRushRequest
@@ -178,27 +176,6 @@ export interface TopicsReport {
   readonly p99Ms: number
 }
 
-/** Jobs added and done, by one process. */
-export interface QueuesRequest {
-  readonly kind: 'queues'
-  readonly target: QueueTarget
-  readonly jobs: number
-}
-
-/** Rates in jobs a second. */
-export interface QueuesReport {
-  /** With fifty in flight. */
-  readonly added: number
-  /** Jobs that wait already, one at a time, and fifty. */
-  readonly doneBy1: number
-  readonly doneBy50: number
-  /** Added while they are done, fifty of each. */
-  readonly both: number
-  /** From `add` to the handler. */
-  readonly p50Ms: number
-  readonly p99Ms: number
-}
-
 /** One value, asked for by many callers in many processes at once. */
 export interface CacheRushRequest {
   readonly kind: 'cache-rush'
@@ -227,7 +204,7 @@ export function durationMs(request: LoadRequest): number {
   if (request.kind === 'closed-loop' || request.kind === 'znodes')
     return request.warmupMs + request.measuredMs
   if (request.kind === 'fan-out' || request.kind === 'cache-rush') return 60_000
-  if (request.kind === 'queues' || request.kind === 'topics' || request.kind === 'streams') return 600_000
+  if (request.kind === 'topics' || request.kind === 'streams') return 600_000
   // The last of those who wait for one lock has it a while after the end.
   if (request.kind === 'locks') return 2 * (request.warmupMs + request.measuredMs) + 60_000
   const contenders = request.kind === 'engine-rates' ? request.bare.length + 1 : 1

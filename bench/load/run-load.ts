@@ -16,8 +16,6 @@ import {
   type LoadRequest,
   type LocksReport,
   type LocksRequest,
-  type QueuesReport,
-  type QueuesRequest,
   type StreamsReport,
   type StreamsRequest,
   type TopicsReport,
@@ -34,7 +32,6 @@ export function runLoad(request: FanOutRequest): Promise<FanOutReport>
 export function runLoad(request: EngineRatesRequest): Promise<EngineRatesReport>
 export function runLoad(request: EngineRecipeRequest): Promise<EngineRecipeReport>
 export function runLoad(request: LocksRequest): Promise<LocksReport>
-export function runLoad(request: QueuesRequest): Promise<QueuesReport>
 export function runLoad(request: TopicsRequest): Promise<TopicsReport>
 export function runLoad(request: StreamsRequest): Promise<StreamsReport>
 export function runLoad(request: CacheRushRequest): Promise<CacheRushReport>

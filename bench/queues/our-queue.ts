@@ -1,21 +1,18 @@
 import { open } from 'althing'
-import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
-import type { QueueDriver } from './queue-driver.ts'
+import type { JobData, QueueDriver, QueueTarget } from './queue-driver.ts'
 
-/** With `file:` the embedded engine, every write synced, in a folder that is removed afterwards. */
-export async function openOurQueue(url: string): Promise<QueueDriver> {
-  const folder = url === 'file:' ? temporaryFolder('embedded') : undefined
-  const althing = await open(folder === undefined ? url : `file:${folder.path}`)
-  const queue = althing.queues.open('bench', { jobsMax: 10_000_000, results: { most: 0 } })
+export async function openOurQueue({ url, name, prefetch }: QueueTarget): Promise<QueueDriver> {
+  const althing = await open(url, { timeout: '1m' })
+  const queue = althing.queues.open<JobData>(name, { results: { most: 0 } })
+  const { overview } = althing.queues
   return {
     add: (data) => queue.add(data),
+    addMany: (all) => queue.addMany(all.map((data) => ({ data }))),
     work: async (handler, concurrency) => {
-      const worker = queue.process(({ data }) => handler(data), { concurrency })
+      const worker = queue.process(({ data }) => handler(data), { concurrency, prefetch })
       return { close: () => worker.drain() }
     },
-    close: async () => {
-      await althing.close()
-      folder?.remove()
-    },
+    inspect: () => Promise.all([overview.list(), overview.jobs(name, { state: 'waiting' })]),
+    close: () => althing.close(),
   }
 }

@@ -1,14 +1,22 @@
-/** A queue of one kind, as a process that adds and does jobs sees it. */
+/** A queue of one kind, as a process that adds and does jobs sees it. Ended jobs are removed. */
 export interface QueueDriver {
-  add(data: unknown): Promise<unknown>
-  /** Until the worker that it resolves with is closed. */
-  work(handler: (data: unknown) => void, concurrency: number): Promise<{ close(): Promise<unknown> }>
+  add(data: JobData): Promise<unknown>
+  addMany(data: readonly JobData[]): Promise<unknown>
+  /** Until the worker that it resolves with is closed, which stores the ends of its jobs. */
+  work(handler: (data: JobData) => void, concurrency: number): Promise<{ close(): Promise<unknown> }>
+  /** Reads the counts and the first page of jobs, as a console does. */
+  inspect?(): Promise<unknown>
   close(): Promise<unknown>
 }
 
-/** How a load process reaches the queue. */
-export type QueueTarget =
-  /** What `open` is given; `file:` is the embedded engine, with its data in a folder of the load process. */
-  | { readonly kind: 'althing'; readonly url: string }
-  /** A Redis. */
-  | { readonly kind: 'bullmq'; readonly host: string; readonly port: number }
+export type JobData = { readonly payload: string; readonly addedMs?: number }
+
+export interface QueueTarget {
+  readonly kind: 'althing' | 'bullmq' | 'pg-boss' | 'graphile'
+  /** Of the engine. */
+  readonly url: string
+  /** Letters, digits and `_`. */
+  readonly name: string
+  /** Jobs that a process may claim ahead of its handlers. Absent: the library's default. */
+  readonly prefetch?: number | undefined
+}
