@@ -62,6 +62,8 @@ export interface Block {
   readonly adapters?: ByName<() => EngineAdapters>
   /** Its part of each cluster node. */
   readonly node?: ByName<CreateNodePlugin>
+  /** As `node`, for a part that keeps all its data in the store's keys. */
+  readonly nodeCalls?: ByName<CreateNodePlugin>
   /** Required with `node`: how the data that it keeps there is saved, verified and restored. */
   readonly backup?: ByName<() => BlockBackup>
   /** For `migrate`, by the engines' contract that holds the data. */

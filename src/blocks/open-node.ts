@@ -26,13 +26,10 @@ export async function openClusterNode(options: ClusterNodeOptions): Promise<Clus
     const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
     const protocol = clusterProtocolOf(options, beginning)
     const own = kept ?? (await storage.createGroup(ownGroup, beginning))
-    const node = new ClusterNode(
-      { ...options, directory },
-      folder,
-      beginning,
-      protocol,
-      Object.values(declared('node')),
-    )
+    const node = new ClusterNode({ ...options, directory }, folder, beginning, protocol, [
+      ...Object.values(declared('node')),
+      ...Object.values(declared('nodeCalls')),
+    ])
     await node.start(own)
     return node
   } catch (error) {

@@ -9,7 +9,7 @@ import type { ClientAdapters } from '../cluster/client/client-adapters.ts'
 import type { ClusterStoreOptions } from '../cluster/client/cluster-client.ts'
 import type { GroupShellOptions } from '../cluster/replication/group-shell-options.ts'
 import type { NodeStorage } from '../cluster/storage/node-storage.ts'
-import type { LocalStoreOptions } from './local/local-store.ts'
+import type { LocalStore, LocalStoreOptions } from './local/local-store.ts'
 import type { JetStreamClient, JetStreamManager, NatsConnection } from './nats/nats-library.ts'
 import type { PostgresAccess } from './postgres/open-postgres-store.ts'
 import type { ClientFactory } from './redis/library.ts'
@@ -20,6 +20,8 @@ import type { PartitionOptions } from '../cluster/storage/storage.ts'
 /** Blocks implement an engine's optional contracts through these. Each loads its code when it is called. */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
   localLog?(options: LocalTopicsOptions): Promise<LocalLogs>
+  /** Called once for a store. Resolves with what opens its jobs. */
+  localJobs?(store: LocalStore, world: World): Promise<() => JobStore>
   localBlobs?(options: LocalStoreOptions): Promise<LocalBlobs>
   redisLog?(options: RedisTopicsOptions): Promise<Log>
   natsLog?(access: NatsAccess, timeoutMs: number, durability: LogCapabilities['durability']): Promise<Log>

@@ -1,8 +1,10 @@
+import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { queueAdapters } from './adapters/queue-adapters.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
+import { QueueDuty } from './server/queue-duty.ts'
 
 export const queues = {
   services: {
@@ -12,6 +14,7 @@ export const queues = {
     },
   },
   adapters: { queues: () => queueAdapters },
+  nodeCalls: { queues: (): NodePlugin => ({ start: (cluster) => new QueueDuty(cluster) }) },
   data: { queues: () => queueInventory },
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },

@@ -1,6 +1,9 @@
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { headerOf, type JobHeader } from './job-record.ts'
+import { decodeJob } from './model/records.ts'
 
 const decode = ({ value }: KeyValue): unknown => headerOf(value)
 const byCreation = { by: 'createRevision', mayTie: () => true } as const
@@ -12,6 +15,23 @@ export const queueInventory: BlockData = {
     'start a worker, or run althing queues purge NAME --state dead (or waiting); with BullMQ, call queue.clean()',
   keys: [
     { prefix: '/althing/queues/', lifetime: 'durable' },
+    { prefix: '/althing/queues/*/head', lifetime: 'durable', decode: recordIn },
+    {
+      prefix: '/althing/queues/*/job/',
+      lifetime: 'durable',
+      decode: ({ value }) => decodeJob('', textFromBytes(value)),
+    },
+    { prefix: '/althing/queues/*/held/', lifetime: 'durable', order: byCreation },
+    {
+      prefix: '/althing/queues/*/inbox/',
+      lifetime: 'durable',
+      decode,
+      order: { ...byCreation, mayTie: isIndependent },
+    },
+    { prefix: '/althing/queues/*/members/', lifetime: 'process' },
+    { prefix: '/althing/queues/*/news/', lifetime: 'local' },
+    { prefix: '/althing/queues/*/turns/', lifetime: 'local' },
+    { prefix: '/althing/queue-calls/', lifetime: 'local' },
     { prefix: '/althing/queues/*/workers/', lifetime: 'process' },
     { prefix: '/althing/queues/*/dispatcher', lifetime: 'process' },
     { prefix: '/althing/queues/*/figures', lifetime: 'process' },

@@ -2,6 +2,7 @@
 // therefore replays the rest of the log on a scratch model. That may include the last writes that were never acknowledged.
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { decodeCommand } from '../../core/model/codec.ts'
 import { writeSnapshot } from '../../core/model/snapshot.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
@@ -18,7 +19,7 @@ export async function salvageStore(world: World, host: StoreHost): Promise<Store
     yield* model.restoring(writeSnapshot(state))
     for (const data of rest) {
       try {
-        model.apply(decodeCommand(data))
+        model.apply(host.mayHaveLiars ? decodeCommand(data) : decodeLoggedCommand(data))
       } catch (error) {
         // A lying member may have ordered bytes that are no command. Replicas skip them too.
         if (!isAlthingError(error) || error.code === 'internal') throw error

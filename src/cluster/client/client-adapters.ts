@@ -1,7 +1,9 @@
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { refusal } from '../../core/contracts/errors.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import type { ShardAdmin } from '../../core/contracts/shards.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterStore } from './cluster-client.ts'
 import type { EndpointPool } from './endpoint-pool.ts'
@@ -19,6 +21,8 @@ export interface ClientParts {
 /** Blocks implement the optional contracts of a cluster's store through these. */
 export interface ClientAdapters<Link = unknown> {
   clusterLog?(client: ClientParts): Promise<Log>
+  /** `pool` has the store's own connections, to its group. */
+  clusterJobs?(client: ClientParts, store: Store, pool: EndpointPool): Promise<JobStore>
   clusterBlobs?(client: ClientParts): Promise<Blobs>
   clusterShards?(client: ClientParts): Promise<ShardAdmin>
   shardLink?(client: ClientParts): Promise<Link>

@@ -29,6 +29,11 @@ export class RequestGate {
     this.whenAllowed(id, check, () => this.#replies.follow(id, check, start))
   }
 
+  /** The connection's group. */
+  get route(): GroupRoute {
+    return this.#options.route
+  }
+
   /** This node's copy of the connection's group. Throws where there is none, and where it holds no store. */
   get host(): StoreHost {
     return storeOf(this.copyOf(this.#options.route))

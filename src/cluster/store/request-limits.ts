@@ -27,13 +27,13 @@ export function requestLimits(given: Partial<RequestLimits>): RequestLimits | un
 
 /** `too-large` for a transaction over one of the limits, naming the field. It is well formed otherwise. */
 export function checkRequest(
-  txn: Pick<Extract<StoreCommand, { type: 'txn' }>, 'compare' | 'then' | 'else'>,
+  txn: Pick<Extract<StoreCommand, { type: 'txn' }>, 'compare' | 'then' | 'else' | 'isBulk'>,
   limits: RequestLimits,
 ): AlthingError | undefined {
   const lists = { compare: txn.compare, then: txn.then, else: txn.else } as const
   let bytes = 0
   for (const [name, list] of Object.entries(lists)) {
-    if (list.length > limits.txnOperationsMax) {
+    if (txn.isBulk !== true && list.length > limits.txnOperationsMax) {
       return tooLarge(name, `${list.length} entries`, limits.txnOperationsMax)
     }
     for (const [i, part] of list.entries()) {
@@ -44,7 +44,7 @@ export function checkRequest(
       bytes += key + value
     }
   }
-  return bytes > limits.txnBytesMax
+  return txn.isBulk !== true && bytes > limits.txnBytesMax
     ? tooLarge('the transaction', `${bytes} bytes`, limits.txnBytesMax)
     : undefined
 }

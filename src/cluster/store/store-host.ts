@@ -10,6 +10,7 @@ import type {
   WatchRequest,
 } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
 import { touchesSystemKeys } from '../../core/model/system-keys.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
@@ -56,9 +57,9 @@ export class StoreHost implements GroupCopy {
   readonly group: ReplicatedGroup
   readonly model: StoreModel
   readonly watches: WatchHub
+  readonly mayHaveLiars: boolean
   readonly #world: World
   readonly #replayedIndex: number
-  readonly #mayHaveLiars: boolean
   readonly #admission: StoreAdmission
   readonly #leases: LeaseClock
   readonly #history: HistoryKeeper
@@ -79,7 +80,7 @@ export class StoreHost implements GroupCopy {
     const { world } = options
     this.#world = world
     this.#replayedIndex = start.replayedIndex
-    this.#mayHaveLiars = mayHaveLiars(start.protocol)
+    this.mayHaveLiars = mayHaveLiars(start.protocol)
     this.model = model
     this.watches = new WatchHub(world, model, options)
     this.#admission = new StoreAdmission(model, options.bounds)
@@ -338,9 +339,10 @@ export class StoreHost implements GroupCopy {
   /** Bytes that are no command mean damage, and stop the node. Where a liar may have ordered them, all members pass them over alike. */
   #decode({ index, data }: CommittedCommand): StoreCommand | AlthingError {
     try {
-      return decodeCommand(data, index <= this.#replayedIndex ? 'views' : 'copies')
+      const decode = this.mayHaveLiars ? decodeCommand : decodeLoggedCommand
+      return decode(data, index <= this.#replayedIndex ? 'views' : 'copies')
     } catch (error) {
-      if (!this.#mayHaveLiars || !isAlthingError(error)) throw error
+      if (!this.mayHaveLiars || !isAlthingError(error)) throw error
       this.#world.logger.log('warn', 'a member ordered bytes that are no command', { index })
       return error
     }

@@ -10,7 +10,7 @@
 import { isAlthingError } from './errors.ts'
 import type { Compare, Operation } from './store.ts'
 
-export const reserveShares = { none: 0, start: 0.25, finish: 0.75, upkeep: 1 } as const
+export const reserveShares = { none: 0, move: 0.125, start: 0.25, finish: 0.75, upkeep: 1 } as const
 
 /** The reserve is this part of the quota, and at least `bytesMin`. */
 export const reserveSize = { share: 1 / 16, bytesMin: 8 * 1024 * 1024 } as const
@@ -22,11 +22,14 @@ function keysUnder(...prefixes: readonly string[]): RegExp {
   return new RegExp(`^${blocksPrefix}(?:${prefixes.join('|').replaceAll('*', '[^/]+')})`)
 }
 
-const runs = ['queues/*/active/', 'compute/live/runs/', 'cron/runs/']
+const runs = ['queues/*/(active|held)/', 'compute/live/runs/', 'cron/runs/']
 const runKeys = keysUnder(...runs)
 /** Work in flight. A transaction that requires one of these keys may write anything, also the user's keys. */
 const inFlightKeys = keysUnder(...runs, 'transactions/(open|idempotency/running|branches/undecided)/')
-const newWorkKeys = keysUnder('queues/*/jobs/')
+const newWorkKeys = keysUnder('queues/*/(jobs|job|inbox)/')
+/** Jobs that must move into their queue before they can run. Moving takes room, so it stops before starting does. */
+const unmovedKeys = keysUnder('queues/*/(jobs|done|dead|inbox)/')
+const movedKeys = keysUnder('queues/*/job/')
 /** Needed to start work, but traffic can multiply them. */
 const startKeys = keysUnder(
   'actors/*/(receipts|results)/',
@@ -46,6 +49,8 @@ const upkeepKeys = keysUnder(
   'cron/clocks/',
   'files/(swept|[glqst]/)',
   'queues/*/(dispatcher|paused|figures|workers/|done/|dead/)',
+  'queues/*/(head|meta|upgrade|(job|body|note|line|news|turns|members|after|reuse)/)',
+  'queue-calls/',
   'streams/jobs/*/(job|pause)$',
   'topics/*/groups/',
   'transactions/relays/',
@@ -76,12 +81,19 @@ export function reserveShare(txn: {
   readonly then: readonly Operation[]
   readonly else: readonly Operation[]
 }): number {
-  if (addsWork(txn.then)) return reserveShares.none
+  if (addsWork(txn.then)) return movesWork(txn.then) ? reserveShares.move : reserveShares.none
   const held = new Set(txn.compare.filter(requiresWork).map(({ key }) => key))
   let share: number = reserveShares.upkeep
   for (const { op, key } of txn.then) if (op === 'put') share = Math.min(share, shareOfPut(key, held))
   for (const { op, key } of txn.else) if (op === 'put') share = Math.min(share, shareOfPut(key, new Set()))
   return share
+}
+
+function movesWork(operations: readonly Operation[]): boolean {
+  return (
+    movedKeys.test(operations[0]?.key ?? '') &&
+    operations.some(({ op, key }) => op === 'delete' && unmovedKeys.test(key))
+  )
 }
 
 function requiresWork({ key, op, value }: Compare): boolean {

@@ -18,6 +18,7 @@ import { validateCount } from './validate.ts'
  *
  * A log is read by later versions of the program: a change of the form takes a new format byte, and the old one stays readable. Format 2 is format 1
  * with more types; a command is written in the oldest format that has its type, so that what members of the previous version can read is written so that they can.
+ * Format 3 is in `bulk-txn.ts`.
  */
 const formats = [1, 2]
 
@@ -80,7 +81,7 @@ function formatOf(type: StoreCommand['type']): number {
   return type === 'txn' ? 1 : (commandForms[type].format ?? 1)
 }
 
-function bytesExpected(command: StoreCommand | StoreMutation): number {
+export function bytesExpected(command: StoreCommand | StoreMutation): number {
   if (command.type !== 'txn') return 64
   let bytes = 32
   for (const compare of command.compare) bytes += 16 + compare.key.length
@@ -114,7 +115,7 @@ function readFormed(reader: BinaryReader, type: FormedType): StoreCommand {
   return { ...stamp, type, ...readFields(reader, commandForms[type].fields) } as StoreCommand
 }
 
-function writeCompare(writer: BinaryWriter, compare: Compare): void {
+export function writeCompare(writer: BinaryWriter, compare: Compare): void {
   writer.byte(compareTargets.indexOf(compare.target))
   writer.byte(compareOps.indexOf(compare.op))
   writer.byteString(compare.key)
@@ -122,7 +123,7 @@ function writeCompare(writer: BinaryWriter, compare: Compare): void {
   else writer.uint(compare.value)
 }
 
-function readCompare(reader: BinaryReader): Compare {
+export function readCompare(reader: BinaryReader): Compare {
   const target = member(reader, compareTargets, 'comparison target')
   const op = member(reader, compareOps, 'comparison')
   const key = reader.byteString()
@@ -131,7 +132,7 @@ function readCompare(reader: BinaryReader): Compare {
     : { target, key, op, value: reader.uint() }
 }
 
-function writeOperation(writer: BinaryWriter, operation: Operation): void {
+export function writeOperation(writer: BinaryWriter, operation: Operation): void {
   writer.byte(operationTypes.indexOf(operation.op))
   switch (operation.op) {
     case 'range':
@@ -150,7 +151,7 @@ function writeOperation(writer: BinaryWriter, operation: Operation): void {
   }
 }
 
-function readOperation(reader: BinaryReader): Operation {
+export function readOperation(reader: BinaryReader): Operation {
   const op = member(reader, operationTypes, 'operation')
   if (op === 'range') {
     const range = readRange(reader)

@@ -156,11 +156,14 @@ export class KeySpace {
 
   /** The keys of a range as they are now, in order, whatever their number and size. */
   keysIn(range: KeyRange): KeyValue[] {
+    return this.scan(range.key, rangeEnd(range), Infinity, false)
+  }
+
+  scan(from: ByteString, end: ByteString | null, limit: number, isDescending: boolean): KeyValue[] {
     const kvs: KeyValue[] = []
-    this.#current.scan(range.key, rangeEnd(range), (kv) => {
-      kvs.push(kv)
-      return true
-    })
+    const visit = (kv: KeyValue): boolean => kvs.push(kv) < limit
+    if (isDescending) this.#current.scanBackwards(from, end, visit)
+    else this.#current.scan(from, end, visit)
     return kvs
   }
 

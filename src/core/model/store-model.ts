@@ -134,6 +134,11 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
     return this.#keys.keysIn(range)
   }
 
+  /** For the node's own use: the first `limit` keys of a range, whatever their size. */
+  scan(from: string, end: string | null, limit: number, isDescending = false): readonly KeyValue[] {
+    return this.#keys.scan(from, end, limit, isDescending)
+  }
+
   range(request: RangeRequest): RangeReply {
     validateRange(request)
     return this.#keys.range(request)
@@ -272,7 +277,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
 
   #mutate(mutation: StoreMutation): Applied {
     try {
-      validateMutation(mutation)
+      if (mutation.type !== 'txn' || mutation.isBulk !== true) validateMutation(mutation)
       return this.#mutateValid(mutation)
     } catch (error) {
       if (!isAlthingError(error)) throw error

@@ -81,6 +81,11 @@ function applyDelete(
   leases: TxnLeases,
   operation: Extract<Operation, { op: 'delete' }>,
 ): OperationReply {
+  if (operation.end === undefined && operation.previous !== true) {
+    const previous = keys.delete(operation.key)
+    if (previous !== undefined) leases.move(operation.key, previous.lease, 0)
+    return { op: 'delete', deleted: previous === undefined ? 0 : 1 }
+  }
   const found = keys.keysIn(operation)
   for (const kv of found) {
     keys.delete(kv.key)

@@ -49,6 +49,8 @@ export type StoreMutation =
       readonly compare: readonly Compare[]
       readonly then: readonly Operation[]
       readonly else: readonly Operation[]
+      /** Made and checked by a leader; see `bulk-txn.ts`. */
+      readonly isBulk?: true
     }
   | FormedCommand<typeof mutationForms>
 

@@ -168,7 +168,7 @@ interface Written {
 }
 
 /** The ranges written by the operations of a branch must not overlap, whatever keys there are: the answer must not depend on the state. */
-function validateWrittenOnce(operations: readonly Operation[], branch: string): void {
+export function validateWrittenOnce(operations: readonly Operation[], branch: string): void {
   const written: Written[] = []
   for (const [index, operation] of operations.entries()) {
     if (operation.op === 'range') continue
@@ -215,7 +215,7 @@ function validateValue(field: string, value: Uint8Array): void {
   }
 }
 
-function tooLarge(field: string, bytes: number, limit: number): AlthingError {
+export function tooLarge(field: string, bytes: number, limit: number): AlthingError {
   return refusal('too-large', `${field} has ${bytes} bytes, but at most ${limit} are allowed`, {
     field,
     limit,

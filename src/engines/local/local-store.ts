@@ -2,6 +2,7 @@ import { localCapabilities } from './local-capabilities.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import type {
   CallOptions,
@@ -67,7 +68,7 @@ export interface LocalStoreOptions {
 /** `openLocalStore` with the given adapters. */
 export async function startLocalStore(
   options: LocalStoreOptions,
-  { localLog, localBlobs }: EngineAdapters,
+  { localLog, localBlobs, localJobs }: EngineAdapters,
 ): Promise<LocalStore> {
   const { world, directory } = options
   const node =
@@ -114,6 +115,7 @@ export async function startLocalStore(
       () => node.close(),
       localLog && (() => localLog({ ...options, node, durability, failed })),
       localBlobs && (() => localBlobs(options)),
+      localJobs,
     )
     // Partitions that do not run would neither keep their retention nor let the write-ahead log be cut.
     if (node.groups.size > 1) await store.openLog()
@@ -129,6 +131,7 @@ export class LocalStore extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities
   readonly broadcast: LocalBroadcast
   readonly host: StoreHost
+  readonly openJobs?: () => Promise<JobStore>
   readonly #world: World
   readonly #release: () => Promise<void>
   readonly #loadTopics: (() => Promise<LocalLogs>) | undefined
@@ -136,6 +139,7 @@ export class LocalStore extends CommandStore implements Store {
   readonly #streams = new Set<WatchStream>()
   #topics: Promise<LocalLogs> | undefined
   #blobs: Promise<LocalBlobs> | undefined
+  #jobs: Promise<() => JobStore> | undefined
   #closing: Promise<void> | undefined
 
   constructor(
@@ -145,6 +149,7 @@ export class LocalStore extends CommandStore implements Store {
     release: () => Promise<void>,
     loadTopics?: () => Promise<LocalLogs>,
     loadBlobs?: () => Promise<LocalBlobs>,
+    loadJobs?: EngineAdapters['localJobs'],
   ) {
     super()
     this.#world = world
@@ -152,6 +157,7 @@ export class LocalStore extends CommandStore implements Store {
     this.#release = release
     this.#loadTopics = loadTopics
     this.#loadBlobs = loadBlobs
+    if (loadJobs !== undefined) this.openJobs = async () => (await (this.#jobs ??= loadJobs(this, world)))()
     this.capabilities = localCapabilities(durability)
     this.broadcast = new LocalBroadcast(world, this.capabilities)
   }

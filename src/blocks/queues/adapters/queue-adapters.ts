@@ -1,7 +1,12 @@
+import { lateModule } from '../../../core/base/late-module.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
 /** The job store of each engine that has its own. */
 export const queueAdapters: EngineAdapters = {
+  localJobs: async (...given) =>
+    (await lateModule(() => import('./store/local-jobs.ts'))).localJobs(...given),
+  clusterJobs: async (...given) =>
+    (await lateModule(() => import('./store/cluster-jobs.ts'))).openClusterJobs(...given),
   redisJobs: async (options) => new (await import('./redis/redis-jobs.ts')).RedisJobs(options),
   postgresJobs: async (access) => (await import('./postgres/postgres-jobs.ts')).openPostgresJobs(access),
 }

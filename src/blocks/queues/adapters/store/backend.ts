@@ -12,6 +12,8 @@ export interface KeyView {
 export interface Effects {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
+  /** A caller's own writes may name a key of the model. */
+  readonly mayOverlap?: boolean
 }
 
 export interface CommitLimits {

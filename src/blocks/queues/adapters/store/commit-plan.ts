@@ -9,6 +9,7 @@ import { claim } from '../../model/claim.ts'
 import type { OrderedMap, Room } from '../../model/draft.ts'
 import { QueueState, type ReadTime } from '../../model/queue-state.ts'
 import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.ts'
+import type { CheckedStep } from './checked-step.ts'
 
 /** How far a call has come: the replies to its steps, to the commands of the next step, and to the jobs of the next command. */
 export interface Progress {
@@ -21,6 +22,8 @@ export interface Progress {
 const jobWritesMax = 12
 /** Larger commits would hold up the event loop. Only an atomic step makes one. */
 const usualMax: Room = { writes: 4_096, chars: 1024 * 1024 }
+/** Keeps the answer to a call with many claims within a frame. */
+const claimLater = { type: 'claim', jobs: [], retryAfterMs: 0, isRated: false } as const
 
 /** Runs steps on the model until one transaction is full. A step that is not atomic may go on in the next. */
 export class CommitPlan {
@@ -54,11 +57,12 @@ export class CommitPlan {
   }
 
   /** Takes as much of a call as fits, and notes it in `progress`. True if that was all. */
-  take(steps: readonly JobStep[], progress: Progress): boolean {
+  take(steps: readonly CheckedStep[], progress: Progress): boolean {
     for (const step of steps.slice(progress.steps.length)) {
       if (this.stepCount >= this.#stepsMax || !this.#mayJoin(step)) return false
       this.stepCount += 1
-      const reply = this.#step(step, progress)
+      const { error } = step
+      const reply = error === undefined ? this.#step(step, progress) : ({ refused: 'error', error } as const)
       if (reply === undefined) return false
       progress.steps.push(reply)
     }
@@ -78,7 +82,8 @@ export class CommitPlan {
     // A full store tells new work by the first write, and the end of work by the fence; see `store-reserve.ts`.
     const first = then.findIndex(({ key }) => (this.#newWork ? key === this.#newWork : key.endsWith('/head')))
     if (first > 0) then.unshift(...then.splice(first, 1))
-    return { compare, then: then.concat(this.#then) }
+    const mayOverlap = this.#then.some((each) => 'end' in each || each.key.startsWith('/althing/queue'))
+    return { compare, then: then.concat(this.#then), mayOverlap }
   }
 
   committed(revision: number): void {
@@ -124,7 +129,10 @@ export class CommitPlan {
     if (txn !== undefined) this.#include(txn)
     const newWork = this.#newWork
     for (const command of commands.slice(progress.commands.length)) {
-      const reply = this.#command(command, progress.jobs, named?.get(command.queue))
+      const reply =
+        command.type === 'claim' && claimedChars(progress) > usualMax.chars
+          ? claimLater
+          : this.#command(command, progress.jobs, named?.get(command.queue))
       if (reply === undefined) return undefined
       progress.commands.push(reply)
       this.#isEmpty = false
@@ -225,6 +233,14 @@ export class CommitPlan {
     }
     return true
   }
+}
+
+function claimedChars({ steps, commands }: Progress): number {
+  let chars = 0
+  for (const replies of [commands, ...steps.map((step) => (step.refused === undefined ? step.replies : []))])
+    for (const reply of replies)
+      if (reply.type === 'claim') for (const { body, note } of reply.jobs) chars += body.length + note.length
+  return chars
 }
 
 function covers(range: KeyRange, key: string): boolean {

@@ -8,7 +8,7 @@ import type { Backend, CommitLimits, Effects, KeyView } from './backend.ts'
 import { readRemotely } from './remote-view.ts'
 
 /** A client that keeps its turn for this long, and for this many round trips, is taken to be stalled or dead. */
-const turnMax = { ms: 200, looks: 10 }
+export const turnMax = { ms: 200, looks: 10 }
 const ticketsMax = 8
 const headKey = /^\/althing\/queues\/[^/]+\/head$/
 
@@ -34,8 +34,7 @@ export class RemoteBackend implements Backend {
   ): Promise<{ result: Result; revision: number }> {
     const look = (view: KeyView): { result: Result; isContended: boolean } => {
       const result = evaluate(view)
-      const drawn = turnsOf(result).flatMap((turns) => view.scan(turns, prefixRange(turns).end, 1))
-      return { result, isContended: drawn.length > 0 }
+      return { result, isContended: ticketsIn(view, result).length > 0 }
     }
     let tickets: string[] = []
     try {
@@ -82,6 +81,13 @@ export class RemoteBackend implements Backend {
       await pause(this.#world, Math.min(50, 2 * ahead - 1 + waitedMs / 8))
     }
   }
+}
+
+/** Of the queues that these effects read. */
+export function ticketsIn(view: KeyView, effects: Effects): string[] {
+  return turnsOf(effects).flatMap((turns) =>
+    view.scan(turns, prefixRange(turns).end, ticketsMax).map(({ key }) => key),
+  )
 }
 
 function turnsOf({ compare }: Effects): string[] {

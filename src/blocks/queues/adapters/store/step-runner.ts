@@ -1,19 +1,26 @@
 import { defaultTimeoutMs, type Settle, withDeadline } from '../../../../cluster/store/deadline.ts'
+import { writtenAt } from '../../../../core/block/key-operations.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
-import type { CallOptions } from '../../../../core/contracts/store.ts'
+import type { CallOptions, Compare, Operation } from '../../../../core/contracts/store.ts'
 import type { World } from '../../../../core/contracts/world.ts'
+import type { ReadTime } from '../../model/queue-state.ts'
 import type { Backend, Effects, KeyView } from './backend.ts'
+import type { CheckedStep } from './checked-step.ts'
 import { CommitPlan, type Progress } from './commit-plan.ts'
+import { encodeReceipt, progressIn, receiptsPrefix, type Stamp } from './receipts.ts'
 import { SteadyClock } from './steady-clock.ts'
 
 interface Call {
-  readonly steps: readonly JobStep[]
+  readonly steps: readonly CheckedStep[]
+  readonly stamp: Stamp | undefined
   readonly settle: Settle<readonly JobStepReply[]>
   readonly endMs: number
   progress: Progress
   /** Some of it is committed. */
   hasWritten: boolean
+  /** `progress` includes what the caller's receipt had at this revision. */
+  revision: number
 }
 
 interface Round extends Effects {
@@ -36,6 +43,7 @@ export class StepRunner {
   readonly clock: SteadyClock
   readonly #world: World
   readonly #backend: Backend
+  readonly #isEngine: boolean
   readonly #calls = new Set<Call>()
   /** The calls of the last evaluation, and how many steps it took. */
   #inFlight = new Map<Call, Progress>()
@@ -44,13 +52,19 @@ export class StepRunner {
   #stepsMax = Infinity
   #isRunning = false
 
-  constructor(world: World, backend: Backend) {
+  /** `isEngine`: it runs where the keys are, so its clock is the one that counts. */
+  constructor(world: World, backend: Backend, { isEngine = false } = {}) {
+    this.#isEngine = isEngine
     this.clock = new SteadyClock(world.clock)
     this.#world = world
     this.#backend = backend
   }
 
-  run(steps: readonly JobStep[], options: CallOptions = {}): Promise<readonly JobStepReply[]> {
+  run(
+    steps: readonly CheckedStep[],
+    options: CallOptions = {},
+    stamp?: Stamp,
+  ): Promise<readonly JobStepReply[]> {
     const { timeoutMs = defaultTimeoutMs } = options
     const endMs = this.#world.clock.monotonicMs() + timeoutMs
     let call: Call
@@ -58,7 +72,15 @@ export class StepRunner {
       call.hasWritten || this.#inFlight.has(call) ? 'unknown' : 'none'
     const abandoned = (): void => void this.#calls.delete(call)
     return withDeadline(this.#world, options, { timeoutMs, outcome, abandoned }, (settle) => {
-      call = { steps, settle, endMs, progress: { steps: [], commands: [], jobs: [] }, hasWritten: false }
+      call = {
+        steps,
+        stamp,
+        settle,
+        revision: 0,
+        endMs,
+        progress: { steps: [], commands: [], jobs: [] },
+        hasWritten: false,
+      }
       this.#calls.add(call)
       if (!this.#isRunning) void this.#drain()
     })
@@ -68,7 +90,8 @@ export class StepRunner {
     this.#isRunning = true
     while (this.#calls.size > 0) {
       const calls = [...this.#calls]
-      const timeoutMs = Math.max(1, (calls.at(-1) as Call).endMs - this.#world.clock.monotonicMs())
+      const endMs = calls.reduce((latest, call) => Math.max(latest, call.endMs), -Infinity)
+      const timeoutMs = Math.max(1, endMs - this.#world.clock.monotonicMs())
       try {
         const { result, revision } = await this.#backend.commit((view) => this.#evaluate(view, calls), {
           timeoutMs,
@@ -76,6 +99,7 @@ export class StepRunner {
         result.plan.committed(revision)
         for (const [call, progress] of result.reached) {
           call.hasWritten ||= result.then.length > 0
+          call.revision = Math.max(call.revision, revision)
           this.#advance(call, progress)
         }
         this.#stepsMax *= 2
@@ -90,20 +114,24 @@ export class StepRunner {
   }
 
   #evaluate(view: KeyView, calls: readonly Call[]): Round {
-    const isLeading = calls.some(({ steps }) => steps.some(hasClaim))
-    const plan = new CommitPlan(view, this.clock.reader(isLeading), this.#backend.limits, this.#stepsMax)
+    const readTime = this.clock.reader(this.#isEngine || calls.some(({ steps }) => steps.some(hasClaim)))
+    const plan = new CommitPlan(view, readTime, this.#backend.limits, this.#stepsMax)
+    const callers = new Set<string>()
     const reached = new Map<Call, Progress>()
     this.#plan = plan
     this.#inFlight = reached
     try {
       for (const call of calls) {
         if (!this.#calls.has(call)) continue
+        // Two copies of a call share no commit: the second must find the receipt of the first.
+        if (call.stamp !== undefined && callers.size === callers.add(call.stamp.caller).size) break
+        resume(call, view, readTime)
         const { steps, commands, jobs } = call.progress
         const progress = { steps: [...steps], commands: [...commands], jobs: [...jobs] }
         reached.set(call, progress)
         if (!plan.take(call.steps, progress)) break
       }
-      return { ...plan.effects(), plan, reached }
+      return { ...withReceipts(plan.effects(), reached, view), plan, reached }
     } catch (cause) {
       throw refusal('corrupt', `the queue's keys cannot be read: ${String(cause)}`)
     }
@@ -118,7 +146,9 @@ export class StepRunner {
 
   #failed(error: AlthingError, calls: readonly Call[]): void {
     const stepCount = this.#plan?.stepCount ?? 0
-    const [first] = this.#inFlight.keys()
+    const first = [...this.#inFlight.keys()].find(
+      ({ progress, steps }) => progress.steps.length < steps.length,
+    )
     if (first === undefined || error.outcome === 'unknown' || !stepErrors.includes(error.code)) {
       for (const call of first === undefined ? calls : this.#inFlight.keys()) {
         this.#calls.delete(call)
@@ -132,6 +162,31 @@ export class StepRunner {
       this.#advance(first, { steps: [...steps, reply], commands: [], jobs: [] })
     }
   }
+}
+
+/** Goes on from where another copy of the call has come. */
+function resume(call: Call, view: KeyView, readTime: ReadTime): void {
+  const { stamp, steps } = call
+  const receipt = stamp && view.get(receiptsPrefix + stamp.caller)
+  if (stamp === undefined || receipt === undefined || receipt.modRevision <= call.revision) return
+  const progress = progressIn(receipt, { stamp, steps }, view, readTime)
+  call.revision = receipt.modRevision
+  call.progress = progress ?? call.progress
+  call.hasWritten ||= progress !== undefined
+}
+
+function withReceipts(effects: Effects, reached: Round['reached'], view: KeyView): Effects {
+  const compare: Compare[] = []
+  const then: Operation[] = []
+  for (const [{ stamp, steps, progress: before }, progress] of reached) {
+    if (stamp === undefined || before.steps.length >= steps.length) continue
+    if (effects.then.length === 0 && !stamp.isRepeat) continue
+    const key = receiptsPrefix + stamp.caller
+    compare.push(writtenAt(key, view.get(key)?.modRevision ?? 0))
+    then.push({ op: 'put', key, value: encodeReceipt(stamp, progress) })
+  }
+  if (then.length === 0) return effects
+  return { ...effects, compare: effects.compare.concat(compare), then: effects.then.concat(then) }
 }
 
 function hasClaim({ commands }: JobStep): boolean {

@@ -19,6 +19,7 @@ import { prefixOf, queuesRoot } from '../../model/layout.ts'
 import { QueueState } from '../../model/queue-state.ts'
 import { pageOf, statusOf } from '../../model/reads.ts'
 import { type KeyView, mapOf } from './backend.ts'
+import { checkedStep } from './checked-step.ts'
 import { followEvents, followNotices } from './queue-news.ts'
 import { RemoteBackend } from './remote-backend.ts'
 import { readRemotely } from './remote-view.ts'
@@ -28,8 +29,7 @@ import { StepRunner } from './step-runner.ts'
 /** Runs the model: in the client, or where an engine has the keys. */
 export interface Evaluator extends Pick<JobStore, 'atomicJobsMax' | 'run'> {
   readonly clock: SteadyClock
-  read<Result>(evaluate: (view: KeyView) => Result, options?: CallOptions): Promise<Result>
-  close?(): void
+  readonly read: <Result>(evaluate: (view: KeyView) => Result, options?: CallOptions) => Promise<Result>
 }
 
 /** A new job with a key writes five keys, and its queue three. */
@@ -42,7 +42,7 @@ export function clientEvaluator(store: Store, world: World): Evaluator {
   return {
     atomicJobsMax: atomicJobsIn(limitsOf(store.capabilities).txnOperationsMax),
     clock: runner.clock,
-    run: (steps, options) => runner.run(steps, options),
+    run: (steps, options) => runner.run(steps.map(checkedStep), options),
     read: (evaluate, options) => readRemotely(store, evaluate, options),
   }
 }
@@ -130,7 +130,6 @@ export class StoreJobs implements JobStore {
   close(): Promise<void> {
     this.#isClosed = true
     for (const watch of this.#watches) watch.abort()
-    this.#evaluator.close?.()
     return Promise.resolve()
   }
 

@@ -1,0 +1,94 @@
+import {
+  type AlthingError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../../../core/contracts/errors.ts'
+import {
+  type JobChange,
+  type JobCommand,
+  type JobStep,
+  type JobToAdd,
+  storedStates,
+} from '../../../../core/contracts/job-store.ts'
+import { validateKeyRange, validateMutation } from '../../../../core/model/validate.ts'
+
+/** A step that is well formed, or an empty one with the reason for its refusal. */
+export interface CheckedStep extends JobStep {
+  readonly error?: AlthingError
+}
+
+/** Of the built-in engines. Elsewhere the size of a transaction is the limit. */
+export const atomicJobsMax = 10_000
+
+const segment = /^[ -.0-~]+$/
+const commandTypes = ['add', 'change', 'claim', 'trim', 'configure', 'emit', 'drop']
+const givenStates: readonly unknown[] = [undefined, ...storedStates.filter((state) => state !== 'active')]
+
+/** A node runs the steps of any client, so nothing may reach the keys that they cannot hold. */
+export function checkedStep({ commands, isAtomic, txn, unlessKeysIn }: JobStep): CheckedStep {
+  try {
+    if (txn !== undefined) validateMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] })
+    if (unlessKeysIn !== undefined) validateKeyRange(unlessKeysIn, 'unlessKeysIn')
+    const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
+    if (jobs <= atomicJobsMax || (isAtomic !== true && txn === undefined))
+      return { commands, isAtomic, txn, unlessKeysIn }
+    throw refusal('too-large', `an atomic step has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`, {
+      limit: atomicJobsMax,
+    })
+  } catch (error) {
+    return {
+      commands: [],
+      error: isAlthingError(error) ? error : refusal('invalid-argument', 'a step of the queue is malformed'),
+    }
+  }
+}
+
+/** Returns how many jobs it names. */
+function checkCommand(command: JobCommand): number {
+  const { type } = command
+  if (!commandTypes.includes(type)) throw invalidArgument('type', type, `one of ${commandTypes.join(', ')}`)
+  checkName('queue', command.queue)
+  if (type === 'claim') checkName('worker', command.worker)
+  if (type === 'emit') checkText('event', command.event)
+  if (type === 'configure') {
+    checkTime('holdMs', command.holdMs)
+    checkInteger('lastNumber', command.lastNumber)
+  }
+  const jobs = type === 'add' ? command.jobs : type === 'change' ? command.changes : []
+  for (const job of jobs) checkJob(job, type === 'change')
+  return jobs.length
+}
+
+function checkJob(job: JobToAdd | JobChange, isChange: boolean): void {
+  const { key = '', uniqueForMs } = job as JobToAdd
+  if (isChange || job.id !== undefined) checkName('id', job.id)
+  if (key !== '') checkName('key', key)
+  if (!givenStates.includes(job.state) && !(isChange && job.state === 'removed'))
+    throw invalidArgument('state', job.state, `one of ${givenStates.slice(1).join(', ')}`)
+  checkInteger('priority', job.priority)
+  checkInteger('attempts', job.attempts)
+  checkTime('atMs', job.atMs)
+  checkTime('delayMs', job.delayMs)
+  checkTime('uniqueForMs', uniqueForMs)
+  checkText('body', job.body)
+  checkText('note', job.note)
+  checkText('event', job.event)
+}
+
+function checkName(field: string, name: unknown): void {
+  if (typeof name !== 'string' || !segment.test(name))
+    throw invalidArgument(field, name, 'printable ASCII without a slash')
+}
+
+function checkInteger(field: string, value: unknown = 0): void {
+  if (!Number.isSafeInteger(value)) throw invalidArgument(field, value, 'an integer')
+}
+
+function checkTime(field: string, value: unknown = 0): void {
+  if (typeof value !== 'number' || Number.isNaN(value)) throw invalidArgument(field, value, 'milliseconds')
+}
+
+function checkText(field: string, value: unknown = ''): void {
+  if (typeof value !== 'string') throw invalidArgument(field, value, 'a string')
+}

@@ -1,0 +1,102 @@
+import { callCluster } from '../../../../cluster/client/call.ts'
+import type { ClientParts } from '../../../../cluster/client/client-adapters.ts'
+import type { EndpointPool } from '../../../../cluster/client/endpoint-pool.ts'
+import { malformed, methods } from '../../../../cluster/client/protocol.ts'
+import { randomId } from '../../../../core/block/names.ts'
+import { AlthingError, isAlthingError, withOutcome } from '../../../../core/contracts/errors.ts'
+import type { JobStep, JobStepReply, JobStore } from '../../../../core/contracts/job-store.ts'
+import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
+import { bulkLimits } from '../../../../core/model/bulk-txn.ts'
+import { atomicJobsMax } from './checked-step.ts'
+import { receiptKeptMs, withError } from './receipts.ts'
+import { clientEvaluator, type Evaluator, StoreJobs } from './store-jobs.ts'
+
+/** For so long a client evaluates by itself, after the leader could not. */
+const askAgainMs = 2_000
+
+export function openClusterJobs(client: ClientParts, store: Store, pool: EndpointPool): JobStore {
+  const own = clientEvaluator(store, client.world)
+  return new StoreJobs(store, client.world, new LeaderEvaluator(client, pool, own))
+}
+
+/** Sends steps to the leader. While a member runs an older release, it evaluates them here, on the same keys. */
+class LeaderEvaluator implements Evaluator {
+  readonly clock: Evaluator['clock']
+  readonly read: Evaluator['read']
+  atomicJobsMax = atomicJobsMax
+  readonly #client: ClientParts
+  readonly #pool: EndpointPool
+  readonly #own: Evaluator
+  readonly #idleCallers: string[] = []
+  #sequence = 0
+  #askAtMs = -Infinity
+
+  constructor(client: ClientParts, pool: EndpointPool, own: Evaluator) {
+    this.clock = own.clock
+    this.read = own.read
+    this.#client = client
+    this.#pool = pool
+    this.#own = own
+  }
+
+  async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<readonly JobStepReply[]> {
+    const { clock } = this.#client.world
+    const { timeoutMs = this.#client.timeoutMs } = options
+    if (clock.monotonicMs() >= this.#askAtMs && bytesOf(steps) <= bulkLimits.txnBytesMax) {
+      const replies = await this.#ask(steps, options, Math.min(timeoutMs, receiptKeptMs / 2))
+      this.atomicJobsMax = replies === undefined ? this.#own.atomicJobsMax : atomicJobsMax
+      if (replies !== undefined) return replies
+      this.#askAtMs = clock.monotonicMs() + askAgainMs
+    }
+    return await this.#own.run(steps, { ...options, timeoutMs })
+  }
+
+  /** `undefined`: the cluster does not evaluate, and nothing was changed. */
+  async #ask(
+    steps: readonly JobStep[],
+    options: CallOptions,
+    timeoutMs: number,
+  ): Promise<JobStepReply[] | undefined> {
+    const { world } = this.#client
+    const caller = this.#idleCallers.pop() ?? randomId(world, 12)
+    const body: [string, number, isRepeat: boolean, unknown] = [caller, ++this.#sequence, false, steps]
+    const noticed = ({ outcome }: AlthingError): void => {
+      body[2] ||= outcome !== 'none'
+    }
+    try {
+      const request = { method: methods.jobs, body, isMutation: true, decode, options, timeoutMs, noticed }
+      return await callCluster(world, this.#pool, request)
+    } catch (error) {
+      if (!isAlthingError(error)) throw error
+      if (error.code !== 'incompatible-peer') throw body[2] ? withOutcome(error, 'unknown') : error
+      if (!body[2]) return undefined
+      throw new AlthingError('unavailable', 'the answer to this call was lost', {
+        outcome: 'unknown',
+        cause: error,
+      })
+    } finally {
+      this.#idleCallers.push(caller)
+    }
+  }
+}
+
+function decode(body: unknown): JobStepReply[] {
+  if (!Array.isArray(body)) throw malformed('replies of a queue')
+  return (body as JobStepReply[]).map(withError)
+}
+
+/** About what a frame must hold. */
+function bytesOf(steps: readonly JobStep[]): number {
+  const sizeOf = (text = ''): number => (text.length < 64 ? text.length : Buffer.byteLength(text))
+  let bytes = 0
+  for (const { commands, txn } of steps) {
+    for (const each of txn?.then ?? []) bytes += each.key.length + (each.op === 'put' ? each.value.length : 0)
+    for (const command of commands) {
+      if (command.type === 'emit') bytes += sizeOf(command.event)
+      const jobs = command.type === 'add' ? command.jobs : command.type === 'change' ? command.changes : []
+      for (const { id, body, note, event } of jobs)
+        bytes += 128 + sizeOf(id) + sizeOf(body) + sizeOf(note) + sizeOf(event)
+    }
+  }
+  return bytes
+}

@@ -1,0 +1,76 @@
+import { defaultTimeoutMs, withDeadline } from '../../../../cluster/store/deadline.ts'
+import type { StoreHost } from '../../../../cluster/store/store-host.ts'
+import { unwrapReply } from '../../../../cluster/store/unwrap-reply.ts'
+import { deleteKey } from '../../../../core/block/key-operations.ts'
+import type { CallOptions, TxnReply } from '../../../../core/contracts/store.ts'
+import { pollUntil } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { bulkLimits, decodeLoggedCommand, encodeBulkTxn } from '../../../../core/model/bulk-txn.ts'
+import type { StoreReply } from '../../../../core/model/types.ts'
+import { validateWrittenOnce } from '../../../../core/model/validate.ts'
+import type { Backend, Effects, KeyView } from './backend.ts'
+import { ticketsIn, turnMax } from './remote-backend.ts'
+
+/** Evaluates on the replica that leads a store, and commits bulk transactions. */
+export class HostBackend implements Backend {
+  readonly limits = bulkLimits
+  readonly #host: StoreHost
+  readonly #world: World
+
+  constructor(host: StoreHost, world: World) {
+    this.#host = host
+    this.#world = world
+  }
+
+  async read<Result>(evaluate: (view: KeyView) => Result, options: CallOptions = {}): Promise<Result> {
+    const bound = { timeoutMs: options.timeoutMs ?? defaultTimeoutMs, outcome: () => undefined }
+    await withDeadline<void>(this.#world, options, bound, (settle) =>
+      this.#host.group.readBarrier((error) =>
+        error === undefined ? settle.resolve() : settle.reject(error),
+      ),
+    )
+    return evaluate(this.#host.model)
+  }
+
+  async commit<Result extends Effects>(
+    evaluate: (view: KeyView) => Result,
+    options: CallOptions,
+  ): Promise<{ result: Result; revision: number }> {
+    const { model } = this.#host
+    for (let hasYielded = false; ; ) {
+      // A commit proves that this replica was current. Without one, the read barrier must.
+      let result = evaluate(model)
+      if (result.then.length === 0) result = await this.read(evaluate, options)
+      if (result.then.length === 0) return { result, revision: 0 }
+      const tickets: string[] = hasYielded ? [] : ticketsIn(model, result)
+      hasYielded ||= tickets.length > 0
+      if (tickets.length > 0) await this.#yieldTo(tickets, options)
+      else {
+        const { succeeded, revision } = await this.write(result, options)
+        if (succeeded) return { result, revision }
+      }
+    }
+  }
+
+  async write({ compare, then, mayOverlap }: Effects, options: CallOptions = {}): Promise<TxnReply> {
+    if (mayOverlap === true) validateWrittenOnce(then, 'then')
+    const data = encodeBulkTxn(compare, then)
+    const bound = { timeoutMs: options.timeoutMs ?? defaultTimeoutMs, outcome: () => 'unknown' as const }
+    const reply = await withDeadline<StoreReply>(this.#world, options, bound, (settle) =>
+      this.#host.mutate(data, decodeLoggedCommand(data), (error, applied) =>
+        applied === undefined ? settle.reject(error) : settle.resolve(applied),
+      ),
+    )
+    return unwrapReply(reply, 'txn').reply
+  }
+
+  /** A client that evaluates for itself would never win a race against this. */
+  async #yieldTo(tickets: readonly string[], options: CallOptions): Promise<void> {
+    const { model } = this.#host
+    const { revision } = model
+    const isServed = (): boolean =>
+      tickets.every((key) => (model.get(key)?.createRevision ?? Infinity) > revision)
+    if (!(await pollUntil(this.#world, isServed, { everyMs: 1, timeoutMs: turnMax.ms })))
+      await this.write({ compare: [], then: [...new Set(tickets)].map(deleteKey) }, options)
+  }
+}

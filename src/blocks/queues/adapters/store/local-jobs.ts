@@ -1,0 +1,20 @@
+import type { JobStore } from '../../../../core/contracts/job-store.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import type { LocalStore } from '../../../../engines/local/local-store.ts'
+import { atomicJobsMax, checkedStep } from './checked-step.ts'
+import { HostBackend } from './host-backend.ts'
+import { StepRunner } from './step-runner.ts'
+import { type Evaluator, StoreJobs } from './store-jobs.ts'
+
+/** Returns what opens the jobs of a store in this process. All that it opens share their commits. */
+export function localJobs(store: LocalStore, world: World): () => JobStore {
+  const backend = new HostBackend(store.host, world)
+  const runner = new StepRunner(world, backend, { isEngine: true })
+  const evaluator: Evaluator = {
+    atomicJobsMax,
+    clock: runner.clock,
+    run: (steps, options) => runner.run(steps.map(checkedStep), options),
+    read: (evaluate, options) => backend.read(evaluate, options),
+  }
+  return () => new StoreJobs(store, world, evaluator)
+}

@@ -1,0 +1,86 @@
+// A leader commits each caller's progress together with its effects, so a call that is sent again takes effect once, also under another leader.
+import { type ErrorJson, errorFromJson, AlthingError } from '../../../../core/contracts/errors.ts'
+import type { ClaimedJob, JobReply, JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
+import { type KeyValue, storeLimits } from '../../../../core/contracts/store.ts'
+import { heldKey, QueueState, type ReadTime } from '../../model/queue-state.ts'
+import { type KeyView, mapOf, textOf } from './backend.ts'
+import type { Progress } from './commit-plan.ts'
+
+export const receiptsPrefix = '/althing/queue-calls/'
+/** A receipt is kept for at least this long, and a call is sent again for half of it. */
+export const receiptKeptMs = 240_000
+
+export interface Stamp {
+  /** Has one call at a time. */
+  readonly caller: string
+  readonly sequence: number
+  /** It gets a receipt even if it changes nothing, because its first copy may still be on the way. */
+  readonly isRepeat: boolean
+}
+
+/** Of a claimed job, only the id and the delivery are kept. */
+export function encodeReceipt({ sequence }: Stamp, { steps, commands, jobs }: Progress): Uint8Array {
+  const short = (reply: JobReply): object =>
+    reply.type === 'claim'
+      ? { ...reply, jobs: reply.jobs.map(({ id, delivery }) => ({ id, delivery })) }
+      : reply
+  const kept = steps.map((step) => (step.refused === undefined ? { replies: step.replies.map(short) } : step))
+  const value = Buffer.from(
+    `${sequence} ${JSON.stringify({ steps: kept, commands: commands.map(short), jobs })}`,
+  )
+  return value.length > storeLimits.valueBytesMax / 2 ? Buffer.from(`${sequence} `) : value
+}
+
+/** How far an earlier copy of this call has come. `undefined`: the receipt is of an earlier call. */
+export function progressIn(
+  receipt: KeyValue,
+  { stamp, steps }: { readonly stamp: Stamp; readonly steps: readonly JobStep[] },
+  view: KeyView,
+  readTime: ReadTime,
+): Progress | undefined {
+  const text = textOf(receipt)
+  const sequence = Number.parseInt(text, 10)
+  if (!(sequence >= stamp.sequence)) return undefined
+  const json = text.slice(text.indexOf(' ') + 1)
+  if (sequence > stamp.sequence || json === '') {
+    const error = new AlthingError('unavailable', 'the answer to this call was lost', { outcome: 'unknown' })
+    return { steps: steps.map(() => ({ refused: 'error', error })), commands: [], jobs: [] }
+  }
+  const kept = JSON.parse(json) as Progress
+  const whole = (replies: readonly JobReply[], step: number): JobReply[] =>
+    replies.map((reply, index) => {
+      if (reply.type === 'add') return { ...reply, ids: withoutNull(reply.ids) }
+      if (reply.type === 'change') return { ...reply, versions: withoutNull(reply.versions) }
+      if (reply.type !== 'claim') return reply
+      const queue = new QueueState(mapOf(view), steps[step]?.commands[index]?.queue ?? '', readTime)
+      return { ...reply, jobs: reply.jobs.flatMap((job) => stillClaimed(queue, view, job)), retryAfterMs: 0 }
+    })
+  return {
+    steps: kept.steps.map((step, index) =>
+      step.refused === undefined ? { replies: whole(step.replies, index) } : withError(step),
+    ),
+    commands: whole(kept.commands, kept.steps.length),
+    jobs: withoutNull(kept.jobs),
+  }
+}
+
+/** Of a reply that has travelled as plain data. */
+export function withError(reply: JobStepReply): JobStepReply {
+  return reply.refused === 'error'
+    ? { ...reply, error: errorFromJson(reply.error as unknown as ErrorJson) }
+    : reply
+}
+
+function withoutNull<T>(list: readonly (T | undefined)[]): (T | undefined)[] {
+  return list.map((each) => each ?? undefined)
+}
+
+function stillClaimed(queue: QueueState, view: KeyView, { id, delivery }: ClaimedJob): ClaimedJob[] {
+  const job = queue.job(id)
+  const held = job && view.get(queue.draft.prefix + heldKey(job))
+  if (job === undefined || held === undefined) return []
+  const shown = queue.shown(job)
+  return shown.delivery === delivery
+    ? [{ ...shown, fence: { key: held.key, token: held.createRevision } }]
+    : []
+}
