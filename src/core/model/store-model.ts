@@ -20,6 +20,7 @@ import { StateDigest } from './state-digest.ts'
 import { leaseBytes } from './store-size.ts'
 import {
   applyBranch,
+  applyWrites,
   checkBranch,
   evaluateCompares,
   isReadOnly,
@@ -310,7 +311,10 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
     const succeeded = evaluateCompares(this.#keys, txn.compare)
     const branch = succeeded ? txn.then : txn.else
     const budget = checkBranch(this.#keys, this.#leases, branch)
-    const replies = applyBranch(this.#keys, this.#leases, branch, budget)
+    const replies =
+      txn.isBulk === true
+        ? applyWrites(this.#keys, this.#leases, branch)
+        : applyBranch(this.#keys, this.#leases, branch, budget)
     const record = this.#keys.commit()
     return { reply: { revision: this.revision, succeeded, replies }, record }
   }

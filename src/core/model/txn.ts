@@ -54,6 +54,17 @@ export function applyBranch(
   return operations.map((operation) => applyOperation(keys, leases, operation, budget))
 }
 
+/** As {@link applyBranch}, for a bulk transaction: nobody reads its replies. */
+export function applyWrites(keys: KeySpace, leases: TxnLeases, operations: readonly Operation[]): [] {
+  for (const operation of operations) {
+    if (operation.op === 'put') applyPut(keys, leases, operation)
+    else if (operation.op === 'range') continue
+    else if (operation.end !== undefined) applyDelete(keys, leases, operation)
+    else leases.move(operation.key, keys.delete(operation.key)?.lease ?? 0, 0)
+  }
+  return []
+}
+
 function applyOperation(
   keys: TxnKeys,
   leases: TxnLeases,
@@ -81,11 +92,6 @@ function applyDelete(
   leases: TxnLeases,
   operation: Extract<Operation, { op: 'delete' }>,
 ): OperationReply {
-  if (operation.end === undefined && operation.previous !== true) {
-    const previous = keys.delete(operation.key)
-    if (previous !== undefined) leases.move(operation.key, previous.lease, 0)
-    return { op: 'delete', deleted: previous === undefined ? 0 : 1 }
-  }
   const found = keys.keysIn(operation)
   for (const kv of found) {
     keys.delete(kv.key)

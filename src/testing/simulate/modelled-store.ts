@@ -40,7 +40,8 @@ function declared(engine: string, setUp: string): StoreCapabilities {
 /** Without a word from the user, each server runs as it does when freshly installed. */
 export function modelOf(scheme: string, setUps: ServerSetUps): EngineModel | undefined {
   const { postgres = 'durable', redis = 'lossy', nats = 'lossy' } = setUps
-  const noBlobs = ['openBlobs', 'openShards'] as const
+  // Without `openJobs`, queues commit through `mutate`, and so meet the engine's faults.
+  const noBlobs = ['openBlobs', 'openShards', 'openJobs'] as const
   const noLog = [...noBlobs, 'openLog'] as const
   if (scheme === 'etcd') return { engine: 'etcd', capabilities: declared('etcd', '3.4.31'), lacks: noLog }
   if (/^postgres(ql)?$/.test(scheme)) {
