@@ -1,22 +1,30 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import type { ByteString } from '../../core/base/bytes.ts'
-import { createDeferred } from '../../core/base/deferred.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import {
   type CallOptions,
   type Compare,
   limitsOf,
   type Operation,
-  type Store,
   type TxnReply,
   type TxnRequest,
 } from '../../core/contracts/store.ts'
-import type { Clock } from '../../core/contracts/world.ts'
-import { type Fence, type FencedTxnRequest, fenceCompare, fencedTxn } from '../../core/block/fencing.ts'
-import { putJson } from '../../core/block/key-operations.ts'
+import { type Fence, type FencedTxnRequest, fencedTxn } from '../../core/block/fencing.ts'
+import { nameOfSegment } from '../../core/block/names.ts'
 import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../core/store/user-txn.ts'
 import { dataText } from '../../core/messages/message.ts'
-import { type ActiveRecord, activeRecord, assertFits, encodeRecord, type JobHeader } from './job-record.ts'
+import { type Claim, unchanged } from './claims/claim.ts'
+import {
+  assertFits,
+  dataTextIn,
+  headerIn,
+  jobBody,
+  type JobHeader,
+  noteOf,
+  noteText,
+  valueIn,
+} from './job-record.ts'
+import type { QueueLink } from './queue-link.ts'
 
 /** What a handler is given of a job. */
 export interface Delivery<Payload = unknown> {
@@ -49,18 +57,6 @@ export interface Delivery<Payload = unknown> {
   atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
 }
 
-export interface GivenJob<Payload> {
-  readonly id: string
-  readonly data: Payload
-  readonly attempt: number
-  readonly isRetry: boolean
-  readonly header: JobHeader
-  readonly fence: Fence
-  readonly jobKey: ByteString
-  /** As it is in the store. */
-  readonly record: Uint8Array
-}
-
 /** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
 export class ActiveDelivery<Payload> implements Delivery<Payload> {
   readonly id: string
@@ -68,34 +64,29 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
   readonly attempt: number
   readonly header: JobHeader
   readonly fence: Fence
-  readonly isRetry: boolean
-  record: Uint8Array
-  readonly ended = new AbortController()
-  readonly end = createDeferred<void>()
   readonly operations: Operation[] = []
   readonly compare: Compare[] = []
   /** The attempt fails if one of these rejects. */
   readonly checks: Promise<void>[] = []
   /** By the monotonic clock: when the handler has taken too long. */
   endMs = Infinity
-  readonly #store: Store
-  readonly #clock: Clock
-  readonly #jobKey: ByteString
+  readonly #link: QueueLink
+  readonly #claim: Claim
+  /** Made on demand: most handlers do not ask. */
+  #end: Deferred<void> | undefined
+  #isStored = false
+  /** A report that waits for its turn. Later ones replace its value. */
+  #report: { value: unknown; stored?: Promise<unknown> } | undefined
 
-  constructor(parts: { readonly store: Store; readonly clock: Clock }, job: GivenJob<Payload>) {
-    this.#store = parts.store
-    this.#clock = parts.clock
-    this.#jobKey = job.jobKey
-    this.id = job.id
-    this.data = job.data
-    this.attempt = job.attempt
-    this.header = job.header
-    this.fence = job.fence
-    this.isRetry = job.isRetry
-    this.record = job.record
-    this.compare.push(fenceCompare(this.fence))
-    // Most handlers do not ask.
-    this.end.promise.catch(() => {})
+  constructor(link: QueueLink, claim: Claim) {
+    const { id, body, attempts, fence } = claim.job
+    this.#link = link
+    this.#claim = claim
+    this.id = id.includes('%') ? nameOfSegment(id) : id
+    this.data = valueIn(dataTextIn(body)) as Payload
+    this.attempt = attempts
+    this.header = headerIn(body)
+    this.fence = fence
   }
 
   get key(): string | undefined {
@@ -103,42 +94,62 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
   }
 
   get settled(): Promise<void> {
-    return this.end.promise
+    return this.#isStored ? Promise.resolve() : this.#deferredEnd().promise
   }
 
   get signal(): AbortSignal {
-    return this.ended.signal
+    return this.#claim.lost.signal
+  }
+
+  stored(): void {
+    this.#isStored = true
+    this.#end?.resolve()
+  }
+
+  refused(error: unknown): void {
+    this.#deferredEnd().reject(error)
+  }
+
+  #deferredEnd(): Deferred<void> {
+    this.#end ??= createDeferred()
+    this.#end.promise.catch(() => {})
+    return this.#end
   }
 
   readonly progress = async (value: unknown): Promise<void> => {
-    const record: ActiveRecord = { ...activeRecord(this.attempt, this.isRetry), progress: value }
-    await this.txn({ then: [putJson(this.fence.key, record)] })
+    const report = this.#report ?? { value }
+    report.value = value
+    this.#report = report
+    report.stored ??= this.#claim.change((job) => {
+      if (this.#report === report) this.#report = undefined
+      return { change: { ...unchanged(job), note: noteText({ ...noteOf(job), progress: report.value }) } }
+    })
+    await report.stored
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    const record = encodeRecord(this.header, dataText(data))
-    assertFits('data', record.length, limitsOf(this.#store.capabilities))
-    await this.txn({ then: [{ op: 'put', key: this.#jobKey, value: record }] })
-    this.record = record
+    const body = jobBody(this.header, dataText(data))
+    assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
+    await this.#claim.change((job) => ({ change: { ...unchanged(job), body } }))
     this.data = data
   }
 
   readonly extend = (by: Duration): void => {
     const byMs = durationArgument('by', by)
-    if (this.endMs !== Infinity) this.endMs = this.#clock.monotonicMs() + byMs
+    if (this.endMs !== Infinity) this.endMs = this.#link.world.clock.monotonicMs() + byMs
   }
 
   readonly txn = async (request: TxnRequest, options?: CallOptions): Promise<TxnReply> => {
-    const check = assertSameStore(request, this.fence, this.#store, options)
+    const check = assertSameStore(request, this.fence, this.#link.store, options)
     if (check !== undefined) await check
-    return await fencedTxn(this.#store, this.fence, userTxn(request), options)
+    return await fencedTxn(this.#link.store, this.fence, userTxn(request), options)
   }
 
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
     const request = endTxn(writes)
     this.compare.push(...request.compare, ...endTxn({ compare }).compare)
     this.operations.push(...request.then)
-    const check = assertSameStore(writes, this.fence, this.#store)
+    const check = assertSameStore(writes, this.fence, this.#link.store)
     if (check !== undefined) this.checks.push(check)
   }
 }

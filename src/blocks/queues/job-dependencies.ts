@@ -1,88 +1,173 @@
-import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { SharedReads } from '../../core/block/shared-reads.ts'
-import { type DoneHeader, headerOf, type JobHeader } from './job-record.ts'
-import type { QueueKeys } from './queue-keys.ts'
+// A job with `after` is added as `blocked`. Any worker then moves it on, by atomic steps over these keys:
+//
+//   after/due/new/JOB               its dependencies are still to be looked up
+//   after/awaited/PARENT/LIST       the parent's note names LIST, so its end leaves a notice
+//   after/edges/LIST/WAIT/JOB       the job waits for that parent; its note names WAIT, and counts such edges
+//   after/due/ended/LIST            the notice: whether the parent completed
+//
+// LIST and WAIT are random, since ids can be used again. Jobs without dependents pay nothing.
+import { grouped } from '../../core/base/grouped.ts'
+import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { StoredJob } from '../../core/contracts/job-store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
+import { startOf } from './job-addition.ts'
+import { death, endNotice, hasEnded } from './job-end.ts'
+import { headerIn, type JobNote, noteOf, noteText } from './job-record.ts'
+import { lastSegment } from './queue-keys.ts'
+import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
 
-/** The dispatcher's side. */
-interface Jobs {
-  isOpen(id: string): boolean
-  unblock(id: string): void
-  fail(id: string): void
+type Wait = NonNullable<JobNote['wait']>
+
+interface Edge {
+  readonly key: string
+  readonly isCompleted: boolean
 }
 
-interface BlockedJob {
-  readonly id: string
-  readonly order: number
-  readonly afterAny: boolean
-  /** The jobs of `after` whose end is not known yet. */
-  readonly awaited: Set<string>
-}
+const pageMax = 32
+const missesMax = 3
+const sweepMax = 100
 
-/** Decides about jobs with `after`: each is either unblocked or failed, once. A job that the store does not know counts as completed. */
+/** Unblocks or fails each job with `after`, once. A dependency that the queue does not know counts as completed. */
 export class JobDependencies {
-  readonly #reads: SharedReads
-  readonly #keys: QueueKeys
-  readonly #jobs: Jobs
-  readonly #blocked = new Map<string, BlockedJob>()
-  /** By the id of the job that they wait for. */
-  readonly #dependents = new Map<string, Set<BlockedJob>>()
-  readonly #unlinked: BlockedJob[] = []
+  readonly #link: QueueLink
+  #sweptTo: string | undefined
 
-  constructor(parts: { readonly store: Store; readonly world: World; readonly keys: QueueKeys }, jobs: Jobs) {
-    this.#reads = new SharedReads(parts.store, parts.world)
-    this.#keys = parts.keys
-    this.#jobs = jobs
+  constructor(link: QueueLink) {
+    this.#link = link
   }
 
-  add(id: string, order: number, { after, afterAny = false }: JobHeader): void {
-    const job = { id, order, afterAny, awaited: new Set(after) }
-    this.#blocked.set(id, job)
-    this.#unlinked.push(job)
-  }
-
-  /** Call it once all jobs of a revision are known. Resolves when the store has told how earlier jobs ended; `undefined` if none was added. */
-  link(): Promise<unknown> | undefined {
-    if (this.#unlinked.length === 0) return undefined
-    return Promise.all(this.#unlinked.splice(0).map((job) => this.#link(job)))
-  }
-
-  ended(id: string, isCompleted: boolean): void {
-    this.#forget(id)
-    for (const job of this.#dependents.get(id) ?? []) this.#learn(job, id, isCompleted)
-    this.#dependents.delete(id)
-  }
-
-  async #link(job: BlockedJob): Promise<void> {
-    const ended: string[] = []
-    for (const id of job.awaited) {
-      // An id can be used again. Waiting for a later job that is blocked too could close a circle.
-      const isLater = id === job.id || (this.#blocked.get(id)?.order ?? 0) > job.order
-      if (isLater || !this.#jobs.isOpen(id)) ended.push(id)
-      else this.#dependents.set(id, (this.#dependents.get(id) ?? new Set<BlockedJob>()).add(job))
+  /** Does all that is due. Rejects with `conflict` while others keep changing the same jobs. */
+  async resolve(signal?: AbortSignal): Promise<void> {
+    const { store, keys } = this.#link
+    const isNew = ({ key }: KeyValue): boolean => key.startsWith(keys.of('after/due/new', ''))
+    for (let misses = 0; misses < missesMax; ) {
+      const { kvs } = await store.range({ ...keys.range('after/due'), limit: pageMax }, { signal })
+      if (kvs.length === 0) return
+      const moved = await Promise.all([
+        this.#passOn(kvs.filter((kv) => !isNew(kv))),
+        ...kvs.filter(isNew).map((kv) => this.#lookUp(kv)),
+      ])
+      misses = moved.includes(true) ? 0 : misses + 1
     }
-    for (const id of ended) this.#learn(job, id, job.afterAny || (await this.#wasCompleted(id)))
+    throw refusal('conflict', `the dependencies in queue ${keys.name} keep changing`)
   }
 
-  async #wasCompleted(id: string): Promise<boolean> {
-    const [done, dead] = await this.#reads.read([this.#keys.of('done', id), this.#keys.of('dead', id)])
-    return done === undefined ? dead === undefined : headerOf<DoneHeader>(done.value).status === 'completed'
+  /** Leaves the notices that ends could not, such as those in an SQL transaction. Checks one job, or else the next page of awaited jobs. */
+  async sweep(id?: string): Promise<void> {
+    const { store, keys, jobs, queue } = this.#link
+    const range = keys.range(id === undefined ? 'after/awaited' : `after/awaited/${id}`)
+    const from = id === undefined ? this.#sweptTo : undefined
+    const { kvs, more } = await store.range({ ...range, key: from ?? range.key, limit: sweepMax })
+    if (id === undefined) this.#sweptTo = more ? kvs.at(-1)?.key : undefined
+    if (kvs.length === 0) return
+    const ids = kvs.map(({ key }) => key.split('/').at(-2) as string)
+    for (const [i, job] of (await jobs.get(queue, ids)).entries()) {
+      const { key } = kvs[i] as KeyValue
+      if (job !== undefined && !hasEnded(job) && noteOf(job).dependents === lastSegment(key)) continue
+      await store.txn({
+        compare: [isPresent(key)],
+        then: endNotice(keys, ids[i] as string, lastSegment(key), !hasFailed(job)),
+      })
+    }
   }
 
-  #learn(job: BlockedJob, ended: string, isCompleted: boolean): void {
-    if (this.#blocked.get(job.id) !== job) return
-    job.awaited.delete(ended)
-    const mayStart = isCompleted || job.afterAny
-    if (mayStart && job.awaited.size > 0) return
-    this.#forget(job.id)
-    if (mayStart) this.#jobs.unblock(job.id)
-    else this.#jobs.fail(job.id)
+  /** Links a new job to the next of its dependencies. False: something has changed meanwhile. */
+  async #lookUp(task: KeyValue): Promise<boolean> {
+    const link = this.#link
+    const { keys, world } = link
+    const job = await link.get(lastSegment(task.key))
+    const compare = [writtenAt(task.key, task.modRevision)]
+    if (job?.state !== 'blocked')
+      return (await link.store.txn({ compare, then: [deleteKey(task.key)] })).succeeded
+    const after = [...new Set(headerIn(job.body).after)]
+    const { name, linked, open } = noteOf(job).wait ?? { name: randomId(world), linked: 0, open: 0 }
+    const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.stepJobsMax))
+    const awaited = parents.filter(
+      (parent): parent is StoredJob => parent !== undefined && isAwaited(parent, job),
+    )
+    const wait = { name, linked: linked + parents.length, open: open + awaited.length }
+    const then = wait.linked === after.length ? [deleteKey(task.key)] : []
+    const marks: JobUpdate[] = []
+    for (const parent of awaited) {
+      const note = noteOf(parent)
+      const dependents = note.dependents ?? randomId(world)
+      const mark = keys.of(`after/awaited/${parent.id}`, dependents)
+      then.push(putJson(keys.of(`after/edges/${dependents}/${name}`, job.id), true))
+      if (note.dependents !== undefined) compare.push(isPresent(mark))
+      else {
+        then.push(putJson(mark, true))
+        marks.push({
+          change: { id: parent.id, ifVersion: parent.version, note: noteText({ ...note, dependents }) },
+        })
+      }
+    }
+    const update = withWrites(this.#movedOn(job, wait, parents.some(hasFailed)), compare, then)
+    return (await link.run(link.stepOf([update, ...marks]))).refused === undefined
   }
 
-  #forget(id: string): void {
-    const job = this.#blocked.get(id)
-    if (job === undefined) return
-    this.#blocked.delete(id)
-    for (const other of job.awaited) this.#dependents.get(other)?.delete(job)
+  /** Tells the next dependents of these ended jobs. */
+  async #passOn(notices: readonly KeyValue[]): Promise<boolean> {
+    const { store, keys } = this.#link
+    const edgesOf = async (notice: KeyValue): Promise<Edge[]> => {
+      const { kvs } = await store.range({
+        ...keys.range(`after/edges/${lastSegment(notice.key)}`),
+        limit: pageMax,
+      })
+      if (kvs.length === 0) await store.txn({ then: [deleteKey(notice.key)] })
+      return kvs.map(({ key }) => ({ key, isCompleted: recordIn(notice) }))
+    }
+    const lists = await Promise.all(notices.map(edgesOf))
+    const byJob = grouped(lists.flat(), ({ key }) => lastSegment(key))
+    const told = await Promise.all([...byJob].map(([id, edges]) => this.#tell(id, edges.slice(0, pageMax))))
+    return told.includes(true) || lists.some((edges) => edges.length === 0)
   }
+
+  async #tell(id: string, edges: readonly Edge[]): Promise<boolean> {
+    const link = this.#link
+    const job = await link.get(id)
+    const wait = job?.state === 'blocked' ? noteOf(job).wait : undefined
+    const then = edges.map(({ key }) => deleteKey(key))
+    if (job === undefined || wait === undefined) return (await link.store.txn({ then })).succeeded
+    const own = edges.filter(({ key }) => key.endsWith(`/${wait.name}/${id}`))
+    const update = this.#movedOn(
+      job,
+      { ...wait, open: wait.open - own.length },
+      own.some(({ isCompleted }) => !isCompleted),
+    )
+    return (
+      typeof (await link.update(
+        withWrites(
+          update,
+          own.map(({ key }) => isPresent(key)),
+          then,
+        ),
+      )) === 'number'
+    )
+  }
+
+  #movedOn(job: StoredJob, wait: Wait, hasOneFailed: boolean): JobUpdate {
+    const header = headerIn(job.body)
+    if (hasOneFailed && header.afterAny !== true)
+      return death(this.#link, job, {
+        reason: 'dependency',
+        message: 'a job that had to come before it failed',
+      })
+    const isFree = wait.open === 0 && wait.linked === new Set(header.after).size
+    const start = isFree ? startOf(header, this.#link.world.clock.wallMs(), false) : {}
+    const note = noteText({ ...noteOf(job), wait: isFree ? undefined : wait })
+    return { change: { id: job.id, ifVersion: job.version, note, ...start } }
+  }
+}
+
+/** An id can be used again. Waiting for a later job that is blocked too could close a circle. */
+function isAwaited(parent: StoredJob, job: StoredJob): boolean {
+  return (
+    !hasEnded(parent) && parent.id !== job.id && !(parent.state === 'blocked' && parent.order > job.order)
+  )
+}
+
+function hasFailed(job: StoredJob | undefined): boolean {
+  return job?.state === 'dead' || job?.state === 'cancelled'
 }

@@ -1,127 +1,110 @@
 import { backoffMs } from '../../core/base/backoff.ts'
-import type { Compare, Operation } from '../../core/contracts/store.ts'
-import type { Random } from '../../core/contracts/world.ts'
-import { isPresent } from '../../core/block/key-operations.ts'
-import {
-  type DeadHeader,
-  type DoneHeader,
-  encodeRecord,
-  headerOf,
-  type JobFailure,
-  type JobHeader,
-  type TriesRecord,
-} from './job-record.ts'
+import { deleteKey, putJson } from '../../core/block/key-operations.ts'
+import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
+import type { Operation } from '../../core/contracts/store.ts'
+import { headerIn, type JobFailure, noteOf, noteText } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
+import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
-export interface Ended {
-  readonly id: string
-  /** As it was added. */
-  readonly record: Uint8Array
-  /** This delivery included. */
-  readonly attempts: number
-  /** There is a record of its tries. */
-  readonly isRetry: boolean
-  readonly atMs: number
-}
-
-/** What else is known of a delivery that failed. */
-export interface Failed extends Ended {
-  /** Deliveries that ended with their worker, before this one. */
-  readonly losses?: number
+export interface RetryWish {
   /** In place of the queue's own pause. */
   readonly delayMs?: number | undefined
   /** It does not count as an attempt. */
   readonly isUncounted?: boolean | undefined
 }
 
-/** Another attempt could not help. */
-const finalReasons = new Set<JobFailure['reason']>(['rejected', 'dependency', 'expired'])
+/** The event of a completion carries the result, which may be trimmed before it is read. This stands in for a large one. */
+export const resultInNote = '?'
+const eventCharsMax = 4_096
 
-/** A job that was cancelled, or has ended in another way, is not there any more. */
-export function stillThere(keys: QueueKeys, id: string): Compare {
-  return isPresent(keys.of('jobs', id))
+/** Another attempt could not help. */
+const finalReasons = new Set<JobFailure['reason']>(['rejected', 'expired'])
+
+export function hasEnded({ state }: StoredJob): boolean {
+  return state === 'completed' || state === 'cancelled' || state === 'dead'
 }
 
-/** Writes that end a job well. `result` is JSON, or empty. */
+/** `result` is JSON, or empty. */
 export function completion(
-  keys: QueueKeys,
+  { keys }: QueueLink,
+  job: StoredJob,
   { results }: QueueSettings,
-  job: Ended & { readonly token: number },
   result: string,
-): readonly Operation[] {
-  const { id, record, isRetry, atMs, token } = job
-  const { uniqueUntilMs = 0 } = headerOf<JobHeader>(record)
-  const keptMs = results.most === 0 ? 0 : results.forMs
-  const untilMs = Math.max(atMs + keptMs, uniqueUntilMs)
-  const done: DoneHeader = {
-    status: 'completed',
-    atMs,
-    untilMs,
-    uniqueUntilMs: uniqueUntilMs || undefined,
-    token,
-  }
+): JobUpdate {
+  const { id, delivery: ifDelivery, version: ifVersion } = job
+  const event = result.length > eventCharsMax ? resultInNote : result || undefined
+  const isKept = (results.most > 0 && results.forMs > 0) || job.uniqueUntilMs > job.atMs
+  const change: JobChange = isKept
+    ? {
+        id,
+        ifDelivery,
+        ifVersion,
+        event,
+        state: 'completed',
+        body: '',
+        note: result && `{"result":${result}}`,
+      }
+    : { id, ifDelivery, ifVersion, event, state: 'removed' }
+  return ending(keys, job, change, true)
+}
+
+export function cancellation({ keys }: QueueLink, job: StoredJob): JobUpdate {
+  return ending(
+    keys,
+    job,
+    { id: job.id, ifVersion: job.version, state: 'cancelled', body: '', note: '' },
+    false,
+  )
+}
+
+/** Has an active job delivered again later. It is dead instead when it has had its attempts, or when another could not help. */
+export function failure(
+  link: QueueLink,
+  job: StoredJob,
+  settings: QueueSettings,
+  failed: JobFailure,
+  wish: RetryWish = {},
+): JobUpdate {
+  const { id, delivery: ifDelivery, version: ifVersion } = job
+  const { attemptsMax = settings.attempts, backoff = settings.backoff, lossesMax = 0 } = headerIn(job.body)
+  const before = noteOf(job)
+  const isLoss = failed.reason === 'worker-lost'
+  const losses = (before.losses ?? 0) + Number(isLoss)
+  const attempts = job.attempts - Number(wish.isUncounted === true || (isLoss && losses <= lossesMax))
+  if (finalReasons.has(failed.reason) || attempts >= attemptsMax)
+    return death(link, { ...job, attempts }, failed)
+  const delayMs = Math.ceil(wish.delayMs ?? backoffMs(link.world.random, backoff, Math.max(0, attempts - 1)))
+  const note = noteText({ ...before, progress: undefined, failure: failed, losses: losses || undefined })
+  return { change: { id, ifDelivery, ifVersion, state: 'delayed', delayMs, attempts, note } }
+}
+
+export function death({ keys }: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {
+  const { id, attempts, version: ifVersion } = job
+  const note = noteText({ failure: failed })
+  return ending(
+    keys,
+    job,
+    { id, ifDelivery: job.delivery || undefined, ifVersion, state: 'dead', attempts, note },
+    false,
+  )
+}
+
+/** Writes that have a worker tell the dependents of a job how it ended. */
+export function endNotice(
+  keys: QueueKeys,
+  id: string,
+  dependents: string,
+  isCompleted: boolean,
+): Operation[] {
   return [
-    ...removal(keys, id, isRetry),
-    ...(untilMs <= atMs ? [] : [put(keys.of('done', id), encodeRecord(done, result))]),
+    putJson(keys.of('after/due/ended', dependents), isCompleted),
+    deleteKey(keys.of(`after/awaited/${id}`, dependents)),
   ]
 }
 
-/** Writes that end a job without a result. */
-export function completionOfCancel(
-  keys: QueueKeys,
-  { results }: QueueSettings,
-  id: string,
-  { uniqueUntilMs = 0 }: JobHeader,
-  atMs: number,
-): readonly Operation[] {
-  const untilMs = Math.max(atMs + results.forMs, uniqueUntilMs)
-  const done: DoneHeader = {
-    status: 'cancelled',
-    atMs,
-    untilMs,
-    uniqueUntilMs: uniqueUntilMs || undefined,
-  }
-  return [...removal(keys, id, true), put(keys.of('done', id), encodeRecord(done))]
-}
-
-/** Writes that have it delivered again later, or that put it with the dead: when it has had its attempts, or when another one could not help. */
-export function failure(
-  keys: QueueKeys,
-  settings: QueueSettings,
-  job: Failed,
-  failed: JobFailure,
-  random: Random,
-): readonly Operation[] {
-  const { id, record, isRetry, atMs, losses = 0 } = job
-  const {
-    attemptsMax = settings.attempts,
-    backoff = settings.backoff,
-    lossesMax = 0,
-  } = headerOf<JobHeader>(record)
-  const isLoss = failed.reason === 'worker-lost'
-  const isUncounted = job.isUncounted === true || (isLoss && losses < lossesMax)
-  const attempts = isUncounted ? job.attempts - 1 : job.attempts
-  if (finalReasons.has(failed.reason) || attempts >= attemptsMax) {
-    const dead: DeadHeader = { ...failed, atMs, attempts }
-    return [...removal(keys, id, isRetry), put(keys.of('dead', id), encodeRecord(dead, record))]
-  }
-  const delayMs = job.delayMs ?? Math.ceil(backoffMs(random, backoff, Math.max(0, attempts - 1)))
-  const tries: TriesRecord = {
-    attempts,
-    notBeforeMs: atMs + delayMs,
-    delayMs,
-    losses: isLoss ? losses + 1 : losses || undefined,
-    last: failed,
-  }
-  return [put(keys.of('tries', id), encodeRecord(tries))]
-}
-
-function removal(keys: QueueKeys, id: string, isRetry: boolean): readonly Operation[] {
-  const job: Operation = { op: 'delete', key: keys.of('jobs', id) }
-  return isRetry ? [job, { op: 'delete', key: keys.of('tries', id) }] : [job]
-}
-
-function put(key: string, value: Uint8Array): Operation {
-  return { op: 'put', key, value }
+function ending(keys: QueueKeys, job: StoredJob, change: JobChange, isCompleted: boolean): JobUpdate {
+  const { dependents } = noteOf(job)
+  if (dependents === undefined) return { change }
+  return { change, txn: { compare: [], then: endNotice(keys, job.id, dependents, isCompleted) } }
 }

@@ -1,32 +1,24 @@
-import { textFromBytes } from '../../core/base/bytes.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
-import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
-import type { Clock } from '../../core/contracts/world.ts'
-import { readKeys } from '../../core/block/key-operations.ts'
-import { keySegment } from '../../core/block/names.ts'
-import { readWholeRange } from '../../core/block/range-pages.ts'
-import {
-  bodyOf,
-  type DeadHeader,
-  type DoneHeader,
-  headerOf,
-  type JobFailure,
-  type JobHeader,
-  jsonIn,
-  type TriesRecord,
-} from './job-record.ts'
-import type { QueueKeys } from './queue-keys.ts'
+import { nameOfSegment } from '../../core/block/names.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import type { StoredJob, StoredState } from '../../core/contracts/job-store.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { hasEnded } from './job-end.ts'
+import { dataTextIn, headerIn, type JobFailure, noteOf, valueIn } from './job-record.ts'
+import type { QueueLink } from './queue-link.ts'
 
-/** Where jobs of each state are found. */
+/** Where jobs of each state are found. A job that is due stays `delayed` until the next claim. */
 const kinds = {
-  waiting: 'jobs',
-  delayed: 'jobs',
-  active: 'active',
-  retrying: 'tries',
-  dead: 'dead',
-  completed: 'done',
-  cancelled: 'done',
+  waiting: ['waiting', 'blocked', 'delayed'],
+  delayed: ['delayed'],
+  active: ['active'],
+  retrying: ['delayed', 'waiting'],
+  dead: ['dead'],
+  completed: ['completed'],
+  cancelled: ['cancelled'],
 } as const
+
+export const openStates = ['active', 'waiting', 'blocked', 'delayed'] as const
 
 export type JobState = keyof typeof kinds
 
@@ -70,190 +62,90 @@ export interface JobFilter {
 }
 
 export interface JobPage {
-  /** By id, which is the order of their coming unless they were given ids; completed and cancelled ones backwards. */
+  /** State by state, each in the order of the queue; of completed and cancelled ones the newest first. */
   readonly jobs: readonly JobSummary[]
   /** Where the next page begins. A page may have fewer jobs than asked for, and more may follow all the same: each looks at a bounded number of them. */
   readonly cursor?: string | undefined
 }
 
-interface ActiveJob {
-  readonly worker: string
-  readonly attempt: number
-  readonly progress?: unknown
-}
-
 const pageMax = 250
-const readMax = 50
 const examinedMax = 10_000
 
-/** Finds jobs of one queue for people to look at. It reads them in pages, whatever their number. */
-export class JobFinder {
-  readonly #store: Store
-  readonly #clock: Clock
-  readonly #keys: QueueKeys
-
-  constructor(store: Store, clock: Clock, keys: QueueKeys) {
-    this.#store = store
-    this.#clock = clock
-    this.#keys = keys
-  }
-
-  async find({ state, contains = '', limit, cursor }: JobFilter, call: CallOptions): Promise<JobPage> {
-    const kind = state === undefined ? 'jobs' : kinds[state]
-    const order = kind === 'done' ? 'descending' : 'ascending'
-    const whole = this.#keys.range(kind)
-    const active = kind === 'jobs' || kind === 'tries' ? await this.#active(call) : new Map()
-    const jobs: JobSummary[] = []
-    let at = cursor
-    for (let examined = 0; examined < examinedMax; ) {
-      const range = at === undefined ? whole : rest(whole, at, order)
-      const { kvs, more } = await this.#store.range(
-        { ...range, order, limit: kind === 'active' || kind === 'tries' ? readMax : pageMax },
-        call,
-      )
-      const details = await this.#details(kind, kvs, active, call)
-      for (const [i, kv] of kvs.entries()) {
-        at = kv.key.slice(whole.key.length)
-        const job = details[i]
-        if (job === undefined || (state !== undefined && job.state !== state) || !hasText(job, contains))
-          continue
-        jobs.push(summaryOf(job))
-        if (jobs.length === limit) return { jobs, cursor: more || i < kvs.length - 1 ? at : undefined }
+/** Finds jobs for people to look at. A cursor is a stored state and the engine's cursor. */
+export async function findJobs(
+  link: QueueLink,
+  { state, contains = '', limit, cursor }: JobFilter,
+  call: CallOptions,
+): Promise<JobPage> {
+  const { nowMs, counts, retrying } = await link.status(call)
+  const sizes = state === 'retrying' ? { ...counts, waiting: retrying.waiting } : counts
+  const all: readonly StoredState[] = state === undefined ? openStates : kinds[state]
+  const [, first = all[0], from] = /^([a-z]+):(.*)$/s.exec(cursor ?? '') ?? []
+  if (cursor !== undefined && (from === undefined || !all.includes(first as StoredState)))
+    throw invalidArgument('cursor', cursor, 'the cursor of the page before')
+  const left = all.slice(all.indexOf(first as StoredState)).filter((each) => sizes[each] > 0)
+  const jobs: JobSummary[] = []
+  let at = left[0] === first && from !== '' ? from : undefined
+  for (let examined = 0; left[0] !== undefined && jobs.length < limit && examined < examinedMax; ) {
+    const wanted = limit - jobs.length
+    const query = { state: left[0], cursor: at, isDescending: state === 'completed' || state === 'cancelled' }
+    const read = async (most: number) => {
+      const page = await link.jobs.list(link.queue, { ...query, limit: most }, call)
+      const details = page.jobs.map((job) => detailsOf(job, nowMs))
+      return {
+        ...page,
+        details,
+        hits: details.filter((job) => (state ?? job.state) === job.state && hasText(job, contains)),
       }
-      if (!more) return { jobs }
-      examined += kvs.length
     }
-    return { jobs, cursor: at }
+    let page = await read(examined === jobs.length ? Math.min(wanted, pageMax) : pageMax)
+    // Only the end of a page has a cursor.
+    for (let extra = page.hits[wanted]; extra !== undefined; extra = page.hits[wanted])
+      page = await read(page.details.indexOf(extra))
+    jobs.push(...page.hits.map(summaryOf))
+    examined += page.jobs.length
+    const isPastDue = state === 'waiting' && page.details.at(-1)?.state === 'delayed'
+    at = isPastDue ? undefined : page.cursor
+    if (at === undefined) left.shift()
   }
-
-  /** `undefined` when nothing is known of it (any more). */
-  async one(id: string, call: CallOptions): Promise<JobDetails | undefined> {
-    const segment = keySegment('id', id)
-    const kinds = ['jobs', 'dead', 'done'] as const
-    const found = await readKeys(
-      this.#store,
-      kinds.map((kind) => this.#keys.of(kind, segment)),
-      call,
-    )
-    for (const [i, kv] of found.entries()) {
-      if (kv === undefined) continue
-      const kind = kinds[i] as (typeof kinds)[number]
-      const [job] = await this.#details(kind, [kv], await this.#active(call), call)
-      return job
-    }
-    return undefined
-  }
-
-  /** Of each entry of this kind; `undefined` where its job has ended meanwhile. */
-  async #details(
-    kind: (typeof kinds)[JobState],
-    kvs: readonly KeyValue[],
-    active: ReadonlyMap<string, ActiveJob>,
-    call: CallOptions,
-  ): Promise<readonly (JobDetails | undefined)[]> {
-    if (kvs.length === 0) return []
-    const ids = kvs.map(({ key }) => this.#keys.partsOf(key).at(-1) as string)
-    if (kind === 'dead') return kvs.map(({ value }, i) => deadJob(ids[i] as string, value))
-    if (kind === 'done') return kvs.map(({ value }, i) => doneJob(ids[i] as string, value))
-    const nowMs = this.#clock.wallMs()
-    if (kind === 'jobs') {
-      const tries = await this.#triesBetween(ids[0] as string, ids.at(-1) as string, call)
-      return ids.map((id, i) =>
-        openJob(id, (kvs[i] as KeyValue).value, active.get(id), tries.get(id)?.value, nowMs),
-      )
-    }
-    const { replies } = await this.#store.txn(
-      {
-        then: (['jobs', 'tries'] as const).flatMap((each) =>
-          ids.map((id) => ({ op: 'range', key: this.#keys.of(each, id) }) as const),
-        ),
-      },
-      call,
-    )
-    const found = replies.map((reply) => (reply.op === 'range' ? reply.kvs[0]?.value : undefined))
-    return ids.map((id, i) => {
-      const record = found[i]
-      const at = kind === 'active' ? this.#activeIn(kvs[i] as KeyValue) : active.get(id)
-      return record && openJob(id, record, at, found[ids.length + i], nowMs)
-    })
-  }
-
-  /** Only jobs that have not ended have them: so there are no more than jobs between the two. */
-  async #triesBetween(
-    first: string,
-    last: string,
-    call: CallOptions,
-  ): Promise<ReadonlyMap<string, KeyValue>> {
-    const range = { key: this.#keys.of('tries', first), end: `${this.#keys.of('tries', last)}\0` }
-    const { kvs } = await this.#store.range(range, call)
-    return new Map(kvs.map((kv) => [this.#keys.partsOf(kv.key)[1] as string, kv]))
-  }
-
-  async #active(call: CallOptions): Promise<ReadonlyMap<string, ActiveJob>> {
-    const { kvs } = await readWholeRange(this.#store, this.#keys.range('active'), call)
-    return new Map(kvs.map((kv) => [this.#keys.partsOf(kv.key)[2] as string, this.#activeIn(kv)]))
-  }
-
-  #activeIn({ key, value }: KeyValue): ActiveJob {
-    const [, worker = ''] = this.#keys.partsOf(key)
-    return { worker, ...(jsonIn(value) as Omit<ActiveJob, 'worker'>) }
-  }
+  return left.length === 0 ? { jobs } : { jobs, cursor: `${left[0]}:${at ?? ''}` }
 }
 
-function rest(
-  { key, end }: { readonly key: string; readonly end: string },
-  cursor: string,
-  order: 'ascending' | 'descending',
-): { readonly key: string; readonly end: string } {
-  return order === 'ascending' ? { key: `${key}${cursor}\0`, end } : { key, end: `${key}${cursor}` }
-}
-
-function openJob(
-  id: string,
-  record: Uint8Array,
-  active: ActiveJob | undefined,
-  triesRecord: Uint8Array | undefined,
-  nowMs: number,
-): JobDetails {
-  const header = headerOf<JobHeader>(record)
-  const tries = triesRecord && headerOf<TriesRecord>(triesRecord)
-  const notBeforeMs = tries?.notBeforeMs ?? header.notBeforeMs
-  const waits = tries === undefined ? ((notBeforeMs ?? 0) > nowMs ? 'delayed' : 'waiting') : 'retrying'
-  return {
-    ...jobIn(id, record),
-    state: active === undefined ? waits : 'active',
-    attempts: active?.attempt ?? tries?.attempts ?? 0,
-    notBeforeMs: active === undefined ? notBeforeMs : undefined,
-    worker: active?.worker,
-    progress: active?.progress,
-    failure: tries?.last,
+export function detailsOf(job: StoredJob, nowMs: number): JobDetails {
+  const { failure, progress, result } = noteOf(job)
+  const [id, state] = [nameOfSegment(job.id), stateOf(job, nowMs)]
+  const endedAtMs = hasEnded(job) ? job.atMs : undefined
+  if (job.body === '') return { id, state, endedAtMs, result }
+  const { atMs, key, priority, notBeforeMs, delayMs: _, uniqueUntilMs: __, ...header } = headerIn(job.body)
+  const known = {
+    id,
+    state,
+    addedAtMs: atMs,
+    key,
+    priority,
+    header,
+    data: dataIn(job.body),
+    attempts: job.attempts,
+    failure,
   }
+  if (endedAtMs !== undefined) return { ...known, endedAtMs, result }
+  if (state === 'active') return { ...known, worker: job.worker, progress }
+  return { ...known, notBeforeMs: job.state === 'delayed' ? job.atMs : notBeforeMs }
 }
 
-function deadJob(id: string, record: Uint8Array): JobDetails {
-  const { attempts, atMs, reason, message, stack, worker } = headerOf<DeadHeader>(record)
-  const failure = { reason, message, stack, worker }
-  return { ...jobIn(id, bodyOf(record)), state: 'dead', attempts, endedAtMs: atMs, failure }
-}
-
-function doneJob(id: string, record: Uint8Array): JobDetails {
-  const { status, atMs } = headerOf<DoneHeader>(record)
-  return { id: decodeURIComponent(id), state: status, endedAtMs: atMs, result: dataIn(record) }
-}
-
-function jobIn(id: string, record: Uint8Array): Omit<JobDetails, 'state'> {
-  const given = headerOf<JobHeader>(record)
-  const { atMs, key, priority, notBeforeMs: _, delayMs: __, uniqueUntilMs: ___, ...header } = given
-  return { id: decodeURIComponent(id), addedAtMs: atMs, key, priority, header, data: dataIn(record) }
+function stateOf({ state, attempts, atMs }: StoredJob, nowMs: number): JobState {
+  if (state === 'blocked') return 'waiting'
+  if (state !== 'waiting' && state !== 'delayed') return state
+  if (attempts > 0) return 'retrying'
+  return atMs > nowMs ? 'delayed' : 'waiting'
 }
 
 /** As JSON, or as the text that it is. */
-function dataIn(record: Uint8Array): unknown {
-  const body = bodyOf(record)
+function dataIn(body: string): unknown {
   try {
-    return jsonIn(body)
+    return valueIn(dataTextIn(body))
   } catch {
-    return textFromBytes(body)
+    return dataTextIn(body)
   }
 }
 

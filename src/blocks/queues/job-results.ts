@@ -1,20 +1,142 @@
-import { AlthingError } from '../../core/contracts/errors.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
-import { bodyOf, type DeadHeader, type DoneHeader, headerOf, jsonIn } from './job-record.ts'
-import type { QueueKeys } from './queue-keys.ts'
+import { detached } from '../../core/base/async-context.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { keySegment } from '../../core/block/names.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type { StoredJob, StoredJobEvent } from '../../core/contracts/job-store.ts'
+import { pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { Chore } from './claims/chore.ts'
+import { hasEnded, resultInNote } from './job-end.ts'
+import { noteOf } from './job-record.ts'
+import type { QueueLink } from './queue-link.ts'
 
-/** What the handler returned. Throws `failed` when the job is dead, and `not-found` when nothing is known of it any more. */
-export function resultIn(name: string, keys: QueueKeys, end: KeyValue | undefined): unknown {
+type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
+
+interface Waiters {
+  readonly end: Deferred<End | undefined>
+  callers: number
+}
+
+const retryMs = 200
+const readMax = 64
+
+/** Waits for the ends of jobs. All callers share one stream of events, which exists only while somebody waits. */
+export class JobResults {
+  readonly #link: QueueLink
+  readonly #waiting = new Map<string, Waiters>()
+  /** These may have ended unseen. */
+  readonly #unread = new Set<string>()
+  #following: AbortController | undefined
+  /** Set once events arrive. */
+  #reading: Chore | undefined
+
+  constructor(link: QueueLink) {
+    this.#link = link
+  }
+
+  /** What the handler returned. Rejects with `failed` when the job is dead, and `not-found` when nothing is known of it. */
+  async of(name: string, signal: AbortSignal): Promise<unknown> {
+    const id = keySegment('id', name)
+    const known = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
+    known.callers += 1
+    this.#waiting.set(id, known)
+    if (this.#following === undefined) void detached(() => this.#follow())
+    else this.#read([id])
+    try {
+      return resultIn(name, await untilAborted(known.end.promise, signal))
+    } finally {
+      if (--known.callers === 0) {
+        this.#waiting.delete(id)
+        this.#unread.delete(id)
+      }
+      if (this.#waiting.size === 0) {
+        this.#following?.abort()
+        this.#following = this.#reading = undefined
+      }
+    }
+  }
+
+  async #follow(): Promise<void> {
+    const { jobs, queue, world } = this.#link
+    this.#following = sharedAbortController()
+    const { signal } = this.#following
+    while (!signal.aborted) {
+      try {
+        for await (const batch of jobs.events(queue, { signal })) {
+          if (signal.aborted) return
+          this.#reading ??= new Chore(this.#link, signal, () => this.#readSome())
+          if (batch.kind === 'events') for (const event of batch.events) this.#hear(event)
+          else this.#read(this.#waiting.keys())
+        }
+      } catch (error) {
+        if (!signal.aborted) this.#failIfRefused(error)
+      }
+      await pause(world, retryMs, signal)
+    }
+  }
+
+  #hear({ id, from, to, text, attempts }: StoredJobEvent): void {
+    const waiters = this.#waiting.get(id)
+    if (waiters === undefined) return
+    const isGone = to === 'completed' || to === 'removed'
+    if (to === 'cancelled') waiters.end.resolve({ state: to, attempts, note: '' })
+    else if (isGone && from === 'active' && text !== resultInNote)
+      waiters.end.resolve({ state: 'completed', attempts, note: text && `{"result":${text}}` })
+    else if (isGone || to === 'dead') this.#read([id])
+  }
+
+  #read(ids: Iterable<string>): void {
+    for (const id of ids) this.#unread.add(id)
+    this.#reading?.request()
+  }
+
+  async #readSome(): Promise<void> {
+    const ids: string[] = []
+    for (const id of this.#unread) {
+      this.#unread.delete(id)
+      if (ids.push(id) === readMax) break
+    }
+    if (ids.length === 0) return
+    const waiters = ids.map((id) => this.#waiting.get(id))
+    try {
+      for (const [i, job] of (await this.#find(ids)).entries())
+        if (job === undefined || (job !== 'inbox' && hasEnded(job))) waiters[i]?.end.resolve(job)
+    } catch (error) {
+      this.#failIfRefused(error)
+      for (const id of ids) if (this.#waiting.has(id)) this.#unread.add(id)
+      throw error
+    }
+    this.#reading?.request()
+  }
+
+  async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | undefined)[]> {
+    const { store, keys, jobs, queue } = this.#link
+    const found = await jobs.get(queue, ids)
+    // The inbox may hold a job that is not here yet, or that replaces an ended one.
+    if (found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))) return found
+    const { replies } = await store.txn({
+      then: ids.map((id) => ({ op: 'range', key: keys.of('inbox', id), countOnly: true })),
+    })
+    const again = await jobs.get(queue, ids)
+    return replies.map((reply, i) => (reply.op === 'range' && reply.count > 0 ? 'inbox' : again[i]))
+  }
+
+  #failIfRefused(error: unknown): void {
+    if (isAlthingError(error, 'permission-denied'))
+      for (const { end } of this.#waiting.values()) end.reject(error)
+  }
+}
+
+function resultIn(name: string, end: End | undefined): unknown {
   if (end === undefined)
     throw new AlthingError(
       'not-found',
       `nothing is known of job ${name}: it has not been there, or ended too long ago`,
     )
-  const { key, value } = end
-  if (keys.partsOf(key)[0] === 'done') {
-    if (headerOf<DoneHeader>(value).status === 'completed') return jsonIn(bodyOf(value))
+  const { result, failure } = noteOf(end)
+  if (end.state === 'completed') return result
+  if (end.state === 'cancelled')
     throw new AlthingError('aborted', `job ${name} was cancelled`, { outcome: 'none' })
-  }
-  const { reason, message, attempts } = headerOf<DeadHeader>(value)
-  throw new AlthingError('failed', `job ${name} failed: ${message}`, { details: { reason, attempts } })
+  const details = { reason: failure?.reason, attempts: end.attempts }
+  throw new AlthingError('failed', `job ${name} failed: ${failure?.message}`, { details })
 }

@@ -3,7 +3,7 @@ import { keySegment } from '../../core/block/names.ts'
 
 export const queuesPrefix = '/althing/queues/'
 
-type Kind = 'members' | 'inbox' | 'reuse' | 'repeats' | 'after/due' | `after/edges/${string}`
+type Kind = 'members' | 'inbox' | 'reuse' | 'repeats' | `after/${'due' | 'awaited' | 'edges'}${string}`
 
 /**
  * The store keys that a queue has on every engine, beside its jobs:

@@ -10,7 +10,14 @@ import type {
   QueueStatus,
   StoredJob,
 } from '../../core/contracts/job-store.ts'
-import { type CallOptions, limitsOf, type Store, type WriteOptions } from '../../core/contracts/store.ts'
+import {
+  type CallOptions,
+  type Compare,
+  limitsOf,
+  type Operation,
+  type Store,
+  type WriteOptions,
+} from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { openJobs } from './adapters/open-jobs.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
@@ -21,6 +28,16 @@ export interface JobUpdate {
   readonly change: JobChange
   readonly commands?: readonly JobCommand[] | undefined
   readonly txn?: JobStep['txn']
+}
+
+export function withWrites(
+  update: JobUpdate,
+  compare: readonly Compare[],
+  then: readonly Operation[],
+): JobUpdate {
+  if (compare.length + then.length === 0) return update
+  const { txn = { compare: [], then: [] } } = update
+  return { ...update, txn: { compare: [...txn.compare, ...compare], then: [...txn.then, ...then] } }
 }
 
 const linksMax = 1_000
@@ -48,8 +65,24 @@ export class QueueLinks {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#links.values()].map(({ batcher }) => batcher.sent()))
+    await Promise.allSettled(
+      [...this.#links.values()].flatMap(({ batcher, lastAdd }) => [batcher.sent(), lastAdd]),
+    )
     await this.jobs.close()
+  }
+}
+
+/** For a caller that has nothing to close. */
+export async function withLinks<T>(
+  store: Store,
+  world: World,
+  use: (links: QueueLinks) => Promise<T>,
+): Promise<T> {
+  const links = new QueueLinks(store, world)
+  try {
+    return await use(links)
+  } finally {
+    await links.close()
   }
 }
 
@@ -62,6 +95,8 @@ export class QueueLink {
   /** Its name in commands. */
   readonly queue: string
   readonly batcher: JobBatcher
+  /** Closing waits for it. */
+  lastAdd: Promise<unknown> = Promise.resolve()
 
   constructor({ store, world, jobs }: Pick<QueueLinks, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
     this.store = store

@@ -20,9 +20,7 @@ const queueSummary = z
   .object({
     name: z.string(),
     waiting: whole.describe('could start now'),
-    delayed: whole
-      .optional()
-      .describe('wait for their time; absent while nobody works on it: then they count as waiting'),
+    delayed: whole.optional().describe('wait for their time'),
     active: whole,
     retrying: whole.describe('wait for another attempt'),
     dead: whole,
@@ -92,7 +90,7 @@ const { read, change } = operationsOn(({ store, world }) => new QueueOverview(st
 
 /** The store is as good as those who work on the queue have accepted. */
 const adding = operationsOn(({ store, world }) => ({
-  queues: new QueueService({ store, world, accept: queueRequirements.needs }),
+  openQueues: () => new QueueService({ store, world, accept: queueRequirements.needs }),
   nowMs: () => world.clock.wallMs(),
 }))
 
@@ -141,11 +139,15 @@ export const operations = {
     },
     bytesMax: jobBytesMax,
     answer: z.object({ id: z.string(), isNew: z.boolean().describe('false: one of this id is there') }),
-    run: async ({ queues, nowMs }, { name, data, at, delay, ...options }, call) => {
+    run: async ({ openQueues, nowMs }, { name, data, at, delay, ...options }, call) => {
       const start = at === undefined ? delay : Math.max(0, momentFrom(at) - nowMs())
-      const queue = queues.open(name)
-      const job = await queue.add(dataFrom(data), { ...call, ...options, delay: start })
-      return { id: job.id, isNew: job.isNew }
+      const queues = openQueues()
+      try {
+        const job = await queues.open(name).add(dataFrom(data), { ...call, ...options, delay: start })
+        return { id: job.id, isNew: job.isNew }
+      } finally {
+        await queues.close()
+      }
     },
     show: ({ id, isNew }) =>
       textLines([isNew ? `added job ${id}` : `there is a job ${id} already: nothing is added`]),

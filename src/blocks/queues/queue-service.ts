@@ -1,4 +1,3 @@
-import { detached } from '../../core/base/async-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -6,13 +5,10 @@ import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
 import { Uuids } from '../ids/uuids.ts'
 import { type Bridge, type BridgeOptions, openBridge } from './bridges/bridge.ts'
-import { Dispatcher } from './dispatcher.ts'
-import type { DispatcherParts } from './dispatcher-term.ts'
 import { Queue, type QueueOptions, type QueueParts } from './queue.ts'
-import { QueueKeys } from './queue-keys.ts'
+import { QueueLinks } from './queue-link.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { queueSettings } from './queue-settings.ts'
-import { SharedWrites } from '../../core/block/shared-writes.ts'
 import { JobWorker } from './worker.ts'
 
 export const queueRequirements: Requirements = {
@@ -32,8 +28,7 @@ export class QueueService extends Service {
   readonly #program: string
   readonly #ttlMs: number
   readonly #ids: Uuids
-  readonly #writes: SharedWrites
-  readonly #dispatchers = new Map<string, Dispatcher>()
+  readonly #links: QueueLinks
 
   constructor(options: QueueServiceOptions) {
     super('queues', queueRequirements, options, [Queue])
@@ -41,36 +36,38 @@ export class QueueService extends Service {
     this.#program = program
     this.#ttlMs = leaseTtlMs('ttl', ttl)
     this.#ids = new Uuids(options.world)
-    this.#writes = new SharedWrites(options.store)
+    this.#links = new QueueLinks(options.store, options.world)
+    this.held.set(this.#links, async () => {
+      const workers = [...this.held.keys()].filter((each) => each instanceof JobWorker)
+      await Promise.all(workers.map((worker) => worker.closed))
+      await this.#links.close()
+    })
   }
 
   /** What is in all queues, and ways to put it right: for operators, and for pages of your own. */
   get overview(): QueueOverview {
     this.assertOpen()
-    return new QueueOverview(this.store, this.world)
+    return new QueueOverview(this.store, this.world, this.#links)
   }
 
   /** A queue, to add jobs and to work on them. */
   open<Payload = unknown>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
     this.assertOpen()
-    const { store, world, keeper } = this
-    const keys = new QueueKeys(name)
+    const link = this.#links.to(name)
     const settings = queueSettings(options)
-    const nowMs = (): number => world.clock.wallMs()
-    const shared = { store, writes: this.#writes, world, keeper, keys, ttlMs: this.#ttlMs, nowMs }
     const parts: QueueParts = {
-      ...shared,
-      name,
-      settings,
+      link,
+      overview: this.overview,
       newId: () => this.#ids.v7(),
-      add: async (job) =>
-        await (this.#dispatchers.get(name)?.add(job) ??
-          this.#writes.write(job).then((writtenAt) => writtenAt !== undefined)),
-      follow: (write) => this.#dispatchers.get(name)?.follow(write) ?? write,
       closing: this.closing,
       work: (handler, options) => {
-        const dispatcher = this.#dispatcherOf(name, shared)
-        const workerParts = { ...shared, dispatcher, settings, program: this.#program }
+        const workerParts = {
+          link,
+          keeper: this.keeper,
+          settings,
+          program: this.#program,
+          ttlMs: this.#ttlMs,
+        }
         const worker = this.#kept(new JobWorker(workerParts, handler, options))
         void worker.closed.then(() => this.held.delete(worker))
         return worker
@@ -95,15 +92,5 @@ export class QueueService extends Service {
   #kept<T extends { close(): unknown }>(opened: T): T {
     this.held.set(opened, () => opened.close())
     return opened
-  }
-
-  #dispatcherOf(name: string, parts: DispatcherParts): Dispatcher {
-    const known = this.#dispatchers.get(name)
-    if (known !== undefined) return known
-    const dispatcher = new Dispatcher(parts)
-    this.#dispatchers.set(name, dispatcher)
-    const running = detached(() => dispatcher.run(this.closing))
-    this.held.set(dispatcher, () => running)
-    return dispatcher
   }
 }

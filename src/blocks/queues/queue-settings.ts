@@ -4,8 +4,7 @@ import type { BackoffRange } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { Limits } from './dispatch-plan.ts'
-import type { Rate } from './rate-window.ts'
+import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
 
 export interface RateOption {
   readonly max: number
@@ -33,7 +32,7 @@ export interface QueueSettingsOptions {
   readonly results?: { readonly for?: Duration; readonly most?: number }
 }
 
-export interface QueueSettings extends Limits {
+export interface QueueSettings extends QueueLimits {
   readonly attempts: number
   readonly backoff: BackoffRange
   readonly results: { readonly forMs: number; readonly most: number }
@@ -77,6 +76,6 @@ function rateOf(field: string, rate: RateOption | undefined): Rate | undefined {
   if (rate === undefined) return undefined
   return {
     max: wholeNumber(`${field}.max`, rate.max, 1, most),
-    perMs: Math.max(1, durationArgument(`${field}.per`, rate.per)),
+    perMs: Math.max(1, Math.ceil(durationArgument(`${field}.per`, rate.per))),
   }
 }

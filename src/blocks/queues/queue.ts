@@ -5,27 +5,27 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { CallOptions, Compare, Operation, Store, WriteOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, Compare, Operation, WriteOptions } from '../../core/contracts/store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
 import { abortedError, keepingAlive, pause } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
-import { deleteKey, isAbsent, isPresent, writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
 import { keySegment, shortText } from '../../core/block/names.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { checkedData } from '../../core/messages/types/checked-data.ts'
 import { declareType } from '../../core/messages/types/declared-types.ts'
 import type { MessageType } from '../../core/messages/types/message-type.ts'
-import type { NewJob } from './dispatcher.ts'
+import { inboxWrites, isEmpty, queueLength } from './inbox.ts'
+import { type Addition, additionOf } from './job-addition.ts'
+import { JobIntake } from './job-intake.ts'
 import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
-import { assertFits, type DoneHeader, encodeRecord, headerOf } from './job-record.ts'
-import { EndWatch } from '../../core/block/end-watch.ts'
-import { resultIn } from './job-results.ts'
-import type { QueueKeys } from './queue-keys.ts'
-import { QueueOverview, type ReplayOptions } from './queue-overview.ts'
-import type { QueueSettings, QueueSettingsOptions } from './queue-settings.ts'
+import { assertFits, encodeRecord, jobBody } from './job-record.ts'
+import { JobResults } from './job-results.ts'
+import type { QueueLink } from './queue-link.ts'
+import type { QueueOverview, ReplayOptions } from './queue-overview.ts'
+import type { QueueSettingsOptions } from './queue-settings.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import { listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
 import type { Handler, JobWorker, WorkerOptions } from './worker.ts'
@@ -35,7 +35,7 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
   readonly schema?: StandardSchema<Payload>
   /** In place of `schema`: a type whose older and newer versions live side by side. */
   readonly type?: MessageType<Payload>
-  /** Jobs that may wait or be at work: past it, `add` waits for `waitTimeout`, then fails with `overloaded`. Default 10,000. */
+  /** Jobs that may wait or be at work: past it, `add` waits for `waitTimeout`, then fails with `overloaded`. Default: no limit. */
   readonly jobsMax?: number
   /** Default '5s'. */
   readonly waitTimeout?: Duration
@@ -44,6 +44,8 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
 export interface ProcessOptions {
   /** Handlers at a time in this process. Default 1. */
   readonly concurrency?: number
+  /** Jobs that this worker claims beyond its free handlers, which speeds up short jobs. They count as active, and a crash costs each an attempt. Default 0. */
+  readonly prefetch?: number
   /** A handler that takes longer has failed, and its signal fires. Default: no limit. */
   readonly timeout?: Duration
 }
@@ -72,16 +74,9 @@ interface Encoded {
 }
 
 export interface QueueParts {
-  readonly store: Store
-  readonly world: World
-  readonly name: string
-  readonly keys: QueueKeys
-  readonly settings: QueueSettings
+  readonly link: QueueLink
+  readonly overview: QueueOverview
   newId(): string
-  add(job: NewJob): Promise<boolean>
-  /** See {@link Dispatcher.follow}. */
-  follow(write: Promise<number | undefined>): Promise<number | undefined>
-  nowMs(): number
   /** Of the service. */
   readonly closing: AbortSignal
   work<Payload>(handler: Handler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
@@ -100,9 +95,10 @@ export class Queue<Payload = unknown> {
   readonly #parts: QueueParts
   readonly #options: QueueOptions<Payload>
   #declared: Promise<void> | undefined
-  readonly #jobsMax: number
+  readonly #jobsMax: number | undefined
   readonly #waitTimeoutMs: number
-  readonly #results: EndWatch
+  readonly #intake: JobIntake
+  readonly #results: JobResults
   readonly #overview: QueueOverview
   #waits = new AbortController()
   #receiver: Receiver<Payload> | undefined
@@ -110,20 +106,18 @@ export class Queue<Payload = unknown> {
 
   constructor(parts: QueueParts, options: QueueOptions<Payload>) {
     warnOfUnknownOptions(options, [...settingNames, 'schema', 'type', 'jobsMax', 'waitTimeout'])
-    const { jobsMax, waitTimeout } = withDefaults({ jobsMax: 10_000, waitTimeout: '5s' }, options)
+    const { jobsMax, waitTimeout } = withDefaults({ waitTimeout: '5s' }, options)
     this.#parts = parts
     this.#options = options
-    this.#jobsMax = wholeNumber('jobsMax', jobsMax, 1, 100_000_000)
+    this.#jobsMax = jobsMax === undefined ? undefined : wholeNumber('jobsMax', jobsMax, 1, 100_000_000)
     this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
-    this.#results = new EndWatch(parts.store, parts.world, {
-      open: parts.keys.of('jobs', ''),
-      ended: [parts.keys.of('done', ''), parts.keys.of('dead', '')],
-    })
-    this.#overview = new QueueOverview(parts.store, parts.world)
+    this.#intake = JobIntake.of(parts.link)
+    this.#results = new JobResults(parts.link)
+    this.#overview = parts.overview
   }
 
   get name(): string {
-    return this.#parts.name
+    return this.#parts.link.keys.name
   }
 
   /** Stores a job; once this resolves, it is not lost. */
@@ -133,14 +127,9 @@ export class Queue<Payload = unknown> {
       const [job] = await this.addMany([{ data, ...options }], options)
       return job as AddedJob
     }
-    const job = await this.#prepared(data, options)
+    const addition = this.#prepared(await this.#encoded(data), options)
     await this.#takePlaces(1, signal)
-    let isNew = await this.#parts.add(job)
-    if (!isNew) {
-      const free = await this.#freed(job)
-      isNew = free !== job && (await this.#parts.add(free))
-    }
-    return this.#added(decodeURIComponent(job.id), isNew)
+    return this.#added(options.id ?? addition.job.id, await this.#intake.add(addition))
   }
 
   /** Stores jobs, as many in one transaction as the engine allows; of each transaction all or none. */
@@ -153,31 +142,13 @@ export class Queue<Payload = unknown> {
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
     ]
     const fence = fences.length === 0 ? undefined : fences
-    const writes: JobWrites[] = []
+    const additions: Addition[] = []
+    const isOneOfMany = jobs.length > 1 && isTraced()
     for (const { data, ...options } of jobs)
-      writes.push(await this.#writes(data, options, jobs.length > 1 && isTraced()))
-    await this.#takePlaces(writes.length, signal)
-    const { txnOperationsMax, txnBytesMax } = limitsOf(this.#parts.store.capabilities)
-    const added: AddedJob[] = []
-    // One with an id of its own may be there already: it is added by itself.
-    let bytes = 0
-    const batches = chunksOf(writes, (batch, each) => {
-      bytes = (batch.length === 1 ? bytesOf(batch[0]) : bytes) + bytesOf(each)
-      const isPlain = each.compare.length === 0 && batch[0]?.compare.length === 0
-      return isPlain && batch.length < txnOperationsMax && bytes <= txnBytesMax / 2
-    })
-    for (const batch of batches) {
-      const write = {
-        compare: batch.flatMap(({ compare }) => compare),
-        then: batch.flatMap(({ then }) => then),
-      }
-      const txn = writeTxn(this.#parts.store, write, { signal, timeoutMs, fence })
-      const addedAt = await this.#parts.follow(
-        txn.then(({ succeeded, revision }) => (succeeded ? revision : undefined)),
-      )
-      added.push(...batch.map(({ id }) => this.#added(id, addedAt !== undefined)))
-    }
-    return added
+      additions.push(this.#prepared(await this.#encoded(data), options, isOneOfMany))
+    await this.#takePlaces(additions.length, signal)
+    const areNew = await this.#intake.addMany(additions, { signal, timeoutMs, fence })
+    return additions.map(({ job }, i) => this.#added(jobs[i]?.id ?? job.id, areNew[i] === true))
   }
 
   /**
@@ -185,37 +156,17 @@ export class Queue<Payload = unknown> {
    * not hold for it.
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
-    const writes = await this.#writes(data, options, false)
+    const addition = this.#prepared(await this.#encoded(data), options)
+    const writes = { id: options.id ?? addition.job.id, ...(await inboxWrites(this.#parts.link, addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
 
-  async #writes(data: Payload, options: JobOptions, isOneOfMany: boolean): Promise<JobWrites> {
-    const job = await this.#prepared(data, options, isOneOfMany)
-    const { id, compare, then } = options.id === undefined ? job : await this.#freed(job)
-    return { id: decodeURIComponent(id), compare, then }
-  }
-
-  /** The id of a job that ended longer ago than it suppresses others is free again. */
-  async #freed(job: NewJob): Promise<NewJob> {
-    const { store, keys, nowMs } = this.#parts
-    const [done] = (await store.range({ key: keys.of('done', job.id) })).kvs
-    if (done === undefined || (headerOf<DoneHeader>(done.value).uniqueUntilMs ?? 0) > nowMs()) return job
-    const [isFree] = job.compare
-    const isSame: Compare = writtenAt(done.key, done.modRevision)
-    return {
-      ...job,
-      compare: isFree === undefined ? [isSame] : [isFree, isSame],
-      then: [...job.then, { op: 'delete', key: done.key }],
-    }
-  }
-
-  async #prepared(data: Payload, options: JobOptions, isOneOfMany = false): Promise<NewJob> {
+  #prepared({ text, typed }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
     warnOfUnknownOptions(options, jobOptionNames)
-    const { keys, nowMs } = this.#parts
-    const atMs = nowMs()
+    const { keys, store, world } = this.#parts.link
+    const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
-    const { text, typed } = await this.#encoded(data)
     const said = headerFrom({ ...options, ...typed }, atMs)
     for (const job of options.after ?? []) {
       // Its id is unknown here, so it would count as done.
@@ -224,24 +175,22 @@ export class Queue<Payload = unknown> {
         throw invalidArgument('after', `a job of ${queue}`, `jobs of the queue ${this.name}`)
     }
     const header = isOneOfMany ? { ...said, isOneOfMany } : said
-    const record = encodeRecord(header, text)
-    assertFits('data', record.length, limitsOf(this.#parts.store.capabilities))
-    const key = keys.of('jobs', id)
-    const put: Operation = { op: 'put', key, value: record }
-    if (options.id === undefined) return { id, header, record, compare: [], then: [put] }
-    // An id names one job: a dead one would answer for the new one, and overwrite it when replayed.
-    const then = [put, deleteKey(keys.of('dead', id))]
-    return { id, header, record, compare: [isAbsent(key), isAbsent(keys.of('done', id))], then }
+    const body = jobBody(header, text)
+    assertFits('data', Buffer.byteLength(body), limitsOf(store.capabilities))
+    return additionOf(keys, id, body, atMs, true, header)
   }
 
   /** Has a job done again and again, at these times. Replaces what was repeated under this id. Each is a job of its own, with the id `ID@TIME`. */
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
     this.#assertOpen()
     warnOfUnknownOptions(options, ['cron', 'timeZone', 'every', ...jobOptionNames])
-    const { keys, store, nowMs } = this.#parts
+    const { keys, store, world } = this.#parts.link
     const { text, typed } = await this.#encoded(data)
     // Each begins a trace of its own: that of this call would never end.
-    const header = { ...headerFrom({ ...options, ...typed }, nowMs()), traceparent: options.traceparent }
+    const header = {
+      ...headerFrom({ ...options, ...typed }, world.clock.wallMs()),
+      traceparent: options.traceparent,
+    }
     shortText('id', id, repeatIdCharsMax)
     assertFits('data', encodeRecord(header, text).length, limitsOf(store.capabilities))
     await setRepeat(store, keys.of('repeats', keySegment('id', id)), options, header, text, options)
@@ -250,24 +199,25 @@ export class Queue<Payload = unknown> {
   /** False when there was none of this id. Jobs that it has added stay. */
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
     this.#assertOpen()
-    const { keys, store } = this.#parts
+    const { keys, store } = this.#parts.link
     const key = keys.of('repeats', keySegment('id', id))
     return (await writeTxn(store, { compare: [isPresent(key)], then: [deleteKey(key)] }, options)).succeeded
   }
 
   async repeats(options?: CallOptions): Promise<readonly RepeatedJob[]> {
     this.#assertOpen()
-    return await listRepeats(this.#parts.store, this.#parts.keys, options)
+    return await listRepeats(this.#parts.link.store, this.#parts.link.keys, options)
   }
 
   /** Has `handler` do the jobs: one that returns has done its job, one that throws gets it again later. */
   process(handler: Handler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    warnOfUnknownOptions(options, ['concurrency', 'timeout'])
-    const { concurrency, timeout } = withDefaults({ concurrency: 1 }, options)
+    warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])
+    const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
     return this.#parts.work(handler, {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
+      prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
       timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),
       type: this.#options.type,
     })
@@ -276,17 +226,14 @@ export class Queue<Payload = unknown> {
   /** The next job, to be ended by hand. Each call takes part in the sharing of the queue as a handler of {@link process} does. */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload> | undefined> {
     return await this.#whileOpen(options?.signal, (signal) => {
-      this.#receiver ??= new Receiver(this.#parts.world, (handler) => this.process(handler))
+      this.#receiver ??= new Receiver(this.#parts.link.world, (handler) => this.process(handler))
       return this.#receiver.receive({ ...options, signal })
     })
   }
 
   /** What the job's handler returned, once it has. */
   async result(id: string, options: { readonly signal?: AbortSignal } = {}): Promise<unknown> {
-    const end = await this.#whileOpen(options.signal, (signal) =>
-      this.#results.of(keySegment('id', id), signal),
-    )
-    return resultIn(id, this.#parts.keys, end)
+    return await this.#whileOpen(options.signal, (signal) => this.#results.of(id, signal))
   }
 
   /** True: the job will not be completed any more, and a handler at work on it is told by its signal. False: it has ended already. */
@@ -314,10 +261,9 @@ export class Queue<Payload = unknown> {
 
   /** Resolves once no job is left, waiting or at work. */
   async drained(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    const { store, world, keys } = this.#parts
-    const range = { ...keys.range('jobs'), countOnly: true }
+    const { link } = this.#parts
     await this.#whileOpen(options.signal, async (signal) => {
-      while ((await store.range(range, { signal })).count > 0) await pause(world, lookMs, signal, true)
+      while (!(await isEmpty(link, { signal }))) await pause(link.world, lookMs, signal, true)
     })
   }
 
@@ -349,7 +295,10 @@ export class Queue<Payload = unknown> {
     if (signal?.aborted === true) throw abortedError(signal)
     const waits = this.#waits.signal
     try {
-      return await keepingAlive(this.#parts.world, withAnySignal([signal, waits, this.#parts.closing], wait))
+      return await keepingAlive(
+        this.#parts.link.world,
+        withAnySignal([signal, waits, this.#parts.closing], wait),
+      )
     } catch (error) {
       this.#assertOpen()
       waits.throwIfAborted()
@@ -364,8 +313,9 @@ export class Queue<Payload = unknown> {
   /** Checked, and with its type and version. */
   async #encoded(payload: Payload): Promise<Encoded> {
     const { type, schema } = this.#options
-    if (type === undefined) return { text: dataText(await checkedData(schema, payload)) }
-    this.#declared ??= declareType(this.#parts.store, type)
+    if (type === undefined)
+      return { text: dataText(schema === undefined ? payload : await checkedData(schema, payload)) }
+    this.#declared ??= declareType(this.#parts.link.store, type)
     await this.#declared.catch((error: unknown) => {
       this.#declared = undefined
       throw error
@@ -376,7 +326,9 @@ export class Queue<Payload = unknown> {
 
   /** Waits while the queue is full. */
   async #takePlaces(count: number, signal: AbortSignal | undefined): Promise<void> {
-    const { store, world, keys, name } = this.#parts
+    if (this.#jobsMax === undefined) return this.#assertOpen()
+    const { link } = this.#parts
+    const { world } = link
     const endMs = world.clock.monotonicMs() + this.#waitTimeoutMs
     for (;;) {
       this.#assertOpen()
@@ -385,7 +337,7 @@ export class Queue<Payload = unknown> {
         this.#room.places -= count
         return
       }
-      const { count: jobs } = await store.range({ ...keys.range('jobs'), countOnly: true }, { signal })
+      const jobs = await queueLength(link, { signal })
       const free = this.#jobsMax - jobs
       if (free >= count) {
         this.#room = {
@@ -395,27 +347,12 @@ export class Queue<Payload = unknown> {
         return
       }
       if (nowMs >= endMs)
-        throw refusal('overloaded', `queue ${name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`)
+        throw refusal(
+          'overloaded',
+          `queue ${this.name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`,
+        )
       await pause(world, lookMs, signal, true)
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }
-}
-
-function bytesOf(write: JobWrites | undefined): number {
-  const [first] = write?.then ?? []
-  return first?.op === 'put' ? first.value.length : 0
-}
-
-function chunksOf<T>(
-  items: readonly T[],
-  fits: (batch: readonly T[], item: T) => boolean,
-): readonly (readonly T[])[] {
-  const chunks: T[][] = []
-  for (const item of items) {
-    const last = chunks.at(-1)
-    if (last !== undefined && fits(last, item)) last.push(item)
-    else chunks.push([item])
-  }
-  return chunks
 }

@@ -75,8 +75,7 @@ export class Receiver<Payload> {
 
   #allow(handlers: number): void {
     this.#concurrency = handlers
-    // A store that cannot be reached gets it with the next announcement.
-    this.#worker.setConcurrency(handlers).catch(() => {})
+    void this.#worker.setConcurrency(handlers)
   }
 
   async #hand(job: Delivery<Payload>): Promise<unknown> {

@@ -1,15 +1,22 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import type { ByteString } from '../../core/base/bytes.ts'
+import { type ByteString, textFromBytes } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import type { Timer } from '../../core/contracts/world.ts'
 import { type CronTimes, cronTimes, intervalTimes } from '../cron/cron-times.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { compareAndWrite } from '../../core/block/compare-and-write.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { bodyOf, encodeRecord, headerOf, type JobHeader } from './job-record.ts'
-import type { QueueKeys } from './queue-keys.ts'
+import { followRange, type RangeState } from '../../core/block/range-follower.ts'
+import type { Chore } from './claims/chore.ts'
+import type { Membership } from './claims/membership.ts'
+import { additionOf } from './job-addition.ts'
+import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader } from './job-record.ts'
+import { lastSegment, type QueueKeys } from './queue-keys.ts'
+import type { QueueLink } from './queue-link.ts'
 
 /** When a job comes again: at the times of a cron expression, or after so long each time. */
 export interface RepeatOption {
@@ -41,13 +48,12 @@ interface RepeatHeader {
 interface KnownRepeat {
   readonly kv: KeyValue
   readonly times: CronTimes
-  readonly nextMs: number
+  /** Infinity once its job is added, until the watch brings the next time. */
+  nextMs: number
 }
 
-export interface DueRepeat {
-  readonly compare: readonly Compare[]
-  readonly then: readonly Operation[]
-}
+/** The wall clock is read this often, since it may be set. */
+const lookMs = 1_000
 
 /** Throws `invalid-argument`. Set up again with the same times, a job that was due meanwhile still comes. */
 export async function setRepeat(
@@ -78,53 +84,87 @@ function repeatTimes({ cron, timeZone, every }: RepeatOption): Omit<RepeatHeader
   return { cron, timeZone, everyMs }
 }
 
-/** The repeated jobs as the dispatcher knows them: which are due, and what adds them. */
+/** Adds the repeated jobs when they are due. Every worker may: a job commits with its time, so each comes once. */
 export class Repeats {
-  readonly #keys: QueueKeys
-  readonly #known = new Map<string, KnownRepeat>()
+  readonly #link: QueueLink
+  readonly #signal: AbortSignal
+  readonly #adding: Chore
+  readonly #known = new Map<ByteString, KnownRepeat>()
+  #alarm: Timer | undefined
 
-  constructor(keys: QueueKeys) {
-    this.#keys = keys
+  constructor(link: QueueLink, member: Membership) {
+    this.#link = link
+    this.#signal = member.signal
+    this.#adding = member.chore(async () => {
+      const nowMs = link.world.clock.wallMs()
+      const due = [...this.#known.values()].filter(({ nextMs }) => nextMs <= nowMs)
+      await Promise.all(due.map((repeat) => this.#add(repeat, nowMs)))
+      this.#look()
+    })
   }
 
-  /** By the wall clock. */
-  get nextMs(): number {
+  /** Until the membership ends. */
+  async follow(): Promise<void> {
+    const { store, world, keys } = this.#link
+    const signal = this.#signal
+    while (!signal.aborted) {
+      await followRange({
+        store,
+        world,
+        range: keys.range('repeats'),
+        signal,
+        onState: (state) => this.#learn(state),
+      }).catch(() => pause(world, lookMs, signal))
+    }
+    this.#alarm?.cancel()
+  }
+
+  #learn({ kvs, changed }: RangeState): void {
+    if (changed === undefined) this.#known.clear()
+    for (const key of changed ?? kvs.keys()) {
+      const kv = kvs.get(key)
+      this.#known.delete(key)
+      if (kv === undefined) continue
+      const header = headerOf<RepeatHeader>(kv.value)
+      const times = timesOf(header)
+      this.#known.set(key, { kv, times, nextMs: times.next(header.lastMs) })
+    }
+    this.#look()
+  }
+
+  #look(): void {
+    const { clock, timers } = this.#link.world
     let nextMs = Infinity
     for (const known of this.#known.values()) nextMs = Math.min(nextMs, known.nextMs)
-    return nextMs
+    const leftMs = nextMs - clock.wallMs()
+    this.#alarm?.cancel()
+    if (leftMs <= 0) this.#adding.request()
+    else if (leftMs < Infinity && !this.#signal.aborted)
+      this.#alarm = timers.after(Math.min(leftMs, lookMs), () => this.#look())
   }
 
-  set(id: string, kv: KeyValue): void {
-    const header = headerOf<RepeatHeader>(kv.value)
-    const times = timesOf(header)
-    this.#known.set(id, { kv, times, nextMs: times.next(header.lastMs) })
-  }
-
-  remove(id: string): void {
-    this.#known.delete(id)
-  }
-
-  /** Of times that were missed, the newest counts. Each comes once: what it adds is written only if nobody has done so before. */
-  *due(nowMs: number): Generator<DueRepeat> {
-    for (const [id, { kv, times, nextMs }] of this.#known) {
-      if (nextMs > nowMs) continue
-      const header = headerOf<RepeatHeader>(kv.value)
-      const [atMs = nextMs] = times.between(header.lastMs, nowMs, 1)
-      this.#known.set(id, { kv, times, nextMs: times.next(atMs) })
-      const body = bodyOf(kv.value)
-      const job = encodeRecord({ ...header.job, atMs: nowMs }, body)
-      yield {
-        compare: [writtenAt(kv.key, kv.modRevision)],
-        then: [
-          { op: 'put', key: this.#jobKey(id, atMs), value: job },
-          { op: 'put', key: kv.key, value: encodeRecord({ ...header, lastMs: atMs }, body) },
-        ],
-      }
-    }
-  }
-
-  #jobKey(id: string, atMs: number): ByteString {
-    return this.#keys.of('jobs', id + encodeURIComponent(`@${atMs}`))
+  /** Of times that were missed, the newest counts. */
+  async #add(repeat: KnownRepeat, nowMs: number): Promise<void> {
+    const { store, keys, queue } = this.#link
+    const { key, value, modRevision } = repeat.kv
+    const [header, data] = [headerOf<RepeatHeader>(value), bodyOf(value)]
+    const [atMs = repeat.nextMs] = repeat.times.between(header.lastMs, nowMs, 1)
+    const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
+    const { job, then } = additionOf(
+      keys,
+      id,
+      jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data)),
+      nowMs,
+      true,
+    )
+    const compare = [writtenAt(key, modRevision)]
+    const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
+    const { refused } = await this.#link.run({
+      commands: [{ queue, type: 'add', jobs: [job] }],
+      txn: { compare, then: [...then, advance] },
+    })
+    if (refused === 'job') await store.txn({ compare, then: [advance] })
+    repeat.nextMs = Infinity
   }
 }
 
@@ -137,7 +177,7 @@ export async function listRepeats(
   return kvs.map(({ key, value }) => {
     const header = headerOf<RepeatHeader>(value)
     const { cron, timeZone, everyMs, lastMs } = header
-    const id = nameOfSegment(keys.partsOf(key)[1] as string)
+    const id = nameOfSegment(lastSegment(key))
     return { id, cron, timeZone, everyMs, nextAtMs: timesOf(header).next(lastMs) }
   })
 }

@@ -41,7 +41,7 @@ export function checkExchange(log: CommittedLog, name: string): InvariantViolati
       if (isInRange(prefixRange(exchangesPrefix), key))
         bindings = exchangeIn(event.type === 'put' ? event.kv : undefined, name)?.bindings ?? []
       const [, queue, kind] = key.slice(queuesPrefix.length - 1).split('/')
-      if (event.type !== 'put' || !key.startsWith(queuesPrefix) || kind !== 'jobs') continue
+      if (event.type !== 'put' || !key.startsWith(queuesPrefix) || kind !== 'inbox') continue
       queues.push(queue as string)
       subject = headerOf<JobHeader>(event.kv.value).subject ?? ''
     }

@@ -13,7 +13,8 @@ import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { holdRole } from '../../../core/block/role.ts'
-import { QueueKeys } from '../../queues/queue-keys.ts'
+import { queueLength } from '../../queues/inbox.ts'
+import { withLinks } from '../../queues/queue-link.ts'
 import { type QueueWrite, SharedWrites } from '../../../core/block/shared-writes.ts'
 import { endedTasks, keys, runKey } from '../compute-keys.ts'
 import type { RunRecord } from '../records.ts'
@@ -187,8 +188,11 @@ class SchedulerTerm {
     const lengths = new Map<string, number>()
     for (const { scale } of this.#pool.services.values()) {
       if (scale?.by !== 'queue') continue
-      const jobs = { ...new QueueKeys(scale.queue).range('jobs'), countOnly: true }
-      lengths.set(scale.queue, (await this.#parts.store.range(jobs, { signal: this.#over })).count)
+      const { store, world } = this.#parts
+      lengths.set(
+        scale.queue,
+        await withLinks(store, world, (links) => queueLength(links.to(scale.queue), { signal: this.#over })),
+      )
     }
     this.#queueLengths = lengths
   }

@@ -13,7 +13,6 @@ import {
 } from '../../../core/block/key-operations.ts'
 import type { SharedReads } from '../../../core/block/shared-reads.ts'
 import type { Delivery } from '../../queues/delivery.ts'
-import { QueueKeys } from '../../queues/queue-keys.ts'
 import type { SharedWrites } from '../../../core/block/shared-writes.ts'
 import { endedSagas, keys, mayBeCancelled, type SagaRecord, signalsIn, type Wake } from './saga-record.ts'
 
@@ -23,6 +22,7 @@ export interface JournalParts {
   readonly reads: SharedReads
   readonly writes: SharedWrites
   readonly wake: Wake
+  cancelJob(queue: string, id: string): Promise<unknown>
 }
 
 /** The record of one saga while one job drives it. Every write is fenced by that job; after one has failed, all later ones do. */
@@ -79,9 +79,9 @@ export class Journal {
         : await wake(queue, this.#path, Math.max(0, dueMs - world.clock.wallMs()))
     await this.#inTurn(() => [
       putJson(keys.open + this.#path, { ...this.record, queue, timer: job?.id }),
-      ...this.#timerRemoval(),
       ...(job?.then ?? []),
     ])
+    await this.#cancelTimer()
   }
 
   async end(state: 'completed' | 'aborted', result?: string): Promise<void> {
@@ -92,9 +92,9 @@ export class Journal {
     const held = locks.flatMap((kv) => (kv !== undefined && recordIn(kv) === path ? [kv.key] : []))
     await this.#inTurn(() => [
       ...[keys.open + path, keys.cancels + path, keys.signals + path, ...held].map(deleteKey),
-      ...this.#timerRemoval(),
       ...endedSagas.put(path, { ...record, state, result }, world.clock.wallMs() + record.keepMs),
     ])
+    await this.#cancelTimer()
   }
 
   async signals(): Promise<ReadonlyMap<string, string>> {
@@ -115,10 +115,11 @@ export class Journal {
     throw new Error(`it is held by ${decodeURIComponent(kv === undefined ? 'nobody' : recordIn(kv))}`)
   }
 
-  #timerRemoval(): Operation[] {
+  /** A timer that survives a crash here only makes a worker look at the record once more. */
+  async #cancelTimer(): Promise<void> {
     const { timer, queue } = this.record
-    if (timer === undefined || timer === this.job.id) return []
-    return (['jobs', 'tries'] as const).map((kind) => deleteKey(new QueueKeys(queue).of(kind, timer)))
+    if (timer !== undefined && timer !== this.job.id)
+      await this.#parts.cancelJob(queue, timer).catch(() => {})
   }
 
   #inTurn(operations: () => readonly Operation[]): Promise<void> {

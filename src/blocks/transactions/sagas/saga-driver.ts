@@ -55,6 +55,7 @@ export class SagaDriver {
       world,
       reads: new SharedReads(store, world),
       writes: new SharedWrites(store),
+      cancelJob: (queue, id) => this.queue(queue).cancel(id),
       wake: (queue, path, delayMs) =>
         this.queue(queue).writes(path, {
           key: path.length > 256 ? digestOf(path) : path,

@@ -1,0 +1,173 @@
+// A user's transaction cannot run a queue command. It puts the job under `inbox/`, and any process moves it in.
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { deleteKey, isAbsent, writtenAt } from '../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import type { StoredJob } from '../../core/contracts/job-store.ts'
+import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
+import { type Addition, additionOf } from './job-addition.ts'
+import { hasEnded } from './job-end.ts'
+import { headerOf, type JobHeader } from './job-record.ts'
+import { lastSegment } from './queue-keys.ts'
+import type { QueueLink } from './queue-link.ts'
+
+interface Entry {
+  readonly id: string
+  readonly kv: KeyValue
+  readonly header: JobHeader
+}
+
+const pageMax = 1_000
+const readsMax = 64
+export const stepBytesMax = 256 * 1024
+
+/** For a transaction of the store. With an id that the caller chose, it fails where `add` would add nothing. */
+export async function inboxWrites(
+  link: QueueLink,
+  { job }: Addition,
+): Promise<{ readonly compare: readonly Compare[]; readonly then: readonly Operation[] }> {
+  const key = link.keys.of('inbox', job.id)
+  const compare = job.uniqueForMs === undefined ? [] : [isAbsent(key), await isIdFree(link, job.id)]
+  return { compare, then: [{ op: 'put', key, value: Buffer.from(job.body) }] }
+}
+
+/** No comparison says "this job has still ended". A key under `reuse/` stands in: whatever revives the id deletes it. */
+async function isIdFree(link: QueueLink, id: string): Promise<Compare> {
+  const isUnknown = link.jobs.isAbsent(link.queue, id)
+  if (!(await mayReplace(link, await link.get(id)))) return isUnknown
+  const key = link.keys.of('reuse', id)
+  const { revision, replies } = await link.store.txn({
+    compare: [isAbsent(key)],
+    then: [{ op: 'put', key, value: new Uint8Array() }],
+    else: [{ op: 'range', key }],
+  })
+  const known = replies[0]?.op === 'range' ? replies[0].kvs[0] : undefined
+  return (await mayReplace(link, await link.get(id)))
+    ? writtenAt(key, known?.modRevision ?? revision)
+    : isUnknown
+}
+
+async function mayReplace(link: QueueLink, job: StoredJob | undefined): Promise<boolean> {
+  if (job === undefined || !hasEnded(job)) return false
+  return job.state === 'dead' || job.uniqueUntilMs <= (await link.status()).nowMs
+}
+
+/** Moves in, in commit order, all jobs that were committed before the call. */
+export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promise<void> {
+  const { store, keys } = link
+  const range = keys.range('inbox')
+  const first = await store.range({ ...range, limit: pageMax }, call)
+  if (!first.more) return await moveAll(link, byCreation(first.kvs), call)
+  const { kvs } = await readWholeRange(store, { ...range, keysOnly: true }, call)
+  const commits = [...grouped(byCreation(kvs), (kv) => kv.createRevision).values()]
+  for (const some of inChunks(commits, ({ length }) => length, { bytesMax: readsMax }))
+    await moveAll(link, await readAgain(link, some.flat(), call), call)
+}
+
+/** Those that are still there. */
+async function readAgain(
+  { store }: QueueLink,
+  kvs: readonly KeyValue[],
+  call: CallOptions,
+): Promise<KeyValue[]> {
+  const replies = await Promise.all(kvs.map(({ key }) => store.range({ key }, call)))
+  return replies.flatMap((reply, i) => reply.kvs.filter((kv) => kv.createRevision === kvs[i]?.createRevision))
+}
+
+async function moveAll(link: QueueLink, kvs: readonly KeyValue[], call: CallOptions): Promise<void> {
+  const entries = parentsFirst(
+    kvs.map((kv) => ({ id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) })),
+  )
+  const watchedFrom = entries.some(({ header }) => header.delayMs !== undefined)
+    ? await firstJoin(link, call)
+    : Infinity
+  for (const chunk of inChunks(entries, ({ kv }) => kv.value.length, {
+    countMax: link.stepJobsMax,
+    bytesMax: stepBytesMax,
+  })) {
+    if (await move(link, chunk, watchedFrom, call)) continue
+    // Another process was faster, or one of the ids is taken.
+    for (const kv of await readAgain(
+      link,
+      chunk.map((entry) => entry.kv),
+      call,
+    )) {
+      const entry = { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
+      if (!(await move(link, [entry], watchedFrom, call)))
+        await link.store.txn(
+          { compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key)] },
+          call,
+        )
+    }
+  }
+}
+
+/** The revision since which a worker has moved jobs in as they came. */
+async function firstJoin({ store, keys }: QueueLink, call: CallOptions): Promise<number> {
+  const { kvs } = await store.range({ ...keys.range('members'), keysOnly: true }, call)
+  return byCreation(kvs)[0]?.createRevision ?? Infinity
+}
+
+async function move(
+  link: QueueLink,
+  entries: readonly Entry[],
+  watchedFrom: number,
+  { signal, timeoutMs }: CallOptions,
+): Promise<boolean> {
+  const { keys, queue, world } = link
+  const then = entries.map(({ kv }) => deleteKey(kv.key))
+  const jobs = entries.map(({ id, kv, header }) => {
+    const addition = additionOf(
+      keys,
+      id,
+      textFromBytes(kv.value),
+      world.clock.wallMs(),
+      kv.createRevision > watchedFrom,
+      header,
+    )
+    then.push(...addition.then)
+    if (header.uniqueUntilMs !== undefined) then.push(deleteKey(keys.of('reuse', id)))
+    return { ...addition.job, replacesEnded: true }
+  })
+  const compare = entries.map(({ kv }) => writtenAt(kv.key, kv.modRevision))
+  const outcome = await link.run(
+    { commands: [{ queue, type: 'add', jobs }], txn: { compare, then } },
+    { signal, timeoutMs },
+  )
+  return outcome.refused === undefined
+}
+
+/** Within one commit jobs go by id, but each behind those that it waits for. */
+function parentsFirst(entries: readonly Entry[]): Entry[] {
+  const left = new Map(entries.map((entry) => [entry.id, entry]))
+  const sorted: Entry[] = []
+  const place = (entry: Entry): void => {
+    if (!left.delete(entry.id)) return
+    for (const id of entry.header.after ?? []) {
+      const parent = left.get(id)
+      if (parent?.kv.createRevision === entry.kv.createRevision) place(parent)
+    }
+    sorted.push(entry)
+  }
+  for (const entry of entries) place(entry)
+  return sorted
+}
+
+export async function inboxLength({ store, keys }: QueueLink, call?: CallOptions): Promise<number> {
+  return (await store.range({ ...keys.range('inbox'), countOnly: true }, call)).count
+}
+
+/** Jobs that have not ended. One that is being moved in may count twice. */
+export async function queueLength(link: QueueLink, call?: CallOptions): Promise<number> {
+  const unmoved = await inboxLength(link, call)
+  const { waiting, delayed, blocked, active } = (await link.status(call)).counts
+  return unmoved + waiting + delayed + blocked + active
+}
+
+/** Exact, also where the end of each job adds the next through the inbox. */
+export async function isEmpty(link: QueueLink, call?: CallOptions): Promise<boolean> {
+  const { counts, totals } = await link.status(call)
+  if (counts.waiting + counts.delayed + counts.blocked + counts.active > 0) return false
+  return (await inboxLength(link, call)) === 0 && (await link.status(call)).totals.added === totals.added
+}

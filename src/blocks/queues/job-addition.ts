@@ -1,0 +1,44 @@
+import { putJson } from '../../core/block/key-operations.ts'
+import type { JobToAdd } from '../../core/contracts/job-store.ts'
+import type { Operation } from '../../core/contracts/store.ts'
+import { headerIn, type JobHeader } from './job-record.ts'
+import type { QueueKeys } from './queue-keys.ts'
+
+/** A new job, and the writes that must commit with it. */
+export interface Addition {
+  readonly job: JobToAdd & { readonly id: string }
+  readonly then: readonly Operation[]
+}
+
+export type Start = Pick<JobToAdd, 'state' | 'delayMs' | 'atMs'>
+
+const atOnce: Start = { state: 'waiting' }
+const blocked: Start = { state: 'blocked' }
+const none: readonly Operation[] = []
+
+/** `isFresh`: the job was added just now, so its delay runs in full, whatever the clocks say. */
+export function additionOf(
+  keys: QueueKeys,
+  id: string,
+  body: string,
+  nowMs: number,
+  isFresh: boolean,
+  header = headerIn(body),
+): Addition {
+  const { key, priority, after, atMs: addedMs, uniqueUntilMs } = header
+  const isBlocked = after !== undefined && after.length > 0
+  const { state, delayMs, atMs } = isBlocked ? blocked : startOf(header, nowMs, isFresh)
+  const uniqueForMs = uniqueUntilMs && Math.max(0, Math.ceil(uniqueUntilMs - Math.max(addedMs, nowMs)))
+  return {
+    job: { id, body, key: key && encodeURIComponent(key), priority, state, delayMs, atMs, uniqueForMs },
+    then: isBlocked ? [putJson(keys.of('after/due/new', id), true)] : none,
+  }
+}
+
+/** Of an earlier delay only the wall clocks tell how much is left: at most all of it. */
+export function startOf({ notBeforeMs, delayMs }: JobHeader, nowMs: number, isFresh: boolean): Start {
+  if (notBeforeMs === undefined) return atOnce
+  if (delayMs === undefined) return notBeforeMs > nowMs ? { state: 'delayed', atMs: notBeforeMs } : atOnce
+  const leftMs = isFresh ? delayMs : Math.min(delayMs, notBeforeMs - nowMs)
+  return leftMs > 0 ? { state: 'delayed', delayMs: Math.ceil(leftMs) } : atOnce
+}

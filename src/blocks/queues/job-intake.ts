@@ -1,0 +1,148 @@
+import { detached } from '../../core/base/async-context.ts'
+import { Batcher } from '../../core/base/batcher.ts'
+import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
+import type { JobStep } from '../../core/contracts/job-store.ts'
+import type { WriteOptions } from '../../core/contracts/store.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
+import { emptyInbox, stepBytesMax } from './inbox.ts'
+import type { Addition } from './job-addition.ts'
+import { hasEnded } from './job-end.ts'
+import type { QueueLink } from './queue-link.ts'
+
+interface Adding {
+  readonly addition: Addition
+  resolve(isNew: boolean): void
+  reject(error: unknown): void
+}
+
+const stepJobsMax = 1_000
+const intakes = new WeakMap<QueueLink, JobIntake>()
+const bytesOf = ({ job }: Addition): number => job.body.length
+const hasOwnId = ({ job }: Addition): boolean => job.uniqueForMs !== undefined
+
+/** Adds one process's jobs to a queue in the order of the calls, and behind all that the inbox has. */
+export class JobIntake {
+  readonly #link: QueueLink
+  readonly #batcher: Batcher<Adding>
+
+  static of(link: QueueLink): JobIntake {
+    const intake = intakes.get(link) ?? new JobIntake(link)
+    intakes.set(link, intake)
+    return intake
+  }
+
+  private constructor(link: QueueLink) {
+    this.#link = link
+    this.#batcher = new Batcher({
+      lanes: 1,
+      bytesMax: stepBytesMax,
+      bytesOf: ({ addition }) => bytesOf(addition),
+      countMax: (waiting) => this.#stepLength(waiting, false),
+      defer: (start) => detached(() => queueMicrotask(start)),
+      run: (batch) =>
+        this.#store(batch, {}).catch((error: unknown) => {
+          for (const adding of batch) adding.reject(error)
+        }),
+    })
+  }
+
+  /** False: its id is taken. */
+  add(addition: Addition): Promise<boolean> {
+    const added = new Promise<boolean>((resolve, reject) => this.#batcher.add({ addition, resolve, reject }))
+    this.#link.lastAdd = added
+    return added
+  }
+
+  async addMany(additions: readonly Addition[], options: WriteOptions): Promise<boolean[]> {
+    const isShared = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
+    const areNew: boolean[] = []
+    for (const chunk of inChunks(additions, bytesOf, { countMax: stepJobsMax, bytesMax: stepBytesMax })) {
+      if (isShared) {
+        areNew.push(...(await Promise.all(chunk.map((addition) => this.add(addition)))))
+        continue
+      }
+      const from = areNew.length
+      const left = chunk.map((addition, i) => ({
+        addition,
+        resolve: (isNew: boolean): void => {
+          areNew[from + i] = isNew
+        },
+      }))
+      while (left.length > 0)
+        await this.#store(left.splice(0, this.#stepLength(left, options.fence !== undefined)), options)
+    }
+    return areNew
+  }
+
+  /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */
+  #stepLength(waiting: readonly Pick<Adding, 'addition'>[], isFenced: boolean): number {
+    const atomicMax = this.#link.stepJobsMax
+    let [count, isAtomic, hasIds] = [0, isFenced, false]
+    for (const { addition } of waiting) {
+      isAtomic ||= addition.then.length > 0
+      hasIds ||= hasOwnId(addition)
+      if (count === stepJobsMax || (isAtomic && (hasIds || count >= atomicMax))) break
+      count += 1
+    }
+    return Math.max(1, count)
+  }
+
+  async #store(batch: readonly Omit<Adding, 'reject'>[], options: WriteOptions): Promise<void> {
+    const additions = batch.map(({ addition }) => addition)
+    // A job that replaces an ended one needs a step of its own, and must keep its place among these.
+    const isSingly = batch.length > 1 && (await this.#hasOneEnded(additions, options))
+    if (isSingly) {
+      for (const adding of batch) await this.#store([adding], options)
+      return
+    }
+    const ids = await this.#addTogether(additions, options)
+    for (let i = 0; i < batch.length; i++) if (ids?.[i] !== undefined) batch[i]?.resolve(true)
+    for (const adding of batch.filter((_, i) => ids?.[i] === undefined)) {
+      const mayBeFree =
+        ids === undefined || (batch.length === 1 && (await this.#hasOneEnded(additions, options)))
+      adding.resolve(mayBeFree && (await this.#addAlone(adding.addition, options)))
+    }
+  }
+
+  async #hasOneEnded(additions: readonly Addition[], { signal, timeoutMs }: WriteOptions): Promise<boolean> {
+    const { jobs, queue } = this.#link
+    const ids = additions.filter(hasOwnId).map(({ job }) => job.id)
+    return (
+      ids.length > 0 &&
+      (await jobs.get(queue, ids, { signal, timeoutMs })).some((job) => job !== undefined && hasEnded(job))
+    )
+  }
+
+  /** `undefined`: none was added, since the inbox is in use and may get one of these ids. */
+  async #addTogether(
+    additions: readonly Addition[],
+    options: WriteOptions,
+  ): Promise<readonly (string | undefined)[] | undefined> {
+    const link = this.#link
+    const then = additions.filter((each) => each.then.length > 0).flatMap((each) => each.then)
+    const step: JobStep = {
+      commands: [{ queue: link.queue, type: 'add', jobs: additions.map(({ job }) => job) }],
+      txn: then.length === 0 ? undefined : { compare: [], then },
+    }
+    let outcome = await link.run({ ...step, unlessKeysIn: link.keys.range('inbox') }, options)
+    if (outcome.refused === 'keys') {
+      await emptyInbox(link, { signal: options.signal, timeoutMs: options.timeoutMs })
+      if (additions.some(hasOwnId)) return undefined
+      outcome = await link.run(step, options)
+    }
+    const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
+    return reply?.type === 'add' ? reply.ids : []
+  }
+
+  async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<boolean> {
+    const { keys, queue } = this.#link
+    const step: JobStep = {
+      commands: [{ queue, type: 'add', jobs: [{ ...job, replacesEnded: true }] }],
+      txn: {
+        compare: [isAbsent(keys.of('inbox', job.id))],
+        then: [...then, deleteKey(keys.of('reuse', job.id))],
+      },
+    }
+    return (await this.#link.run(step, options)).refused === undefined
+  }
+}

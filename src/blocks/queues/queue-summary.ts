@@ -1,0 +1,80 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import { byCreation } from '../../core/block/range-pages.ts'
+import type { JobQuery, StoredJob } from '../../core/contracts/job-store.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import type { MemberRecord } from './claims/membership.ts'
+import { openStates } from './job-finder.ts'
+import { headerIn, headerOf, type JobHeader } from './job-record.ts'
+import type { QueueCounts } from './queue-figures.ts'
+import type { QueueLink } from './queue-link.ts'
+
+export interface QueueSummary {
+  readonly name: string
+  /** Jobs that could start now. */
+  readonly waiting: number
+  /** Those that wait for their time to come. */
+  readonly delayed?: number | undefined
+  readonly active: number
+  /** Those that wait for another attempt. */
+  readonly retrying: number
+  readonly dead: number
+  readonly workers: number
+  readonly isPaused: boolean
+  /** Since when the oldest job is due that has not ended. */
+  readonly dueSinceMs?: number | undefined
+  /** Over the last ten seconds; `failed` counts attempts. Absent while nobody works on the queue. */
+  readonly perSecond?: QueueCounts | undefined
+}
+
+const lookMax = 50
+const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
+
+/** Reads the counts, and only the first jobs of each state. */
+export async function summaryOf(link: QueueLink, call: CallOptions): Promise<QueueSummary> {
+  const { store, keys, jobs, queue } = link
+  const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox] = await Promise.all([
+    link.status(call),
+    store.range(keys.range('members'), call),
+    store.range({ ...keys.range('inbox'), limit: lookMax }, call),
+  ])
+  const queries: JobQuery[] = openStates
+    .filter((state) => counts[state] > 0)
+    .map((state) => ({ state, limit: state === 'delayed' ? lookMax : 1 }))
+  // Jobs of a higher priority may keep older ones waiting.
+  if (prioritized > 0)
+    queries.push(
+      { state: 'waiting', limit: 1, priority: { min: 0, max: 0 } },
+      { state: 'waiting', limit: lookMax, isDescending: true },
+    )
+  const first = (await Promise.all(queries.map((query) => jobs.list(queue, query, call)))).flatMap(
+    (page) => page.jobs,
+  )
+  const unmoved = inbox.kvs.map(({ value }) => headerOf<JobHeader>(value))
+  const due = first.filter((job) => isPostponed(job) && job.atMs <= nowMs).length
+  const early = unmoved.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
+  const sinceMs = Math.min(
+    ...unmoved.map(dueMsOf),
+    ...first.map((job) => (isPostponed(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
+  )
+  const [oldest] = byCreation(members.kvs)
+  return {
+    name: keys.name,
+    waiting: counts.waiting - retrying.waiting + counts.blocked + due + inbox.count - early,
+    delayed: Math.max(0, counts.delayed - retrying.delayed - due) + early,
+    active: counts.active,
+    retrying: retrying.waiting + retrying.delayed,
+    dead: counts.dead,
+    workers: members.count,
+    isPaused,
+    dueSinceMs: sinceMs <= Math.max(nowMs, link.world.clock.wallMs()) ? sinceMs : undefined,
+    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? idle),
+  }
+}
+
+function isPostponed({ state, attempts }: StoredJob): boolean {
+  return state === 'delayed' && attempts === 0
+}
+
+function dueMsOf({ atMs, notBeforeMs = 0 }: JobHeader): number {
+  return Math.max(atMs, notBeforeMs)
+}

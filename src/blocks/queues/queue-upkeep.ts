@@ -1,0 +1,33 @@
+import type { QueueStatus } from '../../core/contracts/job-store.ts'
+import type { Membership } from './claims/membership.ts'
+import { emptyInbox } from './inbox.ts'
+import { JobDependencies } from './job-dependencies.ts'
+import type { QueueLink } from './queue-link.ts'
+import type { QueueSettings } from './queue-settings.ts'
+import { Repeats } from './repeats.ts'
+
+/** Starts what a worker does for its queue beside the jobs: the inbox, dependencies, repeats and old results. Returns the part for each look at the queue. */
+export function startUpkeep(
+  link: QueueLink,
+  member: Membership,
+  { results }: QueueSettings,
+): (status: QueueStatus) => void {
+  const dependencies = new JobDependencies(link)
+  void member.chore(() => emptyInbox(link)).follow(link.keys.range('inbox'))
+  void member.chore(() => dependencies.resolve(member.signal)).follow(link.keys.range('after/due'))
+  void new Repeats(link, member).follow()
+  const bounds = { keep: results.most, ageMs: Math.ceil(results.forMs) }
+  const sweeping = member.chore(() => dependencies.sweep())
+  const trimming = member.chore(() => link.trim('completed', bounds))
+  const trimmingCancelled = member.chore(async () => {
+    // Without its record, a cancelled job would count as completed for those that wait for it.
+    await emptyInbox(link)
+    await dependencies.resolve(member.signal)
+    await link.trim('cancelled', bounds)
+  })
+  return ({ counts }) => {
+    if (counts.blocked > 0) sweeping.request()
+    if (counts.completed > 0) trimming.request()
+    if (counts.cancelled > 0) trimmingCancelled.request()
+  }
+}
