@@ -1,6 +1,8 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import type { SqlTransaction, StagedEnd } from '../../core/contracts/sql-jobs.ts'
 import {
   type CallOptions,
   type Compare,
@@ -14,6 +16,7 @@ import { nameOfSegment } from '../../core/block/names.ts'
 import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../core/store/user-txn.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { type Claim, unchanged } from './claims/claim.ts'
+import { completion, resultText } from './job-end.ts'
 import {
   assertFits,
   dataTextIn,
@@ -25,6 +28,7 @@ import {
   valueIn,
 } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
+import type { QueueSettings } from './queue-settings.ts'
 
 /** What a handler is given of a job. */
 export interface Delivery<Payload = unknown> {
@@ -55,7 +59,11 @@ export interface Delivery<Payload = unknown> {
    * the result of `queue.writes()`, or operations. If a condition does not hold, the attempt fails. May be called several times.
    */
   atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
+  /** On PostgreSQL: completes the job in your open SQL transaction. Commit it before the handler returns, or the attempt fails. Not together with `atEnd`. */
+  complete(this: void, transaction: SqlTransaction, result?: unknown): Promise<void>
 }
+
+const twoEnds = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
 
 /** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
 export class ActiveDelivery<Payload> implements Delivery<Payload> {
@@ -70,6 +78,9 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
   readonly checks: Promise<void>[] = []
   /** By the monotonic clock: when the handler has taken too long. */
   endMs = Infinity
+  /** Of the last call of {@link complete}. */
+  staged: Promise<StagedEnd> | undefined
+  readonly #settings: QueueSettings
   readonly #link: QueueLink
   readonly #claim: Claim
   /** Made on demand: most handlers do not ask. */
@@ -78,10 +89,11 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
   /** A report that waits for its turn. Later ones replace its value. */
   #report: { value: unknown; stored?: Promise<unknown> } | undefined
 
-  constructor(link: QueueLink, claim: Claim) {
+  constructor(link: QueueLink, claim: Claim, settings: QueueSettings) {
     const { id, body, attempts, fence } = claim.job
     this.#link = link
     this.#claim = claim
+    this.#settings = settings
     this.id = id.includes('%') ? nameOfSegment(id) : id
     this.data = valueIn(dataTextIn(body)) as Payload
     this.attempt = attempts
@@ -145,7 +157,21 @@ export class ActiveDelivery<Payload> implements Delivery<Payload> {
     return await fencedTxn(this.#link.store, this.fence, userTxn(request), options)
   }
 
+  readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
+    if (this.compare.length + this.operations.length > 0) throw refusal('invalid-argument', twoEnds)
+    const [link, { job }] = [this.#link, this.#claim]
+    const { ifVersion: _, ...change } = completion(
+      link,
+      job,
+      this.#settings,
+      resultText(result, link.store),
+    ).change
+    this.staged = link.jobs.sql.end(transaction, link.queue, { ...change, ifDelivery: job.delivery })
+    await this.staged
+  }
+
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
+    if (this.staged !== undefined) throw refusal('invalid-argument', twoEnds)
     const request = endTxn(writes)
     this.compare.push(...request.compare, ...endTxn({ compare }).compare)
     this.operations.push(...request.then)

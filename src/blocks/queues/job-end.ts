@@ -1,8 +1,10 @@
 import { backoffMs } from '../../core/base/backoff.ts'
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
-import type { Operation } from '../../core/contracts/store.ts'
-import { headerIn, type JobFailure, noteOf, noteText } from './job-record.ts'
+import { limitsOf, type Operation, type Store } from '../../core/contracts/store.ts'
+import { resultJson } from '../../core/contracts/values.ts'
+import { reject } from './job-errors.ts'
+import { assertFits, headerIn, type JobFailure, noteOf, noteText } from './job-record.ts'
 import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
@@ -23,6 +25,18 @@ const finalReasons = new Set<JobFailure['reason']>(['rejected', 'expired'])
 
 export function hasEnded({ state }: StoredJob): boolean {
   return state === 'completed' || state === 'cancelled' || state === 'dead'
+}
+
+/** A result that cannot be kept ends the job with the dead: another attempt could not help. */
+export function resultText(result: unknown, store: Store): string {
+  if (result === undefined) return ''
+  try {
+    const text = resultJson('result', result)
+    assertFits('result', Buffer.byteLength(text), limitsOf(store.capabilities))
+    return text
+  } catch (error) {
+    throw reject(error as Error)
+  }
 }
 
 /** `result` is JSON, or empty. */

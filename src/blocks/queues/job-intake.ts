@@ -1,8 +1,11 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
+import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { emptyInbox, stepBytesMax } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
@@ -72,6 +75,20 @@ export class JobIntake {
         await this.#store(left.splice(0, this.#stepLength(left, options.fence !== undefined)), options)
     }
     return areNew
+  }
+
+  async addIn(
+    transaction: SqlTransaction,
+    additions: readonly Addition[],
+    { fence, signal }: WriteOptions,
+  ): Promise<readonly boolean[]> {
+    if (fence !== undefined || additions.some(({ then }) => then.length > 0)) {
+      const field = fence === undefined ? 'after' : 'fence'
+      throw refusal('invalid-argument', `${field} cannot be used together with transaction`, { field })
+    }
+    if (signal?.aborted === true) throw abortedError(signal)
+    const jobs = additions.map(({ job }) => ({ ...job, replacesEnded: true }))
+    return await this.#link.jobs.sql.add(transaction, this.#link.queue, jobs)
   }
 
   /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */

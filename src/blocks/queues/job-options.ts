@@ -1,6 +1,6 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../core/base/duration.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -46,6 +46,11 @@ export function headerFrom(options: JobOptions, atMs: number): JobHeader {
   // Most jobs say nothing of themselves.
   if (Object.keys(options).length === 0 && currentScope() === undefined)
     return { atMs, traceparent: currentTraceparent() }
+  // Its caller would believe that the job commits with it.
+  if (Reflect.get(options, 'transaction') !== undefined)
+    throw refusal('invalid-argument', 'only add, and addMany in its second argument, take a transaction', {
+      field: 'transaction',
+    })
   const { id, key, delay, at, after, afterAny, attempts, backoff, lossesMax } = options
   if (at !== undefined && !Number.isFinite(at?.getTime?.())) throw invalidArgument('at', at, 'a date')
   if (after !== undefined && !Array.isArray(after as unknown))

@@ -3,7 +3,6 @@ import { type App, eventually, keysUnder, simulate, sleep } from '../../core/blo
 import { messageType } from '../../core/messages/types/message-type.ts'
 import { retryAfter } from './job-errors.ts'
 import { QueueService } from './queue-service.ts'
-import { QueueKeys } from './queue-keys.ts'
 
 const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1s' })
 
@@ -80,7 +79,7 @@ describe('adding', () => {
       }
       expect((await write()).succeeded).toBe(true)
       expect((await write()).succeeded).toBe(false)
-      expect(await keysUnder(app.store, new QueueKeys('mail').range('jobs').key)).toHaveLength(1)
+      expect(await queues.overview.list()).toMatchObject([{ name: 'mail', waiting: 1 }])
     })
   })
 

@@ -6,10 +6,10 @@ import type {
   JobQuery,
   JobStep,
   JobStepReply,
-  JobStore,
   QueueStatus,
   StoredJob,
 } from '../../core/contracts/job-store.ts'
+import type { SqlJobStore } from '../../core/contracts/sql-jobs.ts'
 import {
   type CallOptions,
   type Compare,
@@ -45,7 +45,7 @@ const trimMax = 1_000
 
 /** The one place that opens the jobs of a store. */
 export class QueueLinks {
-  readonly jobs: JobStore
+  readonly jobs: SqlJobStore
   readonly store: Store
   readonly world: World
   readonly #links = new Map<string, QueueLink>()
@@ -90,7 +90,7 @@ export async function withLinks<T>(
 export class QueueLink {
   readonly store: Store
   readonly world: World
-  readonly jobs: JobStore
+  readonly jobs: SqlJobStore
   readonly keys: QueueKeys
   /** Its name in commands. */
   readonly queue: string

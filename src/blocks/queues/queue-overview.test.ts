@@ -36,8 +36,9 @@ describe('the overview of queues', () => {
           }),
         ]),
       )
-      const [summary] = await overview.list()
-      expect(summary?.perSecond?.failed).toBeGreaterThan(0)
+      await eventually(app.world, async () =>
+        expect((await overview.list())[0]?.perSecond?.failed).toBeGreaterThan(0),
+      )
       for (const state of ids) {
         const { jobs } = await overview.jobs('work', { state, limit: 10 })
         expect(jobs.map((job) => [job.id, job.state])).toEqual([[state, state]])
@@ -48,7 +49,7 @@ describe('the overview of queues', () => {
       const found = async (filter: Partial<JobFilter>) =>
         (await overview.jobs('work', { limit: 10, ...filter })).jobs.map(({ id }) => id)
       expect(await found({ state: 'waiting' })).toEqual(['waiting'])
-      expect(await found({})).toEqual(['active', 'delayed', 'retrying', 'waiting'])
+      expect((await found({})).sort()).toEqual(['active', 'delayed', 'retrying', 'waiting'])
       expect(await found({ contains: 'not yet' })).toEqual(['retrying'])
       expect(await overview.job('work', 'dead')).toMatchObject({
         data: 'rejected',

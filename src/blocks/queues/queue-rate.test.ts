@@ -11,6 +11,8 @@ function lateOnce({ store, world }: App, kind: string, delayMs: number, afterwar
   const writes = ({ then = [] }: TxnRequest) =>
     then.some(({ op, key }) => op === 'put' && key.includes(`/${kind}/`))
   return overriding(store, {
+    // So the queue runs on the transactions of this client.
+    openJobs: undefined,
     txn: async (request, options) => {
       if (!isFirst || !writes(request)) return await store.txn(request, options)
       isFirst = false
@@ -52,18 +54,18 @@ describe.each([
   ])('holds when the write of a start %s', async (_, delayMs, afterwards) => {
     await simulate(async (app) => {
       const starts: number[] = []
-      await work(app, lateOnce(app, 'active', delayMs, afterwards), 2, starts)
+      await work(app, lateOnce(app, 'held', delayMs, afterwards), 2, starts)
       await expectGap(app, starts)
     })
   })
 
-  test('holds when a new dispatcher starts before any worker has registered', async () => {
+  test('holds when the next worker is slow to register', async () => {
     await simulate(async (app) => {
       const starts: number[] = []
       const first = await work(app, app.store, 2, starts)
       await sleep(app.world, 5_000)
       await first.close()
-      await work(app, lateOnce(app, 'workers', 500), 0, starts)
+      await work(app, lateOnce(app, 'members', 500), 0, starts)
       await expectGap(app, starts)
     })
   })

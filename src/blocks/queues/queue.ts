@@ -5,6 +5,7 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, Compare, Operation, WriteOptions } from '../../core/contracts/store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
@@ -48,6 +49,11 @@ export interface ProcessOptions {
   readonly prefetch?: number
   /** A handler that takes longer has failed, and its signal fires. Default: no limit. */
   readonly timeout?: Duration
+}
+
+interface InTransaction {
+  /** On PostgreSQL: your open SQL transaction. The job exists once that commits. */
+  readonly transaction?: SqlTransaction
 }
 
 /** A job that was added. */
@@ -121,10 +127,11 @@ export class Queue<Payload = unknown> {
   }
 
   /** Stores a job; once this resolves, it is not lost. */
-  async add(data: Payload, options: JobOptions = {}): Promise<AddedJob> {
-    const { signal, timeoutMs, fence } = options
-    if (signal !== undefined || timeoutMs !== undefined || fence !== undefined) {
-      const [job] = await this.addMany([{ data, ...options }], options)
+  async add(data: Payload, options: JobOptions & InTransaction = {}): Promise<AddedJob> {
+    const { signal, timeoutMs, fence, transaction } = options
+    if (signal !== undefined || timeoutMs !== undefined || fence !== undefined || transaction !== undefined) {
+      const one = { data, ...options, transaction: undefined }
+      const [job] = await this.addMany([one], options)
       return job as AddedJob
     }
     const addition = this.#prepared(await this.#encoded(data), options)
@@ -135,9 +142,9 @@ export class Queue<Payload = unknown> {
   /** Stores jobs, as many in one transaction as the engine allows; of each transaction all or none. */
   async addMany(
     jobs: readonly (JobOptions & { readonly data: Payload })[],
-    call: WriteOptions = {},
+    call: WriteOptions & InTransaction = {},
   ): Promise<readonly AddedJob[]> {
-    const { signal, timeoutMs } = call
+    const { signal, timeoutMs, transaction } = call
     const fences = [
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
     ]
@@ -147,7 +154,9 @@ export class Queue<Payload = unknown> {
     for (const { data, ...options } of jobs)
       additions.push(this.#prepared(await this.#encoded(data), options, isOneOfMany))
     await this.#takePlaces(additions.length, signal)
-    const areNew = await this.#intake.addMany(additions, { signal, timeoutMs, fence })
+    const areNew = await (transaction === undefined
+      ? this.#intake.addMany(additions, { signal, timeoutMs, fence })
+      : this.#intake.addIn(transaction, additions, { signal, fence }))
     return additions.map(({ job }, i) => this.#added(jobs[i]?.id ?? job.id, areNew[i] === true))
   }
 

@@ -3,9 +3,8 @@ import { withinScope } from '../../core/block/call-scope.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
-import { type CallOptions, limitsOf, type Store } from '../../core/contracts/store.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
-import { resultJson } from '../../core/contracts/values.ts'
 import { keepingAlive, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
@@ -16,9 +15,10 @@ import type { Claim } from './claims/claim.ts'
 import { ClaimLoop } from './claims/claim-loop.ts'
 import type { Membership } from './claims/membership.ts'
 import { ActiveDelivery, type Delivery } from './delivery.ts'
-import { completion, death, failure } from './job-end.ts'
-import { expired, failureFrom, reject, retryAfter, wishOf } from './job-errors.ts'
-import { assertFits } from './job-record.ts'
+import { JobDependencies } from './job-dependencies.ts'
+import { completion, death, failure, resultText } from './job-end.ts'
+import { expired, failureFrom, retryAfter, wishOf } from './job-errors.ts'
+import { noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
@@ -144,18 +144,24 @@ export class JobWorker<Payload = unknown> {
     const link = this.#link
     let delivery: ActiveDelivery<Payload>
     try {
-      delivery = new ActiveDelivery(link, claim)
+      delivery = new ActiveDelivery(link, claim, this.#settings)
     } catch (error) {
       await claim.end((job) => death(link, job, failureFrom(error, job.worker, link.world)))
       return
     }
     let ending: Promise<AlthingError | undefined>
     try {
-      const result = resultText(await this.#handled(claim, delivery), link.store)
+      const returned = await this.#handled(claim, delivery)
       for (const check of delivery.checks) await check
-      ending = this.#complete(claim, delivery, result)
+      ending =
+        delivery.staged === undefined
+          ? this.#complete(claim, delivery, resultText(returned, link.store))
+          : this.#endStaged(claim, delivery)
     } catch (error) {
-      ending = this.#fail(claim, delivery, error)
+      ending =
+        delivery.staged === undefined
+          ? this.#fail(claim, delivery, error)
+          : this.#endStaged(claim, delivery, { error })
     }
     try {
       const refused = await ending
@@ -200,6 +206,33 @@ export class JobWorker<Payload = unknown> {
     }
     await claim.end((job) => failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)))
     return refused
+  }
+
+  /** The user's SQL transaction decides. Without its commit the attempt fails, since the user's rows are not there. */
+  async #endStaged(
+    claim: Claim,
+    delivery: ActiveDelivery<Payload>,
+    thrown?: { readonly error: unknown },
+  ): Promise<AlthingError | undefined> {
+    if ((await delivery.staged?.then((end) => end.isCommitted()).catch(() => false)) !== true) {
+      const open = refusal(
+        'conflict',
+        'the handler returned, but the transaction that completes its job has not committed',
+      )
+      await this.#fail(claim, delivery, thrown === undefined ? open : thrown.error)
+      return thrown === undefined ? open : undefined
+    }
+    claim.isOver = true
+    const { world, keys } = this.#link
+    if (thrown !== undefined)
+      logUserError(world, 'warn', 'a handler has thrown after it completed its job', thrown.error, {
+        queue: keys.name,
+        job: delivery.id,
+      })
+    // The periodic sweep would find its dependents too, but later.
+    if (noteOf(claim.job).dependents !== undefined)
+      await new JobDependencies(this.#link).sweep(claim.job.id).catch(() => {})
+    return undefined
   }
 
   async #fail(claim: Claim, delivery: Delivery, error: unknown): Promise<undefined> {
@@ -262,18 +295,6 @@ export class JobWorker<Payload = unknown> {
     // When a later attempt was due is not known here.
     const waitedMs = attempt === 1 ? Math.max(0, world.clock.wallMs() - Math.max(atMs, notBeforeMs)) : 0
     return { id, header, destination: keys.name, waitedMs, isOneOfMany }
-  }
-}
-
-/** A result that cannot be kept ends the job with the dead: another attempt could not help. */
-function resultText(result: unknown, store: Store): string {
-  if (result === undefined) return ''
-  try {
-    const text = resultJson('result', result)
-    assertFits('result', Buffer.byteLength(text), limitsOf(store.capabilities))
-    return text
-  } catch (error) {
-    throw reject(error as Error)
   }
 }
 

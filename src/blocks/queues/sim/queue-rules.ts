@@ -1,16 +1,23 @@
-import { headerOf, type JobHeader } from '../job-record.ts'
-import type { QueueKeys } from '../queue-keys.ts'
+import { textFromBytes } from '../../../core/base/bytes.ts'
+import type { WatchEvent } from '../../../core/contracts/store.ts'
+import { headerIn } from '../job-record.ts'
+import { decodeJob, type Job } from '../model/records.ts'
+import { lastSegment, type QueueKeys } from '../queue-keys.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 
 interface SeenJob {
   readonly key: string
+  /** The revision that added it, directly or to the inbox. */
   readonly order: number
+  readonly after: readonly string[]
   readonly notBeforeMs: number
   /** True time; in the past where it has no delay. */
   readonly dueMs: number
 }
+
+const endedStates = new Set([undefined, 'completed', 'cancelled', 'dead'])
 
 export interface QueueRules {
   readonly keys: QueueKeys
@@ -23,60 +30,77 @@ export interface QueueRules {
 
 /**
  * What holds of a queue whose keys have one job at a time: each acknowledged job has its effect exactly once; jobs of a key start one after the other, in the order in which
- * they were added; and no job starts before its time.
+ * they were added; and no job starts before its time, or before the jobs that it waits for.
  */
 export function checkQueueRules(log: CommittedLog, rules: QueueRules): InvariantViolation | undefined {
   const { keys, clockErrorMs, effects } = rules
   const jobs = new Map<string, SeenJob>()
-  const active = new Map<string, string>()
+  const active = new Set<string>()
   const written = new Set<string>()
-  const isDelivery = (key: string) => key.startsWith(keys.range('active').key)
   const violated = (message: string) => new InvariantViolation('queue-rules', message)
   for (const { change, timeMs } of log.commands) {
     const events = change?.events ?? []
+    const started: string[] = []
     for (const event of events) {
-      if (event.type !== 'delete') continue
-      const [kind, id = '', last = ''] = keys.partsOf(event.key)
-      if (!event.key.startsWith(keys.prefix)) continue
-      if (kind === 'jobs') jobs.delete(id)
-      if (kind === 'active') active.delete(last)
+      const key = event.type === 'put' ? event.kv.key : event.key
+      const id = lastSegment(key)
+      const job = jobIn(event, keys)
+      if (key.startsWith(`${keys.prefix}job/`)) active.delete(id)
+      if (key.startsWith(`${keys.prefix}job/`) && endedStates.has(job?.state)) jobs.delete(id)
+      else if (event.type === 'put' && !jobs.has(id)) {
+        const hasBody = key === keys.of('inbox', id) || key === `${keys.prefix}body/${id}`
+        const body = hasBody ? textFromBytes(event.kv.value) : job?.body
+        if (typeof body === 'string') jobs.set(id, seenJob(body, event.kv.modRevision, timeMs))
+      }
+      if (job?.state === 'active') started.push(id)
+      if (event.type !== 'put' || !key.startsWith(effects)) continue
+      if (event.kv.version > 1) return violated(`job ${id} had its effect ${event.kv.version} times`)
+      written.add(id)
     }
-    // A job may be added and begun at once.
-    const puts = events.filter((event) => event.type === 'put')
-    puts.sort((a, b) => Number(isDelivery(a.kv.key)) - Number(isDelivery(b.kv.key)))
-    for (const event of puts) {
-      const { key, value, createRevision, version } = event.kv
-      if (key.startsWith(effects)) {
-        if (version > 1) return violated(`job ${key.slice(effects.length)} had its effect ${version} times`)
-        written.add(key.slice(effects.length))
-      }
-      if (!key.startsWith(keys.prefix)) continue
-      const [kind, id = '', last = ''] = keys.partsOf(key)
-      if (kind === 'jobs') {
-        const { key: group = '', notBeforeMs = 0, atMs } = headerOf<JobHeader>(value)
-        // A store that hung may have written it long after it was added.
-        const dueMs = Math.min(notBeforeMs - epochMs, timeMs + notBeforeMs - atMs)
-        jobs.set(id, { key: group, order: createRevision, notBeforeMs, dueMs })
-      }
-      if (kind !== 'active') continue
-      const job = jobs.get(last)
-      if (job === undefined) continue
-      if (timeMs < job.dueMs - clockErrorMs)
-        return violated(`job ${last} started ${job.dueMs - timeMs} ms early`)
-      active.set(last, id)
-      if (job.key === '') continue
-      for (const other of active.keys())
-        if (other !== last && jobs.get(other)?.key === job.key)
-          return violated(`jobs ${other} and ${last} of key ${job.key} were at work together`)
-      const before = [...jobs].find(
-        ([, other]) => other.key === job.key && other.order < job.order && other.notBeforeMs === 0,
-      )
-      if (before !== undefined && job.notBeforeMs === 0)
-        return violated(`job ${last} of key ${job.key} started before ${before[0]}, which was added first`)
+    for (const id of started) {
+      const wrong = wrongStart(id, jobs, active, timeMs + clockErrorMs)
+      if (wrong !== undefined) return violated(`job ${id} started ${wrong}`)
+      active.add(id)
     }
   }
   const lost = [...rules.acknowledged].find((id) => !written.has(id))
   return lost === undefined ? undefined : violated(`job ${lost} was acknowledged, and never done`)
+}
+
+function jobIn(event: WatchEvent, { prefix }: QueueKeys): Job | undefined {
+  if (event.type !== 'put' || !event.kv.key.startsWith(`${prefix}job/`)) return undefined
+  return decodeJob(lastSegment(event.kv.key), textFromBytes(event.kv.value))
+}
+
+function seenJob(body: string, order: number, timeMs: number): SeenJob {
+  const { key = '', notBeforeMs = 0, atMs, after = [] } = headerIn(body)
+  // A store that hung may have written it long after it was added.
+  return {
+    key,
+    order,
+    after,
+    notBeforeMs,
+    dueMs: Math.min(notBeforeMs - epochMs, timeMs + notBeforeMs - atMs),
+  }
+}
+
+function wrongStart(
+  id: string,
+  jobs: ReadonlyMap<string, SeenJob>,
+  active: ReadonlySet<string>,
+  latestMs: number,
+): string | undefined {
+  const job = jobs.get(id)
+  if (job === undefined) return 'without having been added'
+  if (latestMs < job.dueMs) return `at least ${job.dueMs - latestMs} ms early`
+  for (const [name, other] of jobs) {
+    if (job.after.includes(name)) return `before the end of ${name}, which it waits for`
+    if (job.key === '' || other.key !== job.key) continue
+    if (active.has(name)) return `while ${name} of its key ${job.key} was at work`
+    if (other.order < job.order && other.notBeforeMs === 0 && job.notBeforeMs === 0)
+      return `before ${name} of its key ${job.key}, which was added first`
+  }
+  return undefined
 }
 
 /** No more than `max` deliveries begin in any stretch of `perMs`: its keys share one limit. */
@@ -86,7 +110,7 @@ export function checkRate(
   max: number,
   perMs: number,
 ): InvariantViolation | undefined {
-  const { key: active } = keys.range('active')
+  const active = `${keys.prefix}held/`
   const starts = log.commands.flatMap(({ change, timeMs }) =>
     (change?.events ?? [])
       .filter((event) => event.type === 'put' && event.kv.key.startsWith(active) && event.kv.version === 1)

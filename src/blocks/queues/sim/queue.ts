@@ -1,3 +1,4 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { Delivery } from '../delivery.ts'
 import type { Queue } from '../queue.ts'
@@ -16,9 +17,12 @@ const clockErrorMs = 2_500
 
 /** Every user adds jobs and does them. Each job writes an effect together with its end. */
 class QueueWorkload extends Workload {
-  readonly leavesNothingUnder = ['/althing/queues/']
+  readonly leavesNothingUnder = ['work', 'rated', 'succession'].flatMap((name) =>
+    ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
+  )
   readonly #acknowledged = new Set<string>()
   #isRated = false
+  #lastId: string | undefined
   readonly counts = { added: 0, delayed: 0, begun: 0, again: 0, failed: 0, cancelled: 0 }
 
   take(user: User): Promise<void> {
@@ -29,7 +33,7 @@ class QueueWorkload extends Workload {
     return heldJob(user, 2)
   }
 
-  /** Its worker and the dispatcher may die together. */
+  /** The next worker must also take the job back, and wait out its backoff. */
   override get takeOverMs(): number {
     return super.takeOverMs + 2_500
   }
@@ -37,7 +41,10 @@ class QueueWorkload extends Workload {
   async use(user: User): Promise<void> {
     const service = serviceOf(user)
     const queue = open(service, 'work')
-    const worker = queue.process((job) => this.#do(user, job), { concurrency: 3 })
+    const worker = queue.process((job) => this.#do(user, job), {
+      concurrency: 3,
+      prefetch: user.random.pick([0, 0, 4]),
+    })
     const rated = open(service, 'rated')
     rated.process(() => {}, { concurrency: 5 })
     if (!this.#isRated) {
@@ -50,8 +57,6 @@ class QueueWorkload extends Workload {
     }
     await untilEmpty(user, queue)
     await untilEmpty(user, rated)
-    // Who works on a queue forgets its limits when their time is over.
-    await untilEmpty(user, rated, 'rates')
     await worker.drain()
     await service.close()
   }
@@ -69,8 +74,17 @@ class QueueWorkload extends Workload {
     const { random } = user
     const delay = random.chance(0.1) ? random.integer(3_000, 6_000) : undefined
     const key = random.chance(0.5) ? random.pick(names) : undefined
-    const job = await tried(user, () => queue.add(random.integer(0, 9), { key, delay }))
+    const parent = this.#lastId
+    const after = key === undefined && parent !== undefined && random.chance(0.3) ? [parent] : undefined
+    const options = { key, delay, after, afterAny: true }
+    const job = await tried(user, async (): Promise<{ readonly id: string }> => {
+      if (random.chance(0.7)) return await queue.add(random.integer(0, 9), options)
+      const { id, then } = await queue.writes(0, options)
+      await user.store.txn({ then })
+      return { id }
+    })
     if (job === undefined) return
+    this.#lastId = job.id
     this.counts.added++
     if (delay !== undefined) this.counts.delayed++
     if (random.chance(0.05) && (await tried(user, () => queue.cancel(job.id))) !== false)
@@ -104,9 +118,17 @@ function open(service: QueueService, name: string): Queue<number> {
   })
 }
 
-async function untilEmpty(user: User, queue: Queue<number>, kind = 'jobs'): Promise<void> {
-  const range = new QueueKeys(queue.name).range(kind)
-  while ((await insisted(user, () => user.store.range({ ...range, countOnly: true }))).count > 0)
+/** Also until a worker has forgotten the ended jobs and their dependencies. */
+async function untilEmpty(user: User, queue: Queue<number>): Promise<void> {
+  const { prefix } = new QueueKeys(queue.name)
+  const then = ['inbox', 'job', 'after'].map(
+    (kind) => ({ op: 'range', ...prefixRange(`${prefix}${kind}/`), countOnly: true }) as const,
+  )
+  while (
+    (await insisted(user, () => user.store.txn({ then }))).replies.some(
+      (reply) => reply.op === 'range' && reply.count > 0,
+    )
+  )
     await pause(user.world, 100)
 }
 

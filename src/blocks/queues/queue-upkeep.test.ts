@@ -1,14 +1,13 @@
 import { expect, test } from 'vitest'
 import { type App, eventually, sleep, withBed } from '../../core/block/test-bed.test-support.ts'
-import { QueueKeys } from './queue-keys.ts'
+import { QueueOverview } from './queue-overview.ts'
 import { QueueService } from './queue-service.ts'
 
 const open = ({ store, world, accept }: App) => new QueueService({ store, world, accept, ttl: '1m' })
-const keys = new QueueKeys('mails')
 
-async function remembered({ store }: App): Promise<string[]> {
-  const { kvs } = await store.range(keys.range('done'))
-  return kvs.map(({ key }) => keys.partsOf(key)[1] as string)
+async function remembered({ store, world }: App): Promise<string[]> {
+  const { jobs } = await new QueueOverview(store, world).jobs('mails', { state: 'completed', limit: 10 })
+  return jobs.map(({ id }) => id).sort()
 }
 
 test('jobs with ids count towards the most results once their ids are free again', () =>
@@ -22,7 +21,7 @@ test('jobs with ids count towards the most results once their ids are free again
     await eventually(app.world, async () => expect(await remembered(app)).toEqual(['b', 'c']))
   }))
 
-test('a new dispatcher forgets old results, though a newer one has an id that sorts first', () =>
+test('a new worker forgets old results, though a newer one has an id that sorts first', () =>
   withBed(async (app) => {
     const options = { results: { for: '10m' } } as const
     {
