@@ -2,10 +2,9 @@
 export const steps = [
   'add: sent',
   'add: stored',
-  'give: before',
-  'give: sent',
-  'give: stored',
-  'take: before',
+  'claim: before',
+  'claim: sent',
+  'claim: stored',
   'handler',
   'end: before',
   'end: sent',

@@ -4,13 +4,17 @@ import { Child, fixture } from '../support/child.ts'
 import { eventually, Hopeless } from '../support/eventually.ts'
 import { effectPrefix, type Step, steps, stormQueue } from './job-steps.ts'
 
+const serverKills = 3
+
 export interface JobStormOptions {
   /** Jobs to acknowledge at least. */
   readonly jobs: number
   /** Kills at each step at least. */
   readonly kills: number
-  /** Processes at a time. */
+  /** Processes at a time that add jobs and die. With more than one, a further worker lives through all of it. */
   readonly places: number
+  /** Kills a server and starts it again. It is called `serverKills` times, while jobs are added and done. */
+  readonly killServer?: () => Promise<void>
   readonly report?: (line: string) => void
 }
 
@@ -74,13 +78,13 @@ class JobStorm {
     const beganMs = performance.now()
     const { places, jobs, kills, report = () => undefined } = this.#options
     const all = Array.from({ length: places }, () => this.#place())
+    const survivor = places > 1 ? this.#start('none') : undefined
+    await this.#killServers()
     let told = 0
     await eventually(
       `${jobs} jobs are acknowledged, and processes killed at each step`,
       () => {
-        if (this.#errors !== undefined) throw new Hopeless(this.#errors)
-        for (const child of this.#living.keys()) this.#read(child)
-        if (this.#acknowledged.size >= told + jobs / 10) {
+        if (this.#acknowledgedSoFar() >= told + jobs / 10) {
           told = this.#acknowledged.size
           report(`${told} jobs acknowledged, ${this.#sumOfKills()} processes killed`)
         }
@@ -89,13 +93,29 @@ class JobStorm {
       Infinity,
     )
     this.#isOver = true
-    for (const child of this.#living.keys()) child.say('calm')
-    const last = this.#start('none')
-    await this.#untilEmpty()
-    await Promise.all([...this.#living.keys()].map((child) => child.kill()))
+    await Promise.all([...this.#living.keys()].filter((child) => child !== survivor).map((child) => child.kill()))
     await Promise.all(all)
-    this.#read(last)
+    const last = survivor ?? this.#start('none')
+    last.say('finish')
+    await eventually('every job has ended', () => last.lines.includes('empty'))
+    await last.kill()
     return { ...(await this.#judged()), seconds: (performance.now() - beganMs) / 1_000 }
+  }
+
+  async #killServers(): Promise<void> {
+    const { killServer, jobs } = this.#options
+    if (killServer === undefined) return
+    for (let kill = 0; kill <= serverKills; kill++) {
+      if (kill > 0) await killServer()
+      const wanted = this.#acknowledgedSoFar() + jobs / (serverKills + 1)
+      await eventually('more jobs are acknowledged', () => this.#acknowledgedSoFar() >= wanted, Infinity)
+    }
+  }
+
+  #acknowledgedSoFar(): number {
+    if (this.#errors !== undefined) throw new Hopeless(this.#errors)
+    for (const child of this.#living.keys()) this.#read(child)
+    return this.#acknowledged.size
   }
 
   #sumOfKills(): number {
@@ -134,19 +154,9 @@ class JobStorm {
     }
   }
 
-  async #untilEmpty(): Promise<void> {
-    await using althing = await open(this.#url)
-    const waiting = prefixRange(`/althing/queues/${stormQueue}/jobs/`)
-    await eventually('every job has ended', async () => {
-      const { count } = await althing.raw.range({ ...waiting, countOnly: true })
-      return count === 0
-    })
-  }
-
   async #judged(): Promise<Omit<JobStormReport, 'seconds'>> {
     await using althing = await open(this.#url)
-    const dead = prefixRange(`/althing/queues/${stormQueue}/dead/`)
-    const { count } = await althing.raw.range({ ...dead, countOnly: true })
+    const summary = (await althing.queues.overview.list()).find(({ name }) => name === stormQueue)
     const versions = new Map<string, number>()
     let { key, end } = prefixRange(effectPrefix)
     for (let more = true; more; ) {
@@ -161,7 +171,7 @@ class JobStorm {
       kills: Object.fromEntries(this.#kills),
       lost: [...this.#acknowledged].filter((id) => !versions.has(id)),
       doubled: [...versions].filter(([, version]) => version > 1).map(([id]) => id),
-      dead: count,
+      dead: summary?.dead ?? Number.NaN,
     }
   }
 }

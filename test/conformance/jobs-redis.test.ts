@@ -1,0 +1,119 @@
+// What only queues on Redis have to show. The contract itself is in jobs.test.ts.
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Althing } from '../../src/blocks/althing.ts'
+import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import { putJson } from '../../src/core/block/key-operations.ts'
+import type { JobStore } from '../../src/core/contracts/job-store.ts'
+import { createNodeWorld } from '../../src/world/node-world.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { waitFor } from '../levels/wait-for.ts'
+import { hourMs, idsOf, Scene } from './jobs/scene.ts'
+
+const rights = '~{althing}:* &{althing}:* +@read +@write +@scripting +@connection +@pubsub +info +time +config|get'
+
+/** A server with default settings, and the ACL user of the docs. */
+async function start() {
+  const server = await RedisServer.start({})
+  await server.command('acl', 'setuser', 'app', 'on', '>secret', ...rights.split(' '))
+  const logged: string[] = []
+  const world = createNodeWorld({ dataFolder: '.', logger: { log: (_, text) => void logged.push(text) } })
+  const store = await openRedisStore(world, { url: `redis://app:secret@${server.address}` })
+  const althing = new Althing(store, world)
+  onTestFinished(() => althing.close().finally(() => server.stop()))
+  const figure = async (name: string) => Number(new RegExp(`\n${name}:(\\d+)`).exec(String(await server.command('info')))?.[1])
+  return { server, althing, logged, figure, s: new Scene(store, (await store.openJobs?.()) as JobStore, 'q') }
+}
+
+describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
+  test('run on default settings with a warning, and go on when all data are lost; locks refuse', async () => {
+    const { server, althing, logged } = await start()
+    const queue = althing.queues.open<number>('mails')
+    const done: number[] = []
+    queue.process(({ data }) => void done.push(data))
+    await queue.add(1)
+    await waitFor(() => expect(done).toEqual([1]))
+    await server.command('flushall')
+    await queue.add(2)
+    await waitFor(() => expect(done).toContain(2))
+    expect(logged.filter((text) => text.includes('may lose work'))).toHaveLength(1)
+    expect(() => althing.locks).toThrow(expect.objectContaining({ code: 'missing-guarantee' }))
+  })
+
+  test('a delivery from before a loss of data cannot end a new job of its id', async () => {
+    const { server, s } = await start()
+    await s.add('a')
+    const { delivery } = await s.claimOne()
+    await server.command('flushall')
+    await s.add('a')
+    await s.claimOne()
+    expect(await s.change({ id: 'a', ifDelivery: delivery, state: 'removed' })).toEqual([false])
+  })
+
+  test('a full server refuses new jobs, and lets workers end the others with their writes', async () => {
+    const { server, s, figure } = await start()
+    await s.add(...Array.from({ length: 40 }, () => ({ body: 'x'.repeat(100_000) })))
+    await server.command('client', 'kill', 'user', 'app')
+    await server.command('config', 'set', 'maxmemory', String((await figure('used_memory')) - 500_000))
+    await expect(s.add('more')).rejects.toMatchObject({ code: 'no-space' })
+    for (let left = 40; left > 0; left--) {
+      const { id, delivery } = await s.claimOne()
+      const commands = [s.changing({ id, ifDelivery: delivery, state: 'removed' })]
+      expect((await s.step({ commands, txn: { compare: [], then: [putJson(id, 1)] } })).refused).toBeUndefined()
+    }
+    expect(await s.add('more')).toEqual(['more'])
+  })
+
+  test('an idle claim writes nothing, and a dropped queue leaves no key', async () => {
+    const { server, s } = await start()
+    await s.claim()
+    expect(await server.command('keys', '*:[qs][ue]*')).toEqual([])
+    await s.configure({ limits: { perKey: { rate: { max: 1, perMs: hourMs } } }, meta: { a: 'b' } })
+    await s.add({ id: 'a', key: 'k', body: 'body', note: 'note' })
+    const { fence } = await s.claimOne()
+    expect((await s.store.range({ key: fence.key, keysOnly: true })).kvs[0]?.createRevision).toBe(fence.token)
+    await s.step({ commands: [s.changing({ id: 'a', state: 'removed' }), { type: 'drop', queue: s.queue }] })
+    expect(await server.command('keys', '*queues*')).toEqual([])
+    await s.add('a')
+    expect((await s.claimOne()).fence.token).toBeGreaterThan(fence.token)
+  })
+
+  test('a step that a script would fail on is refused, and harms no other', async () => {
+    const { s } = await start()
+    const jobs = [{ priority: Number.NaN }, { body: '\ud800' }, { body: '{"a":null}' }]
+    const replies = await s.jobs.run(jobs.map((job) => ({ commands: [s.adding({}, job)] })))
+    const refused = { error: { code: 'invalid-argument' } }
+    expect(replies).toMatchObject([refused, refused, { replies: [{ ids: ['1', '2'] }] }])
+  })
+
+  test('pages merge the jobs with and without a key, from every offset and cursor', async () => {
+    const { s } = await start()
+    const ids = await s.add(...'kkk--k-kk------k'.split('').map((key) => (key === '-' ? {} : { key })))
+    for (const isDescending of [false, true])
+      for (let offset = 0; offset < ids.length + 3; offset++) {
+        const { jobs, cursor } = await s.jobs.list(s.queue, { state: 'waiting', limit: 3, offset, isDescending })
+        const rest = cursor === undefined ? [] : await s.listed('waiting', { cursor, isDescending })
+        expect([...idsOf(jobs), ...rest]).toEqual((isDescending ? ids.toReversed() : ids).slice(offset))
+      }
+  })
+
+  test('trims get past thousands of unique jobs', async () => {
+    const { s } = await start()
+    const state = 'completed' as const
+    await s.add(...Array.from({ length: 2_500 }, () => ({ state, uniqueForMs: hourMs })), { id: 'a', state }, { state })
+    expect((await Promise.all([1, 2, 3].map(() => s.trim({ keep: 1 })))).flat()).toEqual(['a'])
+  })
+
+  test('a reader of events outlasts its connection, learns of a gap, and ends with the store', async () => {
+    const { server, s } = await start()
+    const reader = s.jobs.events(s.queue, {})[Symbol.asyncIterator]()
+    await reader.next()
+    const waiting = reader.next()
+    await waitFor(async () => expect(await server.command('client', 'kill', 'type', 'pubsub')).toBe(1))
+    await s.add('a')
+    expect((await waiting).value).toMatchObject({ events: [{ id: 'a' }] })
+    for (let i = 0; i < 7; i++) await s.command({ type: 'emit', queue: s.queue, event: 'x'.repeat(1e6) })
+    expect((await reader.next()).value).toMatchObject({ kind: 'missed' })
+    await reader.next()
+    await Promise.all([expect(reader.next()).rejects.toMatchObject({ code: 'closed' }), s.store.close()])
+  })
+})
