@@ -9,7 +9,8 @@ import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.t
 import { waitFor } from '../levels/wait-for.ts'
 import { hourMs, idsOf, Scene } from './jobs/scene.ts'
 
-const rights = '~{althing}:* &{althing}:* +@read +@write +@scripting +@connection +@pubsub +info +time +config|get'
+const rights =
+  '~{althing}:* &{althing}:* +@read +@write +@scripting +@connection +@pubsub +info +time +config|get'
 
 /** A server with default settings, and the ACL user of the docs. */
 async function start() {
@@ -20,7 +21,8 @@ async function start() {
   const store = await openRedisStore(world, { url: `redis://app:secret@${server.address}` })
   const althing = new Althing(store, world)
   onTestFinished(() => althing.close().finally(() => server.stop()))
-  const figure = async (name: string) => Number(new RegExp(`\n${name}:(\\d+)`).exec(String(await server.command('info')))?.[1])
+  const figure = async (name: string) =>
+    Number(new RegExp(`\n${name}:(\\d+)`).exec(String(await server.command('info')))?.[1])
   return { server, althing, logged, figure, s: new Scene(store, (await store.openJobs?.()) as JobStore, 'q') }
 }
 
@@ -37,6 +39,20 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     await waitFor(() => expect(done).toContain(2))
     expect(logged.filter((text) => text.includes('may lose work'))).toHaveLength(1)
     expect(() => althing.locks).toThrow(expect.objectContaining({ code: 'missing-guarantee' }))
+  })
+
+  test('a job that is active again after a restart from a snapshot runs again', {
+    tags: 'long',
+  }, async () => {
+    const { server, althing, s } = await start()
+    const queue = althing.queues.open(s.queue)
+    const completed = () => waitFor(async () => expect((await s.status()).totals.completed).toBe(1))
+    queue.process(() => server.command('save'))
+    await queue.add(1)
+    await completed()
+    await server.kill()
+    await server.restart()
+    await completed()
   })
 
   test('a delivery from before a loss of data cannot end a new job of its id', async () => {
@@ -58,7 +74,9 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     for (let left = 40; left > 0; left--) {
       const { id, delivery } = await s.claimOne()
       const commands = [s.changing({ id, ifDelivery: delivery, state: 'removed' })]
-      expect((await s.step({ commands, txn: { compare: [], then: [putJson(id, 1)] } })).refused).toBeUndefined()
+      expect(
+        (await s.step({ commands, txn: { compare: [], then: [putJson(id, 1)] } })).refused,
+      ).toBeUndefined()
     }
     expect(await s.add('more')).toEqual(['more'])
   })
@@ -90,7 +108,12 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     const ids = await s.add(...'kkk--k-kk------k'.split('').map((key) => (key === '-' ? {} : { key })))
     for (const isDescending of [false, true])
       for (let offset = 0; offset < ids.length + 3; offset++) {
-        const { jobs, cursor } = await s.jobs.list(s.queue, { state: 'waiting', limit: 3, offset, isDescending })
+        const { jobs, cursor } = await s.jobs.list(s.queue, {
+          state: 'waiting',
+          limit: 3,
+          offset,
+          isDescending,
+        })
         const rest = cursor === undefined ? [] : await s.listed('waiting', { cursor, isDescending })
         expect([...idsOf(jobs), ...rest]).toEqual((isDescending ? ids.toReversed() : ids).slice(offset))
       }
@@ -99,7 +122,11 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
   test('trims get past thousands of unique jobs', async () => {
     const { s } = await start()
     const state = 'completed' as const
-    await s.add(...Array.from({ length: 2_500 }, () => ({ state, uniqueForMs: hourMs })), { id: 'a', state }, { state })
+    await s.add(
+      ...Array.from({ length: 2_500 }, () => ({ state, uniqueForMs: hourMs })),
+      { id: 'a', state },
+      { state },
+    )
     expect((await Promise.all([1, 2, 3].map(() => s.trim({ keep: 1 })))).flat()).toEqual(['a'])
   })
 

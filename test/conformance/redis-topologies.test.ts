@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import { describe, expect, test } from 'vitest'
+import type { JobStore } from '../../src/core/contracts/job-store.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { RedisClient } from '../../src/engines/redis/library.ts'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
@@ -12,6 +13,7 @@ import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/r
 import { eventually, ServerProcess } from '../engines/servers/server-process.ts'
 import { waitTimeoutMs } from '../levels/level.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import { Scene } from './jobs/scene.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
 const weak = { linearizable: false, durability: 'memory', leaseSurvivesFailover: false, fencing: false }
@@ -125,6 +127,14 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis finds the
       expect((await watch.next()).value).toMatchObject({ kind: 'events', revision: revision + 1 })
       expect((await store.range({ key: '', end: null })).count).toBe(0)
       expect((await store.range({ key, end: null, revision })).count).toBe(1)
+      const queue = new Scene(store, (await store.openJobs?.()) as JobStore, 'q')
+      const notices: string[] = []
+      queue.jobs.listen('q', (notice) => notices.push(notice))
+      await eventually('it listens', waitTimeoutMs, async () => expect(notices).toContain('taken'))
+      await queue.add('a')
+      // Polling gives both kinds of notice, and only a message gives one.
+      await eventually('the notice has come', waitTimeoutMs, async () => expect(notices.length % 2).toBe(1))
+      expect(await queue.claimed()).toEqual(['a'])
       await server.kill()
       await server.restart()
       expect(await put(store, key, '2')).toBe(revision + 2)

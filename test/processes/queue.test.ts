@@ -46,13 +46,26 @@ const engines: readonly [name: string, start: () => Promise<Engine>, unavailable
   ['shards', () => cluster('?shards=jobs&count=2')],
   ['Redis', () => RedisServer.start().then((it) => single(it, it.url)), redisUnavailable()],
   ['PostgreSQL', () => PostgresServer.start().then((it) => single(it, it.url)), postgresUnavailable()],
-  ['etcd', () => EtcdServers.start({ members: 1 }).then((it) => single(it, `etcd://${it.addresses[0]}`)), etcdUnavailable()],
+  [
+    'etcd',
+    () => EtcdServers.start({ members: 1 }).then((it) => single(it, `etcd://${it.addresses[0]}`)),
+    etcdUnavailable(),
+  ],
   // A killed process loses no write that it has passed to the kernel.
-  ['NATS', () => NatsServers.start({ members: 1 }).then((it) => single(it, `nats://${it.addresses[0]}?sync=always`)), natsUnavailable()],
+  [
+    'NATS',
+    () => NatsServers.start({ members: 1 }).then((it) => single(it, `nats://${it.addresses[0]}?sync=always`)),
+    natsUnavailable(),
+  ],
 ]
 
 async function expectEachEffectOnce({ url, ...options }: Engine): Promise<void> {
-  const { acknowledged, done, lost, doubled, dead } = await jobStorm(url, { jobs: 2_000, kills: 1, places: 3, ...options })
+  const { acknowledged, done, lost, doubled, dead } = await jobStorm(url, {
+    jobs: 2_000,
+    kills: 1,
+    places: 3,
+    ...options,
+  })
   expect(acknowledged).toBeGreaterThanOrEqual(2_000)
   expect(done).toBeGreaterThanOrEqual(acknowledged)
   expect({ lost, doubled, dead }).toEqual({ lost: [], doubled: [], dead: 0 })
@@ -65,7 +78,9 @@ test('every acknowledged job has its effect once, whatever kills the processes t
 })
 
 for (const [name, start, unavailable] of engines)
-  test(`every acknowledged job has its effect once on ${name}, while servers are killed too`, { tags: 'long' }, async ({ skip }) => {
+  test(`every acknowledged job has its effect once on ${name}, while servers are killed too`, {
+    tags: 'long',
+  }, async ({ skip }) => {
     if (unavailable !== undefined) skip(unavailable)
     await expectEachEffectOnce(await start())
   })

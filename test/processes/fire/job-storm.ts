@@ -93,7 +93,9 @@ class JobStorm {
       Infinity,
     )
     this.#isOver = true
-    await Promise.all([...this.#living.keys()].filter((child) => child !== survivor).map((child) => child.kill()))
+    await Promise.all(
+      [...this.#living.keys()].filter((child) => child !== survivor).map((child) => child.kill()),
+    )
     await Promise.all(all)
     const last = survivor ?? this.#start('none')
     last.say('finish')
