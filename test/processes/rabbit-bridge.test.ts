@@ -73,8 +73,7 @@ async function numbersOf(queue: Queue<number>, count: number): Promise<readonly 
 
 /** A worker has a job of the queue. */
 async function isAtWork(queue: string): Promise<boolean> {
-  const key = `/althing/queues/${queue}/active/`
-  return (await althing.raw.range({ key, end: `${key}~` })).kvs.length > 0
+  return (await althing.queues.overview.list()).some(({ name, active }) => name === queue && active > 0)
 }
 
 /** Any Standard Schema will do. */

@@ -19,8 +19,8 @@ async function inQueues(app: App, ...names: readonly string[]): Promise<unknown[
   const found = []
   for (const name of names) {
     const { kvs } = await app.store.range({
-      key: `/althing/queues/${name}/jobs/`,
-      end: `/althing/queues/${name}/jobs0`,
+      key: `/althing/queues/${name}/inbox/`,
+      end: `/althing/queues/${name}/inbox0`,
     })
     found.push(kvs.map(({ value }) => JSON.parse(Buffer.from(value).toString().split('\n')[1] as string)))
   }

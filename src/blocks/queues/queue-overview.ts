@@ -159,10 +159,14 @@ export class QueueOverview {
   ): Promise<T> {
     return this.#using(async (links) => {
       const [link, call] = [links.to(queue), { signal, timeoutMs }]
-      await emptyInbox(link, call).catch((error: unknown) => {
+      const refused = await emptyInbox(link, call).catch((error: unknown) => {
         if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
+        return error
       })
-      return await use(link, call)
+      return await use(link, call).catch((error: unknown) => {
+        // The job may be in the inbox.
+        throw isAlthingError(error, 'not-found') ? (refused ?? error) : error
+      })
     })
   }
 }

@@ -67,7 +67,7 @@ describe('transactions', () => {
           order.run({ mail: 'thanks', bank: { account: 'a', amount: 1, isRefused } }),
         ),
       )
-      expect(await keysUnder(app.store, '/althing/queues/mails/jobs/')).toHaveLength(1)
+      expect(await keysUnder(app.store, '/althing/queues/mails/inbox/')).toHaveLength(1)
     }))
 
   test('a saga resumes in another process, and repeats only the step that was interrupted', () =>

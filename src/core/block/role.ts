@@ -6,14 +6,14 @@ import type { World } from '../contracts/world.ts'
 import { ExclusiveHold } from './exclusive-hold.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 
-/** A duty of a block that one process at a time performs, such as giving out jobs. */
+/** A duty of a block that one process at a time performs, such as giving out tasks. */
 export interface Role {
   readonly store: Store
   readonly world: World
   readonly keeper: LeaseKeeper
   readonly ttlMs: number
   readonly key: ByteString
-  /** Named in errors and in the log: `the role of the dispatcher`. */
+  /** Named in errors and in the log: `the role of the scheduler`. */
   readonly what: string
 }
 

@@ -240,7 +240,6 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   async #check({ name: worker }: Membership): Promise<void> {
     await this.link.batcher.sent()
     const held = [...this.#ready, ...this.#running]
-    if (held.length === 0 && !this.#isUnsure) return
     const stored = new Map<string, StoredJob>()
     for await (const jobs of this.link.pages({ state: 'active', worker, limit: claimMax }))
       for (const job of jobs) stored.set(job.id, job)
@@ -253,8 +252,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
         claim.lost.abort(refusal('lost', 'the job was cancelled, or went to another worker'))
       this.free(claim)
     }
-    if (!this.#isUnsure) return
-    // The list may show jobs of a claim whose answer is still in flight.
+    // A lost answer or a restored snapshot leaves jobs that nobody works on. But the list may also show jobs of a claim whose answer is still in flight.
     await this.link.batcher.sent()
     for (const { job } of [...this.#ready, ...this.#begun])
       if (isSameDelivery(job, stored.get(job.id))) stored.delete(job.id)

@@ -23,7 +23,7 @@ export interface QueueRules {
   readonly keys: QueueKeys
   /** By how much a clock may be wrong. */
   readonly clockErrorMs: number
-  /** Of jobs that were acknowledged when they were added: each has written `effects/ID` once. */
+  /** Of jobs that were acknowledged when they were added: each has written the key of its fence to `effects/ID` once. */
   readonly acknowledged: ReadonlySet<string>
   readonly effects: string
 }
@@ -55,6 +55,9 @@ export function checkQueueRules(log: CommittedLog, rules: QueueRules): Invariant
       if (job?.state === 'active') started.push(id)
       if (event.type !== 'put' || !key.startsWith(effects)) continue
       if (event.kv.version > 1) return violated(`job ${id} had its effect ${event.kv.version} times`)
+      const fence = textFromBytes(event.kv.value)
+      if (!events.some((each) => each.type === 'delete' && each.key === fence))
+        return violated(`job ${id} was completed by a worker that had lost it`)
       written.add(id)
     }
     for (const id of started) {

@@ -100,7 +100,7 @@ class QueueWorkload extends Workload {
       this.counts.failed++
       throw new Error('as chance has it')
     }
-    job.atEnd([{ op: 'put', key: effects + job.id, value: new Uint8Array() }])
+    job.atEnd([{ op: 'put', key: effects + job.id, value: Buffer.from(job.fence.key) }])
     this.rounds++
   }
 }

@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { type App, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { reject } from '../../queues/job-errors.ts'
+import { QueueOverview } from '../../queues/queue-overview.ts'
 import { TransactionService } from '../transaction-service.ts'
 import type { Saga } from './saga.ts'
 import { keys, type SagaRecord } from './saga-record.ts'
@@ -72,7 +73,9 @@ test('it sleeps and waits for days without holding a process', () =>
     await loan.signal(id, 'approval', { by: 'ada' })
     expect(await loan.result(id)).toEqual([1, { by: 'ada' }])
     await sleep(app.world, 1_000)
-    expect(await keysUnder(app.store, '/althing/queues/transactions%2Floan/jobs/')).toEqual([])
+    expect(await new QueueOverview(app.store, app.world).jobs('transactions/loan', { limit: 1 })).toEqual({
+      jobs: [],
+    })
   }))
 
 test.each<[string, (saga: Saga) => Promise<unknown>]>([

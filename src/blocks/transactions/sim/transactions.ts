@@ -57,7 +57,7 @@ class TransactionWorkload extends Workload {
       .result('one')
   }
 
-  /** Its worker and the dispatcher of its queue die together. */
+  /** The next worker must also take its job back. */
   override get takeOverMs(): number {
     return super.takeOverMs + 2_500
   }
