@@ -1,3 +1,4 @@
+import { nameOfSegment } from '../../core/block/names.ts'
 import { fenceCompare, fencedTxn, fencesOf } from '../../core/contracts/fenced-txn.ts'
 import type {
   EndedState,
@@ -22,6 +23,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { openJobs } from './adapters/open-jobs.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
 import { QueueKeys } from './queue-keys.ts'
+import { UpgradingJobs } from './upgrade/upgrading-jobs.ts'
 
 /** A change of one job, and what must commit with it. */
 export interface JobUpdate {
@@ -45,7 +47,7 @@ const trimMax = 1_000
 
 /** The one place that opens the jobs of a store. */
 export class QueueLinks {
-  readonly jobs: SqlJobStore
+  readonly jobs: UpgradingJobs
   readonly store: Store
   readonly world: World
   readonly #links = new Map<string, QueueLink>()
@@ -53,7 +55,11 @@ export class QueueLinks {
   constructor(store: Store, world: World) {
     this.store = store
     this.world = world
-    this.jobs = openJobs(store, world)
+    const jobs = openJobs(store, world)
+    this.jobs = new UpgradingJobs(
+      jobs,
+      (queue) => new QueueLink({ store, world, jobs }, new QueueKeys(nameOfSegment(queue))),
+    )
   }
 
   /** Users of one name share their batches. A link that is forgotten here still works. */
@@ -98,7 +104,7 @@ export class QueueLink {
   /** Closing waits for it. */
   lastAdd: Promise<unknown> = Promise.resolve()
 
-  constructor({ store, world, jobs }: Pick<QueueLinks, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
+  constructor({ store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
     this.store = store
     this.world = world
     this.jobs = jobs

@@ -10,6 +10,8 @@ import type { CallOptions, Compare, Fence, KeyRange, Operation } from './store.t
 export interface JobStore {
   /** So many jobs can be added or changed by one atomic step; more are refused with `too-large`. */
   readonly atomicJobsMax: number
+  /** The jobs are not among the store's keys, so a copy of the keys lacks them. */
+  readonly isBesideKeys?: true
   /**
    * Applies the steps in order, in one round trip and one commit where the engine allows. A call that is sent again after a lost answer takes effect once. A call
    * that changes nothing writes nothing.
