@@ -39,12 +39,13 @@ export const zooKeeperWording: MigrationWording<ZooKeeperProgress['step']> = {
   report: formatTreeReport,
 }
 
-export function formatPlan({ blocks, topics, blobs, stays }: MigrationPlan): string {
+export function formatPlan({ blocks, topics, jobs, blobs, stays }: MigrationPlan): string {
   const rows = blocks.map(({ name, keys, expiring, bytes }) => [name, keys, expiring, formatBytes(bytes)])
   return [
     rows.length === 0
       ? 'No keys would move.\n'
       : `Would move:\n${formatTable([['BLOCK', 'KEYS', 'WITH TTL', 'SIZE'], ...rows])}`,
+    jobs === undefined ? '' : `Jobs that the cut-over would copy: ${jobs}.\n`,
     formatList('Topics that would move', topics),
     blobs.count === 0 ? '' : `Blobs that would move: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`,
     formatList('Would stay behind', stays),
@@ -58,7 +59,9 @@ function formatList(title: string, items: readonly string[]): string {
 
 function formatReport(report: MigrationReport): string {
   const { keys, bytes, expiring, stayed = [], revision, newRevision, passes, topics, blobs } = report
-  const moved = topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`
+  const moved =
+    (topics === undefined ? '' : `Topics that were copied with their offsets: ${topics}.\n`) +
+    (report.jobs === undefined ? '' : `Jobs that were copied: ${report.jobs}.\n`)
   const copied =
     blobs === undefined ? '' : `Blobs that were copied: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`
   const timed = expiring === undefined ? '' : `Keys that were copied with their time to live: ${expiring}.\n`

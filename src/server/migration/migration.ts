@@ -11,6 +11,7 @@ import { familyOf } from '../inventory/owners.ts'
 import { BlobMover } from './blob-mover.ts'
 import { CarryOver } from './carry-over.ts'
 import { foldEvents } from './fold-events.ts'
+import type { JobMover } from './job-mover.ts'
 import { KeySurvey } from './key-survey.ts'
 import { LeaseMover } from './lease-mover.ts'
 import { leftBehind } from './left-behind.ts'
@@ -69,6 +70,8 @@ export interface MigrationReport {
   readonly newRevision: number
   /** Passes of comparison: the last found no difference. */
   readonly passes: number
+  /** Jobs that were copied beside the keys, from or to PostgreSQL or Redis. Absent: none. */
+  readonly jobs?: number
   /** Topics that were moved. Absent: none. */
   readonly topics?: number
   /** Blobs that were moved, those of files among them. Absent: none. */
@@ -84,6 +87,8 @@ export interface MigrationPlan {
     readonly expiring: number
   }[]
   readonly topics: readonly string[]
+  /** As in {@link MigrationReport}. */
+  readonly jobs?: number
   readonly blobs: { readonly count: number; readonly bytes: number }
   /** What would stay behind, for people. */
   readonly stays: readonly string[]
@@ -160,7 +165,8 @@ export class Migration {
         return { name, keys: plain.keys + timed.keys, bytes: plain.bytes + timed.bytes, expiring: timed.keys }
       })
     const stays = [...unlisted, ...(await leftBehind(from, { range, survey, topics, blobs: blobs.count }))]
-    return { blocks, topics: topics.map(({ name }) => name), blobs, stays }
+    const { jobs } = await jobMoverOf(options).survey()
+    return { blocks, topics: topics.map(({ name }) => name), ...(jobs > 0 && { jobs }), blobs, stays }
   }
 
   /** How far it is. */
@@ -238,11 +244,13 @@ export class Migration {
   async #cutOver(): Promise<MigrationReport> {
     const { from, range } = this.#options
     await this.#raise(await this.#newestRevision())
+    const queues = jobMoverOf(this.#options)
     let topics = await this.#topics?.pass()
     await this.#blobs?.pass(false)
     for (let passes = 1; passes <= passesMax; passes++) {
       const revision = await this.#newestRevision()
-      await this.#raise(revision)
+      const { jobs, lastToken, state } = await queues.survey()
+      await this.#raise(Math.max(revision, lastToken))
       const survey = new KeySurvey()
       const tally = await this.#pass('comparing', revision, { survey })
       const blobs = await this.#blobs?.pass(true)
@@ -253,6 +261,8 @@ export class Migration {
       assertWhole(topics)
       await this.#topics?.lowerOffsets(topics?.topics ?? [])
       const { expiring, left } = await this.#carryOver(revision, survey)
+      await queues.copy()
+      if ((await queues.survey()).state !== state) continue
       if (await this.#wasWrittenSince(revision, tally.keys)) continue
       const taken = { range, survey, topics: topics?.topics ?? [], blobs: blobs?.blobs ?? 0 }
       const stayed = [...left, ...(await leftBehind(from, taken))]
@@ -273,6 +283,7 @@ export class Migration {
         revision,
         newRevision,
         passes,
+        ...(jobs > 0 && { jobs }),
         ...(moved > 0 && { topics: moved }),
         ...copied,
       }
@@ -434,6 +445,10 @@ function topicMoverOf(options: MigrationOptions): LogMover | undefined {
   return declared('movers').log({ ...options, range: rangeOf(options), replace: options.replace === true })
 }
 
+function jobMoverOf(options: MigrationOptions): JobMover {
+  return declared('movers').jobs({ ...options, range: rangeOf(options), replace: options.replace === true })
+}
+
 function blobMoverOf(options: MigrationOptions): BlobMover | undefined {
   return options.withoutBlobs === true ? undefined : new BlobMover({ ...options, range: rangeOf(options) })
 }
@@ -469,6 +484,7 @@ async function assertEmpty(options: MigrationOptions): Promise<void> {
   // A cluster's list of blocks is not replaced.
   if (count > 0 && covers(rangeOf(options), blobsPrefix)) count -= await countIn(prefixRange(blobsPrefix))
   if (count > 0) throw occupied(count)
+  await jobMoverOf(options).assertNew()
 }
 
 export function stillWritten(): AlthingError {
