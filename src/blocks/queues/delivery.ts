@@ -59,6 +59,10 @@ export interface Delivery<Payload = unknown> {
    * the result of `queue.writes()`, or operations. If a condition does not hold, the attempt fails. May be called several times.
    */
   atEnd(this: void, writes: EndWrites, compare?: readonly Compare[]): void
+}
+
+/** A delivery as `process` and `receive` give it. */
+export interface ActiveJob<Payload = unknown> extends Delivery<Payload> {
   /** On PostgreSQL: completes the job in your open SQL transaction. Commit it before the handler returns, or the attempt fails. Not together with `atEnd`. */
   complete(this: void, transaction: SqlTransaction, result?: unknown): Promise<void>
 }
@@ -66,7 +70,7 @@ export interface Delivery<Payload = unknown> {
 const twoEnds = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
 
 /** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
-export class ActiveDelivery<Payload> implements Delivery<Payload> {
+export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly id: string
   data: Payload
   readonly attempt: number

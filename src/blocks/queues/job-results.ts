@@ -80,7 +80,7 @@ export class JobResults {
     if (waiters === undefined) return
     const isGone = to === 'completed' || to === 'removed'
     if (to === 'cancelled') waiters.end.resolve({ state: to, attempts, note: '' })
-    else if (isGone && from === 'active' && text !== resultInNote)
+    else if (isGone && from === 'active' && isResult(text))
       waiters.end.resolve({ state: 'completed', attempts, note: text && `{"result":${text}}` })
     else if (isGone || to === 'dead') this.#read([id])
   }
@@ -125,6 +125,11 @@ export class JobResults {
     if (isAlthingError(error, 'permission-denied'))
       for (const { end } of this.#waiting.values()) end.reject(error)
   }
+}
+
+/** Other layers begin their own event texts with `!`. */
+function isResult(text: string): boolean {
+  return text !== resultInNote && !text.startsWith('!')
 }
 
 function resultIn(name: string, end: End | undefined): unknown {

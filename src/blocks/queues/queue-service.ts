@@ -3,8 +3,10 @@ import { withDefaults } from '../../core/base/with-defaults.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { Uuids } from '../ids/uuids.ts'
 import { type Bridge, type BridgeOptions, openBridge } from './bridges/bridge.ts'
+import { ClaimLoop } from './claims/claim-loop.ts'
 import { Queue, type QueueOptions, type QueueParts } from './queue.ts'
 import { QueueLinks } from './queue-link.ts'
 import { QueueOverview } from './queue-overview.ts'
@@ -23,6 +25,16 @@ export interface QueueServiceOptions extends ServiceOptions {
   readonly ttl?: Duration
 }
 
+/** What a layer with its own workers needs of the service. */
+export interface QueueWorks {
+  readonly links: QueueLinks
+  readonly keeper: LeaseKeeper
+  readonly program: string
+  readonly ttlMs: number
+  /** The loop drains and closes with the service. */
+  keep(loop: ClaimLoop): void
+}
+
 /** The queues of a store. */
 export class QueueService extends Service {
   readonly #program: string
@@ -38,10 +50,25 @@ export class QueueService extends Service {
     this.#ids = new Uuids(options.world)
     this.#links = new QueueLinks(options.store, options.world)
     this.held.set(this.#links, async () => {
-      const workers = [...this.held.keys()].filter((each) => each instanceof JobWorker)
+      const workers = [...this.held.keys()].filter(
+        (each) => each instanceof JobWorker || each instanceof ClaimLoop,
+      )
       await Promise.all(workers.map((worker) => worker.closed))
       await this.#links.close()
     })
+  }
+
+  /** @internal For `althing/bullmq`. */
+  static worksOf(service: QueueService): QueueWorks {
+    const keep = (loop: ClaimLoop): void =>
+      void service.#kept(loop).closed.then(() => service.held.delete(loop))
+    return {
+      links: service.#links,
+      keeper: service.keeper,
+      program: service.#program,
+      ttlMs: service.#ttlMs,
+      keep,
+    }
   }
 
   /** What is in all queues, and ways to put it right: for operators, and for pages of your own. */

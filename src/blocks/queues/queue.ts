@@ -29,7 +29,7 @@ import type { QueueOverview, ReplayOptions } from './queue-overview.ts'
 import type { QueueSettingsOptions } from './queue-settings.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import { listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
-import type { Handler, JobWorker, WorkerOptions } from './worker.ts'
+import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
 
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
   /** Checks what is added, before it is stored: zod, valibot, arktype or any other Standard Schema. */
@@ -85,7 +85,7 @@ export interface QueueParts {
   newId(): string
   /** Of the service. */
   readonly closing: AbortSignal
-  work<Payload>(handler: Handler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
+  work<Payload>(handler: JobHandler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
 }
 
 /** Leaves room for `@TIME` in the id of each job. */
@@ -219,7 +219,7 @@ export class Queue<Payload = unknown> {
   }
 
   /** Has `handler` do the jobs: one that returns has done its job, one that throws gets it again later. */
-  process(handler: Handler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
+  process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])

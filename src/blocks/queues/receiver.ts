@@ -4,9 +4,9 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import type { Delivery } from './delivery.ts'
+import type { ActiveJob } from './delivery.ts'
 import { reject, retryAfter } from './job-errors.ts'
-import type { Handler, JobWorker } from './worker.ts'
+import type { JobHandler, JobWorker } from './worker.ts'
 
 export interface ReceiveOptions extends Pick<CallOptions, 'signal'> {
   /** Gives `undefined` when no job came. Default: waits for one. */
@@ -14,7 +14,7 @@ export interface ReceiveOptions extends Pick<CallOptions, 'signal'> {
 }
 
 /** A job that one ends by hand. Each of these resolves once the store has it, and rejects with `stale-token` when the job is not with this delivery any more. */
-export interface ReceivedJob<Payload = unknown> extends Delivery<Payload> {
+export interface ReceivedJob<Payload = unknown> extends ActiveJob<Payload> {
   /** It is done. */
   ack(result?: unknown): Promise<void>
   /** It failed, and is to be done again: after the queue's pause, or after `delay`. */
@@ -37,7 +37,7 @@ export class Receiver<Payload> {
   readonly #waiting: Deferred<ReceivedJob<Payload>>[] = []
   readonly #kept: ReceivedJob<Payload>[] = []
 
-  constructor(world: World, work: (handler: Handler<Payload>) => JobWorker<Payload>) {
+  constructor(world: World, work: (handler: JobHandler<Payload>) => JobWorker<Payload>) {
     this.#world = world
     this.#worker = work((job) => this.#hand(job))
   }
@@ -78,7 +78,7 @@ export class Receiver<Payload> {
     void this.#worker.setConcurrency(handlers)
   }
 
-  async #hand(job: Delivery<Payload>): Promise<unknown> {
+  async #hand(job: ActiveJob<Payload>): Promise<unknown> {
     const end = createDeferred<unknown>()
     const endWith = async (result: unknown): Promise<void> => {
       end.resolve(result)

@@ -14,7 +14,7 @@ import { validateMutation } from '../../core/model/validate.ts'
 import type { Claim } from './claims/claim.ts'
 import { ClaimLoop } from './claims/claim-loop.ts'
 import type { Membership } from './claims/membership.ts'
-import { ActiveDelivery, type Delivery } from './delivery.ts'
+import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { completion, death, failure, resultText } from './job-end.ts'
 import { expired, failureFrom, retryAfter, wishOf } from './job-errors.ts'
@@ -25,6 +25,8 @@ import type { QueueSettings } from './queue-settings.ts'
 import { startUpkeep } from './queue-upkeep.ts'
 
 export type Handler<Payload> = (job: Delivery<Payload>) => unknown
+/** Every {@link Handler} is one. */
+export type JobHandler<Payload> = (job: ActiveJob<Payload>) => unknown
 
 export interface WorkerParts {
   readonly link: QueueLink
@@ -57,14 +59,14 @@ const mistakes = new Set([
 export class JobWorker<Payload = unknown> {
   readonly #link: QueueLink
   readonly #settings: QueueSettings
-  readonly #handler: Handler<Payload>
+  readonly #handler: JobHandler<Payload>
   readonly #options: WorkerOptions<Payload>
   readonly #loop: ClaimLoop
   #upkeep: ((status: QueueStatus) => void) | undefined
   #isDraining = false
   #lastWarning = ''
 
-  constructor(parts: WorkerParts, handler: Handler<Payload>, options: WorkerOptions<Payload>) {
+  constructor(parts: WorkerParts, handler: JobHandler<Payload>, options: WorkerOptions<Payload>) {
     const { link, settings } = parts
     this.#link = link
     this.#settings = settings
@@ -118,6 +120,15 @@ export class JobWorker<Payload = unknown> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.drain()
   }
+
+  /** @deprecated Does nothing. */
+  expect(_id: string): void {}
+
+  /** @deprecated Does nothing. */
+  expectNot(_id: string, _worker: string): void {}
+
+  /** @deprecated Does nothing. */
+  begin(_id: string, _worker: string, _token: number, _record: Uint8Array): void {}
 
   async #join(member: Membership): Promise<void> {
     const link = this.#link

@@ -40,7 +40,7 @@ const dutiesKey = 'althing/duties'
 
 /** The method handles the jobs of a queue of `AlthingModule.forFeature`, from the start of the app to its end. */
 export function Process(queue: string, options: ProcessOptions = {}): MethodDecorator {
-  assertKnownOptions(options, ['concurrency', 'timeout'])
+  assertKnownOptions(options, ['concurrency', 'prefetch', 'timeout'])
   return (target, method) => addDuty(target, { method, queue, options })
 }
 

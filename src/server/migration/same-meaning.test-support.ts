@@ -1,10 +1,9 @@
 import { expect } from 'vitest'
-import { prefixRange } from '../../core/base/bytes.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { putJson } from '../../core/block/key-operations.ts'
-import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { App } from '../../core/block/test-bed.test-support.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
+import { QueueOverview } from '../../blocks/queues/queue-overview.ts'
 import { QueueService } from '../../blocks/queues/queue-service.ts'
 
 const dayMs = 86_400_000
@@ -26,11 +25,11 @@ export async function writeDerivedData(app: App): Promise<(store: Store) => Prom
     const there = new Tree({ ...app, store })
     const stats = await Promise.all(['/', '/a', '/a/c'].map((path) => there.exists(path)))
     await there.close()
-    const { kvs } = await readWholeRange(store, prefixRange('/althing/queues/orders/jobs/'))
+    const { jobs } = await new QueueOverview(store, app.world).jobs('orders', { limit: 10 })
     const lease = (await store.leases()).find(({ keys }) => keys.includes('voucher'))
     return {
       stats,
-      jobs: byCreation(kvs).map(({ key }) => key),
+      jobs: jobs.map(({ id }) => id),
       days: Math.round((lease?.ttlMs ?? 0) / dayMs),
     }
   }
