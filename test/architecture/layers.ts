@@ -71,6 +71,9 @@ function problemOf(file: string, { target, typeOnly }: Import): string | undefin
   const [from, to] = [layerOf(file), layerOf(target)]
   // Import paths and declarations only name things, wherever those are.
   if (/\/index\.ts$|^src\/blocks\/[^/]+\/block\.ts$/.test(file)) return undefined
+  // Queues run on any store, so their API opens the form that needs only the store contract.
+  if (file === 'src/blocks/queues/queue-link.ts' && target.endsWith('/adapters/open-jobs.ts'))
+    return undefined
   if (from === 'list')
     return typeOnly || [...machinery, 'list', 'block', 'block/adapters'].includes(to)
       ? undefined

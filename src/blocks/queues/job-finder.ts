@@ -10,7 +10,7 @@ import type { QueueLink } from './queue-link.ts'
 /** Where jobs of each state are found. A job that is due stays `delayed` until the next claim. */
 const kinds = {
   waiting: ['waiting', 'blocked', 'delayed'],
-  delayed: ['delayed'],
+  delayed: ['delayed', 'blocked'],
   active: ['active'],
   retrying: ['delayed', 'waiting'],
   dead: ['dead'],
@@ -104,7 +104,8 @@ export async function findJobs(
       page = await read(page.details.indexOf(extra))
     jobs.push(...page.hits.map(summaryOf))
     examined += page.jobs.length
-    const isPastDue = state === 'waiting' && page.details.at(-1)?.state === 'delayed'
+    const isPastDue =
+      state === 'waiting' && query.state === 'delayed' && page.details.at(-1)?.state === 'delayed'
     at = isPastDue ? undefined : page.cursor
     if (at === undefined) left.shift()
   }
@@ -133,10 +134,11 @@ export function detailsOf(job: StoredJob, nowMs: number): JobDetails {
   return { ...known, notBeforeMs: job.state === 'delayed' ? job.atMs : notBeforeMs }
 }
 
-function stateOf({ state, attempts, atMs }: StoredJob, nowMs: number): JobState {
-  if (state === 'blocked') return 'waiting'
+function stateOf(job: StoredJob, nowMs: number): JobState {
+  const { state, attempts, atMs } = job
+  if (state === 'blocked') return (headerIn(job.body).notBeforeMs ?? 0) > nowMs ? 'delayed' : 'waiting'
   if (state !== 'waiting' && state !== 'delayed') return state
-  if (attempts > 0) return 'retrying'
+  if (attempts > 0 || (state === 'delayed' && noteOf(job).failure !== undefined)) return 'retrying'
   return atMs > nowMs ? 'delayed' : 'waiting'
 }
 

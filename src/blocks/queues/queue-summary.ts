@@ -7,6 +7,7 @@ import { openStates } from './job-finder.ts'
 import { headerIn, headerOf, type JobHeader } from './job-record.ts'
 import type { QueueCounts } from './queue-figures.ts'
 import type { QueueLink } from './queue-link.ts'
+import { oldWorkersOf } from './upgrade/old-workers.ts'
 
 export interface QueueSummary {
   readonly name: string
@@ -32,10 +33,11 @@ const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
 /** Reads the counts, and only the first jobs of each state. */
 export async function summaryOf(link: QueueLink, call: CallOptions): Promise<QueueSummary> {
   const { store, keys, jobs, queue } = link
-  const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox] = await Promise.all([
+  const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox, old] = await Promise.all([
     link.status(call),
     store.range(keys.range('members'), call),
     store.range({ ...keys.range('inbox'), limit: lookMax }, call),
+    oldWorkersOf(link, call),
   ])
   const queries: JobQuery[] = openStates
     .filter((state) => counts[state] > 0)
@@ -64,10 +66,10 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
     active: counts.active,
     retrying: retrying.waiting + retrying.delayed,
     dead: counts.dead,
-    workers: members.count,
+    workers: members.count + old.count,
     isPaused,
     dueSinceMs: sinceMs <= Math.max(nowMs, link.world.clock.wallMs()) ? sinceMs : undefined,
-    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? idle),
+    perSecond: oldest === undefined ? old.perSecond : (recordIn<MemberRecord>(oldest).perSecond ?? idle),
   }
 }
 

@@ -9,10 +9,6 @@ import { limitsOf } from '../contracts/store.ts'
 export interface QueueWrite {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
-  /** By which the jobs of one transaction are in order: given where it adds one. */
-  readonly id?: string
-  /** It has conditions about other things than the queue: it is not mixed with others. */
-  readonly isAlone?: boolean
 }
 
 interface DueWrite extends QueueWrite {
@@ -24,8 +20,8 @@ const inFlightMax = 3
 const bytesMax = 256 * 1024
 
 /**
- * What one process writes to its queues. What is due at the same moment, or while others are on their way, goes to the store as one transaction: the end of one job and
- * the beginning of the next need one write to the disk. Where a comparison does not hold, each is written by itself.
+ * Writes that are due at the same moment, or while others are in flight, go to the store as one transaction.
+ * Where a comparison does not hold, each is written by itself.
  */
 export class SharedWrites {
   readonly #store: Store
@@ -57,13 +53,10 @@ export class SharedWrites {
 
   #takeGroup(): readonly DueWrite[] {
     const keys = new Set<string>()
-    let [compares, operations, bytes, lastId] = [0, 0, 0, '']
-    const fits = ({ compare, then, id, isAlone }: DueWrite): boolean => {
-      if (isAlone === true) return false
+    let [compares, operations, bytes] = [0, 0, 0]
+    const fits = ({ compare, then }: DueWrite): boolean => {
       compares += compare.length
       operations += then.length
-      if (id !== undefined && id <= lastId) return false
-      lastId = id ?? lastId
       for (const operation of then) {
         // A handler may have added anything. What is malformed goes alone, and the store refuses it.
         if (operation?.op !== 'put' && operation?.op !== 'delete') return false
