@@ -18,7 +18,7 @@ export function mayAdd(queue: QueueState, given: JobToAdd, old: Job | undefined)
 /** Returns the id, unless it is taken. A job without one gets no number that is `reserved`. */
 export function add(queue: QueueState, given: JobToAdd, reserved?: ReadonlySet<string>): string | undefined {
   const { head } = queue
-  const old = given.id === undefined ? undefined : queue.job(given.id)
+  const old = given.id === undefined ? undefined : queue.unclaimed(given.id)
   if (!mayAdd(queue, given, old)) return undefined
   if (old !== undefined) queue.replace(old, undefined)
   const tick = ++head.tick
@@ -48,7 +48,7 @@ export function add(queue: QueueState, given: JobToAdd, reserved?: ReadonlySet<s
 function nextNumber(queue: QueueState, reserved: ReadonlySet<string> | undefined): string {
   while (Number.isSafeInteger(++queue.head.lastNumber)) {
     const id = String(queue.head.lastNumber)
-    if (queue.job(id) === undefined && reserved?.has(id) !== true) return id
+    if (queue.unclaimed(id) === undefined && reserved?.has(id) !== true) return id
   }
   throw new RangeError('the queue has no number left for a job')
 }
@@ -143,7 +143,7 @@ export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, 
   for (let passed = 0; ids.length < most && head.counts[state] > spared.count; ) {
     const surplus = head.counts[state] - spared.count - keep
     if (surplus <= 0 && ageMs === Infinity) break
-    const entry = line.first(Math.min(surplus, most) + 1, spared.place)
+    const entry = line.first(spared.place)
     if (entry === undefined || (surplus <= 0 && timeOf(entry[0]) > time.nowMs - ageMs)) break
     const [id = '', uniqueUntilMs] = entry[1].split('/')
     if (Number(uniqueUntilMs) > time.nowMs) {
@@ -154,8 +154,8 @@ export function trim(queue: QueueState, command: JobCommand & { type: 'trim' }, 
       head.spared[state] = spared
       break
     }
-    const job = queue.job(id)
-    if (job === undefined) line.set(entry[0], undefined)
+    const job = queue.unclaimed(id)
+    if (job === undefined) queue.passOver(line, entry[0])
     else queue.replace(job, undefined)
     ids.push(id)
     if (draft.room.writes <= 0 || draft.room.chars <= 0) return false

@@ -1,8 +1,8 @@
 import type { ClaimedJob, ClaimReply } from '../../../core/contracts/job-store.ts'
-import type { Line } from './draft.ts'
+import type { Line } from './line.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
 import { heldKey, type QueueState } from './queue-state.ts'
-import { charsOf, flags, type Job } from './records.ts'
+import { charsOf, claimed, flags, type Job } from './records.ts'
 import { startsLeft } from './starts.ts'
 
 /** A claim stops at the first job beyond these. */
@@ -24,7 +24,7 @@ export function claim(queue: QueueState, worker: string, most: number): ClaimRep
   for (let left = isStopped ? 0 : allowed, looks = 0; left > 0 && head.counts.waiting > 0; looks++) {
     const hasRoom = looks === 0 || (draft.room.writes > 0 && draft.room.chars > 0)
     isCut = !hasRoom || looks >= claimMax.jobs || chars > claimMax.chars
-    const job = isCut ? 'none' : nextJob(queue, left)
+    const job = isCut ? 'none' : nextJob(queue)
     if (job === 'none') break
     if (job !== 'held-back') left -= 1
     if (typeof job === 'string') continue
@@ -63,9 +63,11 @@ function wakeDue(queue: QueueState): void {
 function promoteOne(queue: QueueState): boolean {
   const due = nextDelayed(queue)
   if (due === undefined || due.inMs > 0) return false
-  const job = queue.job(due.id)
-  due.line.set(due.place, undefined)
-  if (job === undefined) return true
+  const job = queue.unclaimed(due.id)
+  if (job === undefined) {
+    queue.passOver(due.line, due.place)
+    return true
+  }
   let { order } = job
   if (job.flags & flags.backWhenDue) order = ++queue.head.tick
   if (job.flags & flags.frontWhenDue) order = -++queue.head.tick
@@ -95,11 +97,11 @@ function nextDelayed({ head, draft, time }: QueueState): Delayed | undefined {
 }
 
 /** The job whose turn it is. After `held-back` and `missing`, the next look finds another. */
-function nextJob(queue: QueueState, wanted: number): Job | 'none' | 'held-back' | 'missing' {
+function nextJob(queue: QueueState): Job | 'none' | 'held-back' | 'missing' {
   const { head, draft, lanes } = queue
   let line = draft.line(lines.plain)
-  let entry = line.first(wanted)
-  const turn = head.lanes === 0 ? undefined : draft.line(lines.turns).first(wanted)
+  let entry = line.first()
+  const turn = head.lanes === 0 ? undefined : draft.line(lines.turns).first()
   if (turn !== undefined && (entry === undefined || turn[0] < firstPart(entry[0]) + sortable(head.turn))) {
     const [place, key] = turn
     if (!lanes.mayStart(key)) {
@@ -108,32 +110,35 @@ function nextJob(queue: QueueState, wanted: number): Job | 'none' | 'held-back' 
     }
     line = draft.line(lines.ofKey(key))
     entry = line.first()
-    const job = entry && queue.job(entry[1])
+    const job = entry && queue.unclaimed(entry[1])
     if (job !== undefined) return job
     if (entry !== undefined) line.set(entry[0], undefined)
-    draft.line(lines.turns).set(place, undefined)
+    queue.passOver(draft.line(lines.turns), place)
     lanes.update(key, (lane) => (lane.turn = undefined))
     return 'missing'
   }
   if (entry === undefined) return 'none'
   head.turn = ++head.tick
-  const job = queue.job(entry[1])
-  if (job === undefined) line.set(entry[0], undefined)
+  const job = queue.unclaimed(entry[1])
+  if (job === undefined) queue.passOver(line, entry[0])
   return job ?? 'missing'
 }
 
 function start(queue: QueueState, waiting: Job, worker: string): ClaimedJob {
   const { rate, perKey } = queue.head.limits
-  const job = { ...waiting }
-  job.state = 'active'
-  job.worker = worker
-  job.version = job.since = ++queue.head.tick
-  job.attempts += 1
-  job.atMs = queue.time.nowMs
-  job.flags = (rate ? flags.queueStart : 0) | (perKey?.rate && job.key !== '' ? flags.keyStart : 0)
+  const job = claimed(
+    { ...waiting },
+    {
+      worker,
+      order: waiting.order,
+      since: ++queue.head.tick,
+      atMs: queue.time.nowMs,
+      flags: (rate ? flags.queueStart : 0) | (perKey?.rate && waiting.key !== '' ? flags.keyStart : 0),
+    },
+  )
   queue.replace(waiting, job)
   queue.emit({ id: job.id, from: 'waiting', to: 'active', attempts: job.attempts, text: worker })
-  const fence = { key: queue.draft.prefix + heldKey(job), token: 0 }
+  const fence = { key: queue.draft.prefix + heldKey(job.id), token: 0 }
   queue.fences.push(fence)
   return Object.assign(queue.shown(job), { fence })
 }

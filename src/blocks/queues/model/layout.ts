@@ -5,8 +5,8 @@
  *     meta                    the entries of `configure`
  *     job/ID                  a job, with its body and note if they are short
  *     body/ID  note/ID        long ones, which a change of state then need not rewrite
- *     held/WORKER/DELIVERY    the fence of an active job
- *     line/NAME/PLACE         indexes, in the order of their places
+ *     held/ID                 the fence of an active job, with all that its claim has changed
+ *     line/NAME/PLACE         the pages of the indexes
  *     line/lane/KEY           the use that a key has made of its limits
  *     news/events/PART        the events of the last change. The store's history has the earlier ones
  *     news/notice/KIND        written to wake workers

@@ -1,8 +1,12 @@
 import type { QueueNotice, StoredJob } from '../../../core/contracts/job-store.ts'
-import { Draft, type OrderedMap, type Room } from './draft.ts'
+import { Draft, type OrderedMap } from './draft.ts'
 import { type Lane, Lanes } from './lanes.ts'
 import { lines, prefixOf, sortable } from './layout.ts'
+import type { Line, Room } from './line.ts'
 import {
+  claimed,
+  decodeClaim,
+  encodeClaim,
   decodeJob,
   encodeEvent,
   encodeJob,
@@ -38,7 +42,7 @@ export class QueueState {
   readonly fences: { readonly key: string; token: number }[] = []
   /** The fence of a committed delivery that has ended here. */
   endedFence: string | undefined
-  /** A delivery began and ended here. The job's next one needs a greater token, and so another commit. */
+  /** A job whose delivery has ended here is in line again. Its next fence needs another commit. */
   hasSpentToken = false
   isDropped = false
   readonly #headBefore: string
@@ -70,6 +74,14 @@ export class QueueState {
   }
 
   job(id: string): Job | undefined {
+    const job = this.unclaimed(id)
+    const claim = this.draft.get(heldKey(id))
+    if (claim === undefined || job?.state !== 'waiting') return job
+    return claimed(job, decodeClaim(claim))
+  }
+
+  /** Cheaper, but may show an active job as it waited. */
+  unclaimed(id: string): Job | undefined {
     const text = this.draft.get(`job/${id}`)
     return text === undefined ? undefined : decodeJob(id, text)
   }
@@ -100,16 +112,23 @@ export class QueueState {
     const { id, key } = (before ?? after) as Job
     if (before !== undefined) this.#file(before, -1)
     if (after !== undefined) this.#file(after, 1)
-    this.#hold(before, after)
+    this.#hold(heldKey(id), before, after)
     this.#storeText('body', id, before?.body, after)
     this.#storeText('note', id, before?.note, after)
-    this.draft.set(`job/${id}`, after && encodeJob(after))
+    const isClaim = before?.state === 'waiting' && after?.state === 'active'
+    if (!isClaim) this.draft.set(`job/${id}`, after && encodeJob(after))
     if (key !== '' && (isInLane(before) || isInLane(after)))
       this.lanes.update(key, (lane) => {
         if (before !== undefined) this.#countInLane(lane, before, -1)
         if (after !== undefined) this.#countInLane(lane, after, 1)
-        if (before?.state === 'waiting' && after?.state === 'active') lane.turn = undefined
+        if (isClaim) lane.turn = undefined
       })
+  }
+
+  /** Drops an entry without a job. It takes the job's room, so that a remote map fetches no more than a commit holds. */
+  passOver(line: Line, place: string): void {
+    line.set(place, undefined)
+    this.draft.room.writes -= 1
   }
 
   emit(event: JobEvent): void {
@@ -128,6 +147,7 @@ export class QueueState {
   finish(): void {
     const { draft, head } = this
     const events = this.#events
+    draft.writeLines()
     if (draft.writes.size + events.length === 0 && JSON.stringify(head) === this.#headBefore) return
     for (let part = 0; part < Math.max(events.length, head.eventParts); part++)
       draft.set(`news/events/${sortable(part)}`, events[part])
@@ -163,15 +183,15 @@ export class QueueState {
     }
   }
 
-  #hold(before: Job | undefined, after: Job | undefined): void {
+  #hold(key: string, before: Job | undefined, after: Job | undefined): void {
     if (after?.state === 'active') {
-      if (before?.state !== 'active' || before.order !== after.order)
-        this.draft.set(heldKey(after), `${after.id}/${after.order}`)
+      if (before?.state !== 'active' || before.order !== after.order) this.draft.set(key, encodeClaim(after))
     } else if (before?.state === 'active') {
-      this.draft.set(heldKey(before), undefined)
-      if (before.since > this.#tickBefore) this.hasSpentToken = true
-      else this.endedFence ??= this.draft.prefix + heldKey(before)
+      this.draft.set(key, undefined)
+      if (before.since <= this.#tickBefore) this.endedFence ??= this.draft.prefix + key
     }
+    if (after?.state === 'waiting' || after?.state === 'delayed')
+      this.hasSpentToken ||= this.draft.writes.has(key)
   }
 
   #storeText(
@@ -197,8 +217,8 @@ export class QueueState {
   }
 }
 
-export function heldKey({ worker, since }: Job): string {
-  return `held/${worker}/${since}`
+export function heldKey(id: string): string {
+  return `held/${id}`
 }
 
 function isInLane(job: Job | undefined): boolean {

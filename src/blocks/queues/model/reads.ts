@@ -1,16 +1,16 @@
 import type { JobQuery, QueueStatus, StoredJob, StoredJobPage } from '../../../core/contracts/job-store.ts'
-import type { Entry } from './draft.ts'
+import type { Entry } from './line.ts'
 import { firstPart, lastPlace, lines, sortable, timeOf } from './layout.ts'
 import type { QueueState } from './queue-state.ts'
-import { charsOf } from './records.ts'
+import { charsOf, decodeClaim } from './records.ts'
 
 const pageCharsMax = 4 * 1024 * 1024
 
 export function statusOf(queue: QueueState, lastToken: number): QueueStatus {
   const { counts, prioritized, retrying, totals, limits, isPaused, lastNumber } = queue.head
   const workers = new Map<string, number>()
-  for (const [place] of queue.draft.stored('held/', '', lastPlace, Infinity)) {
-    const worker = firstName(place)
+  for (const [, claim] of queue.draft.stored('held/', '', lastPlace, Infinity)) {
+    const { worker } = decodeClaim(claim)
     workers.set(worker, (workers.get(worker) ?? 0) + 1)
   }
   return {
@@ -41,7 +41,7 @@ export function pageOf(queue: QueueState, query: JobQuery): StoredJobPage {
   for (const [index, [place, value]] of entries.entries()) {
     if (index >= limit || chars > pageCharsMax) return { jobs, cursor }
     cursor = place
-    const job = queue.job(firstName(value))
+    const job = query.state === 'active' ? queue.job(value) : queue.unclaimed(firstName(value))
     if (job === undefined) continue
     chars += charsOf(job)
     jobs.push(queue.shown(job))
@@ -57,22 +57,20 @@ function candidates({ draft, time }: QueueState, query: JobQuery, count: number)
   let end = priority === undefined ? lastPlace : sortable(1 - Math.max(priority.min, -(2 ** 31)))
   if (cursor !== undefined && isDescending) end = cursor
   else if (cursor !== undefined) from = `${cursor}\0`
-  const read = (line: string): Entry[] => draft.stored(line, from, end, count, isDescending)
+  const read = (line: string): Entry[] => draft.line(line).read(from, end, count, isDescending)
   if (state === 'waiting') return [...read(lines.plain), ...read(lines.keyed)]
   if (state === 'active')
     return draft
-      .stored(worker === undefined ? 'held/' : `held/${worker}/`, '', lastPlace, Infinity)
-      .map(([, value]): Entry => [sortable(Number(value.split('/')[1])), value])
+      .stored('held/', '', lastPlace, Infinity)
+      .map(([id, text]) => ({ id, claim: decodeClaim(text) }))
+      .filter(({ claim }) => worker === undefined || claim.worker === worker)
+      .map(({ id, claim }): Entry => [sortable(claim.order), id])
       .filter(([place]) => place >= from && place < end)
   if (state !== 'delayed') return read(lines[state])
   const aheadMs = time.steadyMs - time.nowMs
-  const delays = draft.stored(
-    lines.delays,
-    shifted(from, aheadMs),
-    shifted(end, aheadMs),
-    count,
-    isDescending,
-  )
+  const delays = draft
+    .line(lines.delays)
+    .read(shifted(from, aheadMs), shifted(end, aheadMs), count, isDescending)
   return [...read(lines.moments), ...delays.map(([place, id]): Entry => [shifted(place, -aheadMs), id])]
 }
 

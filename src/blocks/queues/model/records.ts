@@ -128,6 +128,35 @@ export function decodeJob(id: string, text: string): Job {
   }
 }
 
+/** A claim writes only this, and leaves the job's record as it waited. */
+export type Claim = Pick<Job, 'worker' | 'order' | 'since' | 'atMs' | 'flags'>
+
+export function encodeClaim(claim: Claim): string {
+  return `${claim.worker}/${claim.order}/${claim.since}/${claim.atMs}/${claim.flags}/`
+}
+
+export function decodeClaim(text: string): Claim {
+  const fields = new Fields(text)
+  return {
+    worker: fields.name(),
+    order: fields.integer(),
+    since: fields.integer(),
+    atMs: fields.integer(),
+    flags: fields.integer(),
+  }
+}
+
+/** Changes the waiting job into the active one. */
+export function claimed(job: Job, claim: Claim): Job {
+  job.state = 'active'
+  job.attempts += 1
+  job.worker = claim.worker
+  job.version = job.since = claim.since
+  job.atMs = claim.atMs
+  job.flags = claim.flags
+  return job
+}
+
 export type JobEvent = Omit<StoredJobEvent, 'position'>
 const eventStates = [undefined, 'removed', ...storedStates] as const
 
@@ -147,6 +176,8 @@ export function decodeEvents(text: string): JobEvent[] {
     })
   return events
 }
+
+const zeroCode = '0'.charCodeAt(0)
 
 /** Reads fields that end with a slash. Texts follow their length, so they need no escaping and keep their size. */
 class Fields {
@@ -169,9 +200,16 @@ class Fields {
   }
 
   integer(): number {
-    const value = Number(this.name())
-    if (!Number.isInteger(value)) throw new SyntaxError('a record of the queue has a malformed number')
-    return value
+    const sign = this.#text[this.#at] === '-' ? -1 : 1
+    let value = 0
+    for (let at = sign < 0 ? this.#at + 1 : this.#at; ; at++) {
+      const digit = this.#text.charCodeAt(at) - zeroCode
+      if (digit >= 0 && digit <= 9) value = 10 * value + digit
+      else if (this.#text[at] === '/') {
+        this.#at = at + 1
+        return sign * value
+      } else throw new SyntaxError('a record of the queue has a malformed number')
+    }
   }
 
   text(): string | number {

@@ -1,4 +1,4 @@
-import { asBuffer } from '../../../../core/base/bytes.ts'
+import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { CallOptions, Compare, KeyValue, Operation } from '../../../../core/contracts/store.ts'
 import type { OrderedMap } from '../../model/draft.ts'
 
@@ -32,7 +32,7 @@ export interface Backend {
 }
 
 export function textOf({ value }: KeyValue): string {
-  return asBuffer(value).toString()
+  return textFromBytes(value)
 }
 
 export function mapOf(view: KeyView): OrderedMap {

@@ -30,9 +30,11 @@ export function checkedStep({ commands, isAtomic, txn, unlessKeysIn }: JobStep):
   try {
     if (txn !== undefined) validateMutation({ type: 'txn', compare: txn.compare, then: txn.then, else: [] })
     if (unlessKeysIn !== undefined) validateKeyRange(unlessKeysIn, 'unlessKeysIn')
+    const isWhole = isAtomic === true || txn !== undefined
+    if (isWhole && commands.some(({ type }) => type === 'claim'))
+      throw invalidArgument('type', 'claim', 'another in an atomic step')
     const jobs = commands.reduce((sum, command) => sum + checkCommand(command), 0)
-    if (jobs <= atomicJobsMax || (isAtomic !== true && txn === undefined))
-      return { commands, isAtomic, txn, unlessKeysIn }
+    if (jobs <= atomicJobsMax || !isWhole) return { commands, isAtomic, txn, unlessKeysIn }
     throw refusal('too-large', `an atomic step has ${jobs} jobs, but at most ${atomicJobsMax} are allowed`, {
       limit: atomicJobsMax,
     })

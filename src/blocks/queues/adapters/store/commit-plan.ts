@@ -6,7 +6,8 @@ import { isInRange, rangeEnd } from '../../../../core/model/key-space.ts'
 import { evaluateCompares } from '../../../../core/model/txn.ts'
 import { add, change, configure, drop, expectedJob, mayAdd, trim } from '../../model/changes.ts'
 import { claim } from '../../model/claim.ts'
-import type { OrderedMap, Room } from '../../model/draft.ts'
+import type { OrderedMap } from '../../model/draft.ts'
+import type { Room } from '../../model/line.ts'
 import { QueueState, type ReadTime } from '../../model/queue-state.ts'
 import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
@@ -19,7 +20,7 @@ export interface Progress {
 }
 
 /** The most keys that one job's change writes. */
-const jobWritesMax = 12
+const jobWritesMax = 16
 /** Larger commits would hold up the event loop. Only an atomic step makes one. */
 const usualMax: Room = { writes: 4_096, chars: 1024 * 1024 }
 /** Keeps the answer to a call with many claims within a frame. */
@@ -159,7 +160,7 @@ export class CommitPlan {
       return command.changes.map((each) => isFirst(each.id) && expectedJob(queue, each) !== undefined)
     if (command.type !== 'add') return []
     return command.jobs.map(
-      (job) => job.id === undefined || (isFirst(job.id) && mayAdd(queue, job, queue.job(job.id))),
+      (job) => job.id === undefined || (isFirst(job.id) && mayAdd(queue, job, queue.unclaimed(job.id))),
     )
   }
 
@@ -209,10 +210,7 @@ export class CommitPlan {
     if (command.type === 'drop') return this.#isEmpty
     if (command.type !== 'claim') return this.#fits(0, command.type === 'emit' ? command.event.length : 0)
     if (this.#queues.get(command.queue)?.hasSpentToken === true) return false
-    return this.#fits(
-      Math.min(this.#size.writes * 0.75, jobWritesMax + 3 * command.most),
-      this.#size.chars / 4,
-    )
+    return this.#fits(Math.min(this.#size.writes * 0.75, jobWritesMax + command.most), this.#size.chars / 4)
   }
 
   #each<Item extends { readonly body?: string; readonly note?: string; readonly event?: string }>(

@@ -77,7 +77,7 @@ function withoutNull<T>(list: readonly (T | undefined)[]): (T | undefined)[] {
 
 function stillClaimed(queue: QueueState, view: KeyView, { id, delivery }: ClaimedJob): ClaimedJob[] {
   const job = queue.job(id)
-  const held = job && view.get(queue.draft.prefix + heldKey(job))
+  const held = job && view.get(queue.draft.prefix + heldKey(id))
   if (job === undefined || held === undefined) return []
   const shown = queue.shown(job)
   return shown.delivery === delivery

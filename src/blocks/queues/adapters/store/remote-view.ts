@@ -8,8 +8,8 @@ import {
 } from '../../../../core/contracts/store.ts'
 import type { KeyView } from './backend.ts'
 
-/** A round trip costs more than this many index entries. */
-const scanMin = 32
+/** A round trip costs more than this many pages of an index. */
+const scanMin = 4
 
 /** Evaluates on one revision of a store. Each run names the keys that it lacks, and they are fetched together for the next. */
 export async function readRemotely<Result>(
@@ -66,8 +66,7 @@ class RemoteView implements KeyView {
       const found = kvs.filter(({ key }) => key >= from)
       if (!more || found.length >= limit) return found.slice(0, limit)
     }
-    // A single entry may be a user's large value.
-    const asked = limit === 1 ? 1 : limit > 2 ** 30 ? 0 : Math.max(limit, scanMin)
+    const asked = limit > 2 ** 30 ? 0 : Math.max(limit, scanMin)
     this.#missing.set(`${from}\u0100${end}`, { key: from, end, order, limit: asked })
     return []
   }

@@ -32,7 +32,7 @@ export interface Evaluator extends Pick<JobStore, 'atomicJobsMax' | 'run'> {
   readonly read: <Result>(evaluate: (view: KeyView) => Result, options?: CallOptions) => Promise<Result>
 }
 
-/** A new job with a key writes five keys, and its queue three. */
+/** A job with a key writes about five keys, and its queue three. */
 export function atomicJobsIn(operations: number): number {
   return Math.max(1, Math.floor((operations - 3) / 5))
 }

@@ -1,0 +1,133 @@
+import { firstWhere } from '../../../core/base/first-where.ts'
+import { lastPlace } from './layout.ts'
+
+export type Entry = readonly [place: string, value: string]
+
+/** What one commit can still take. The drafts of all its queues share it. */
+export interface Room {
+  writes: number
+  chars: number
+}
+
+interface Keys {
+  readonly room: Room
+  get(key: string): string | undefined
+  set(key: string, value: string | undefined): void
+  stored(prefix: string, from: string, end: string, limit: number, isDescending?: boolean): Entry[]
+}
+
+interface Page {
+  readonly bound: string
+  /** No other page has a place from here up to the bound. */
+  from: string
+  /** Each is a place, a tab and a value. */
+  readonly rows: string[]
+  chars: number
+  /** How many writes are booked for it. */
+  booked: number
+}
+
+const pageCharsMax = 1_024
+const lastBound = '~'
+
+/**
+ * An index, stored in pages so that a batch of jobs writes it once. A page's key is the greatest place that it may hold. Pages split when they are written and go when
+ * they are empty.
+ */
+export class Line {
+  readonly #keys: Keys
+  readonly #name: string
+  /** Those that were read, in order. */
+  readonly #pages: Page[] = []
+
+  constructor(keys: Keys, name: string) {
+    this.#keys = keys
+    this.#name = name
+  }
+
+  set(place: string, value: string | undefined): void {
+    const page = this.#pageAt(place)
+    const { rows } = page
+    const { room } = this.#keys
+    const at = firstWhere(rows.length, (index) => (rows[index] as string) > place)
+    if (page.booked === 0) room.chars -= page.chars
+    if (rows[at]?.[place.length] === '\t' && rows[at].startsWith(place))
+      page.chars -= (rows.splice(at, 1)[0] as string).length + 1
+    if (value !== undefined) {
+      rows.splice(at, 0, `${place}\t${value}`)
+      page.chars += place.length + value.length + 2
+      room.chars -= place.length + value.length + 2
+    }
+    for (; page.booked < partsOf(page); page.booked++) room.writes -= 1
+  }
+
+  /** The first entry behind a place. */
+  first(after = ''): Entry | undefined {
+    const behind = after && `${after}\n`
+    for (let page = this.#pageAt(after); ; page = this.#pageAt(`${page.bound}\0`)) {
+      const row = page.rows.find((each) => each > behind)
+      if (row !== undefined) return entryOf(row)
+      if (page.bound >= lastBound) return undefined
+    }
+  }
+
+  /** The committed entries with `from <= place < end`, in any order. It has at least the first or the last `count` of them. */
+  read(from: string, end: string, count: number, isDescending: boolean): Entry[] {
+    const [edge] = end === lastPlace ? [] : this.#keys.stored(this.#name, end, lastPlace, 1)
+    const boundsEnd = edge === undefined ? end : `${edge[0]}\0`
+    for (let limit = 2 + Math.ceil(count / 16); ; limit *= 4) {
+      const pages = this.#keys.stored(this.#name, from, boundsEnd, limit, isDescending)
+      const entries = pages
+        .flatMap(([, text]) => text.split('\n').map(entryOf))
+        .filter(([place]) => place >= from && place < end)
+      if (entries.length >= count || pages.length < limit) return entries
+    }
+  }
+
+  write(): void {
+    for (const page of this.#pages) {
+      if (page.booked === 0) continue
+      const { rows, bound } = page
+      const size = Math.ceil(rows.length / partsOf(page))
+      while (rows.length > size) {
+        const part = rows.splice(0, size)
+        this.#keys.set(this.#name + entryOf(part.at(-1) as string)[0], part.join('\n'))
+      }
+      this.#keys.set(this.#name + bound, rows.join('\n') || undefined)
+    }
+  }
+
+  #pageAt(place: string): Page {
+    const pages = this.#pages
+    const at = firstWhere(pages.length, (index) => (pages[index] as Page).bound >= place)
+    const known = pages[at]
+    if (known !== undefined && known.from <= place) return known
+    const [bound, text] = this.#storedAt(place)
+    if (known !== undefined && known.bound <= bound) return Object.assign(known, { from: place })
+    const page = {
+      bound,
+      from: place,
+      rows: text === '' ? [] : text.split('\n'),
+      chars: text.length,
+      booked: 0,
+    }
+    pages.splice(at, 0, page)
+    return page
+  }
+
+  /** Most places are on the last page, whose key a remote map can fetch before the place is known. */
+  #storedAt(place: string): Entry {
+    const last = place === '' ? undefined : this.#keys.get(this.#name + lastBound)
+    if (last !== undefined && last < place) return [lastBound, last]
+    return this.#keys.stored(this.#name, place, lastPlace, 1)[0] ?? [lastBound, '']
+  }
+}
+
+function partsOf({ chars, rows }: Page): number {
+  return Math.max(1, Math.min(rows.length, Math.ceil(chars / pageCharsMax)))
+}
+
+function entryOf(row: string): Entry {
+  const tab = row.indexOf('\t')
+  return [row.slice(0, tab), row.slice(tab + 1)]
+}
