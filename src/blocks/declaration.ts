@@ -13,6 +13,7 @@ import type { BlockParts } from './service-parts.ts'
 import type { CreateNodePlugin } from '../cluster/node/node-plugin.ts'
 import type { EngineAdapters } from '../engines/engine-adapters.ts'
 import type { BlockBackup } from '../server/backup/block-backup.ts'
+import type { JobMover } from '../server/migration/job-mover.ts'
 import type { LogMover, TopicMoverOptions } from '../server/migration/log-mover.ts'
 
 type ByName<Value> = Readonly<Record<string, Value>>
@@ -67,7 +68,10 @@ export interface Block {
   /** Required with `node`: how the data that it keeps there is saved, verified and restored. */
   readonly backup?: ByName<() => BlockBackup>
   /** For `migrate`, by the engines' contract that holds the data. */
-  readonly movers?: { log?(options: TopicMoverOptions): LogMover }
+  readonly movers?: {
+    log?(options: TopicMoverOptions): LogMover
+    jobs?(options: TopicMoverOptions): JobMover
+  }
   /** For backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
   /** HTTP routes, commands and the console's client follow from these. */

@@ -1,10 +1,13 @@
 import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
+import type { JobMover } from '../../server/migration/job-mover.ts'
+import type { TopicMoverOptions } from '../../server/migration/log-mover.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { queueAdapters } from './adapters/queue-adapters.ts'
 import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 import { QueueDuty } from './server/queue-duty.ts'
+import { QueueMover } from './server/queue-mover.ts'
 
 export const queues = {
   services: {
@@ -15,6 +18,7 @@ export const queues = {
   },
   adapters: { queues: () => queueAdapters },
   nodeCalls: { queues: (): NodePlugin => ({ start: (cluster) => new QueueDuty(cluster) }) },
+  movers: { jobs: (options: TopicMoverOptions): JobMover => new QueueMover(options) },
   data: { queues: () => queueInventory },
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },

@@ -1,5 +1,6 @@
 import { checkRegion } from '../../core/contracts/location.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
+import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import {
   type AlthingError,
@@ -181,6 +182,10 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   /** Topics belong to the cluster: the stores of all its groups have the same ones. */
   openLog(): Promise<Log> {
     return this.#adapters.clusterLog?.(this.#parts()) ?? noAdapter('topics')
+  }
+
+  openJobs(): Promise<JobStore> {
+    return this.#adapters.clusterJobs?.(this.#parts(), this, this.#pool) ?? noAdapter('queues')
   }
 
   /** Blobs belong to the cluster: what is known of them lies in its default store, whichever this one is. */

@@ -53,6 +53,8 @@ export const methods = {
   shards: 15,
   /** body and reply: see `BlockRequest` */
   blocks: 16,
+  /** body: [caller, sequence, isRepeat, JobStep[]]; reply: JobStepReply[] */
+  jobs: 17,
 } as const
 
 /** What a group of any model can be asked: see `GroupCopy`. */

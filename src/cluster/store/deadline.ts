@@ -29,7 +29,7 @@ export interface Bound {
 
 /** Runs a callback-style call as a promise, with the caller's signal and a time limit. */
 export function withDeadline<T>(
-  world: World,
+  world: Pick<World, 'timers'>,
   options: CallOptions,
   bound: Bound,
   start: (settle: Settle<T>) => void,

@@ -92,7 +92,7 @@ export function reserveShare(txn: {
 function movesWork(operations: readonly Operation[]): boolean {
   return (
     movedKeys.test(operations[0]?.key ?? '') &&
-    operations.some(({ op, key }) => op === 'delete' && unmovedKeys.test(key))
+    operations.some(({ op, key }) => op !== 'range' && unmovedKeys.test(key))
   )
 }
 

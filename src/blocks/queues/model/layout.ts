@@ -15,6 +15,9 @@ export const queuesRoot = '/althing/queues/'
 
 export const prefixOf = (queue: string): string => `${queuesRoot}${queue}/`
 
+/** All that the model writes, except `news`. */
+export const modelKinds = ['head', 'meta', 'job/', 'body/', 'note/', 'held/', 'line/']
+
 export const lines = {
   /** Waiting jobs without a key, and those with one. */
   plain: 'line/p/',

@@ -17,10 +17,9 @@ import type { TopicMoverOptions } from '../../../server/migration/log-mover.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
 import { StoreJobs } from '../adapters/store/store-jobs.ts'
-import { prefixOf } from '../model/layout.ts'
+import { modelKinds, prefixOf } from '../model/layout.ts'
 
 const pageMax = 500
-const modelKinds = ['head', 'meta', 'job/', 'body/', 'note/', 'held/', 'line/']
 
 /** PostgreSQL and Redis keep jobs beside the store's keys. From or to them, jobs are copied through the queue contract. */
 export class QueueMover implements JobMover {

@@ -1,6 +1,9 @@
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import type { CallOptions, Compare, KeyValue, Operation } from '../../../../core/contracts/store.ts'
+import type { World } from '../../../../core/contracts/world.ts'
 import type { OrderedMap } from '../../model/draft.ts'
+
+export type JobWorld = Pick<World, 'clock' | 'timers' | 'random'> & Partial<Pick<World, 'logger'>>
 
 /** The store's keys at one revision. */
 export interface KeyView {

@@ -1,5 +1,5 @@
 import { prefixRange } from '../../../../core/base/bytes.ts'
-import { deleteKey, isPresent, writtenAt } from '../../../../core/block/key-operations.ts'
+import { isPresent, writtenAt } from '../../../../core/block/key-operations.ts'
 import type { JobCommand, JobReply, JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
 import type { Compare, KeyRange, Operation } from '../../../../core/contracts/store.ts'
 import { isInRange, rangeEnd } from '../../../../core/model/key-space.ts'
@@ -7,6 +7,7 @@ import { evaluateCompares } from '../../../../core/model/txn.ts'
 import { add, change, configure, drop, expectedJob, mayAdd, trim } from '../../model/changes.ts'
 import { claim } from '../../model/claim.ts'
 import type { OrderedMap } from '../../model/draft.ts'
+import { modelKinds } from '../../model/layout.ts'
 import type { Room } from '../../model/line.ts'
 import { QueueState, type ReadTime } from '../../model/queue-state.ts'
 import { type CommitLimits, type Effects, type KeyView, mapOf } from './backend.ts'
@@ -252,9 +253,7 @@ function endsDelivery(command: JobCommand): boolean {
 function appendWrites(queue: QueueState, then: Operation[]): void {
   const { prefix, writes } = queue.draft
   if (queue.isDropped) {
-    then.push(deleteKey(`${prefix}head`), deleteKey(`${prefix}meta`))
-    for (const kind of ['job/', 'body/', 'note/', 'held/', 'line/', 'news/'])
-      then.push({ op: 'delete', ...prefixRange(prefix + kind) })
+    for (const kind of [...modelKinds, 'news/']) then.push({ op: 'delete', ...prefixRange(prefix + kind) })
     return
   }
   queue.finish()

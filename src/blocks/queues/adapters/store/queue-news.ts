@@ -4,10 +4,9 @@ import { invalidArgument, isAlthingError } from '../../../../core/contracts/erro
 import type { JobEventBatch, QueueNotice, StoredJobEvent } from '../../../../core/contracts/job-store.ts'
 import type { Store, WatchEvent } from '../../../../core/contracts/store.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import { prefixOf } from '../../model/layout.ts'
 import { decodeEvents } from '../../model/records.ts'
-import { textOf } from './backend.ts'
+import { textOf, type JobWorld } from './backend.ts'
 
 const notices = ['work', 'taken'] as const
 const rewatchMs = 1_000
@@ -70,7 +69,7 @@ function eventsIn(changes: readonly WatchEvent[], first: number | undefined, see
 
 /** Ends when the signal fires or the store closes. */
 export async function followNotices(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: { readonly store: Store; readonly world: JobWorld },
   queue: string,
   hear: (notice: QueueNotice) => void,
   signal: AbortSignal,
@@ -86,7 +85,7 @@ export async function followNotices(
             hear(notice)
     } catch (error) {
       if (isAlthingError(error, 'closed')) return
-      world.logger.log('debug', 'the watch of a queue failed, and is set again', {
+      world.logger?.log('debug', 'the watch of a queue failed, and is set again', {
         queue,
         error: String(error),
       })

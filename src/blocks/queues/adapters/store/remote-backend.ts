@@ -3,8 +3,7 @@ import { deleteKey } from '../../../../core/block/key-operations.ts'
 import { randomId } from '../../../../core/block/names.ts'
 import { type CallOptions, type KeyValue, limitsOf, type Store } from '../../../../core/contracts/store.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
-import type { World } from '../../../../core/contracts/world.ts'
-import type { Backend, CommitLimits, Effects, KeyView } from './backend.ts'
+import type { Backend, CommitLimits, Effects, KeyView, JobWorld } from './backend.ts'
 import { readRemotely } from './remote-view.ts'
 
 /** A client that keeps its turn for this long, and for this many round trips, is taken to be stalled or dead. */
@@ -19,10 +18,10 @@ const headKey = /^\/althing\/queues\/[^/]+\/head$/
 export class RemoteBackend implements Backend {
   readonly limits: CommitLimits
   readonly #store: Store
-  readonly #world: World
+  readonly #world: JobWorld
   #id: string | undefined
 
-  constructor(store: Store, world: World) {
+  constructor(store: Store, world: JobWorld) {
     this.limits = limitsOf(store.capabilities)
     this.#store = store
     this.#world = world

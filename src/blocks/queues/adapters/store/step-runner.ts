@@ -3,9 +3,8 @@ import { writtenAt } from '../../../../core/block/key-operations.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
 import type { CallOptions, Compare, Operation } from '../../../../core/contracts/store.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import type { ReadTime } from '../../model/queue-state.ts'
-import type { Backend, Effects, KeyView } from './backend.ts'
+import type { Backend, Effects, KeyView, JobWorld } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
 import { CommitPlan, type Progress } from './commit-plan.ts'
 import { encodeReceipt, progressIn, receiptsPrefix, type Stamp } from './receipts.ts'
@@ -28,6 +27,8 @@ interface Round extends Effects {
   readonly reached: ReadonlyMap<Call, Progress>
 }
 
+const callsMax = 10_000
+
 /** A single step can be the cause of these. */
 const stepErrors = [
   'no-space',
@@ -41,7 +42,7 @@ const stepErrors = [
 /** Commits the steps of all callers in order, one transaction at a time. Calls that arrive meanwhile share the next. */
 export class StepRunner {
   readonly clock: SteadyClock
-  readonly #world: World
+  readonly #world: JobWorld
   readonly #backend: Backend
   readonly #isEngine: boolean
   readonly #calls = new Set<Call>()
@@ -53,7 +54,7 @@ export class StepRunner {
   #isRunning = false
 
   /** `isEngine`: it runs where the keys are, so its clock is the one that counts. */
-  constructor(world: World, backend: Backend, { isEngine = false } = {}) {
+  constructor(world: JobWorld, backend: Backend, { isEngine = false } = {}) {
     this.#isEngine = isEngine
     this.clock = new SteadyClock(world.clock)
     this.#world = world
@@ -65,6 +66,8 @@ export class StepRunner {
     options: CallOptions = {},
     stamp?: Stamp,
   ): Promise<readonly JobStepReply[]> {
+    if (this.#calls.size >= callsMax)
+      return Promise.reject(refusal('overloaded', `${callsMax} calls of queues are waiting already`))
     const { timeoutMs = defaultTimeoutMs } = options
     const endMs = this.#world.clock.monotonicMs() + timeoutMs
     let call: Call

@@ -14,11 +14,10 @@ import type {
   StoredJobPage,
 } from '../../../../core/contracts/job-store.ts'
 import { type CallOptions, type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'
-import type { World } from '../../../../core/contracts/world.ts'
 import { prefixOf, queuesRoot } from '../../model/layout.ts'
 import { QueueState } from '../../model/queue-state.ts'
 import { pageOf, statusOf } from '../../model/reads.ts'
-import { type KeyView, mapOf } from './backend.ts'
+import { type KeyView, mapOf, type JobWorld } from './backend.ts'
 import { checkedStep } from './checked-step.ts'
 import { followEvents, followNotices } from './queue-news.ts'
 import { RemoteBackend } from './remote-backend.ts'
@@ -37,7 +36,7 @@ export function atomicJobsIn(operations: number): number {
   return Math.max(1, Math.floor((operations - 3) / 5))
 }
 
-export function clientEvaluator(store: Store, world: World): Evaluator {
+export function clientEvaluator(store: Store, world: JobWorld): Evaluator {
   const runner = new StepRunner(world, new RemoteBackend(store, world))
   return {
     atomicJobsMax: atomicJobsIn(limitsOf(store.capabilities).txnOperationsMax),
@@ -50,12 +49,12 @@ export function clientEvaluator(store: Store, world: World): Evaluator {
 /** The queue contract on the keys of a store. */
 export class StoreJobs implements JobStore {
   readonly #store: Store
-  readonly #world: World
+  readonly #world: JobWorld
   readonly #evaluator: Evaluator
   readonly #watches = new Set<AbortController>()
   #isClosed = false
 
-  constructor(store: Store, world: World, evaluator = clientEvaluator(store, world)) {
+  constructor(store: Store, world: JobWorld, evaluator = clientEvaluator(store, world)) {
     this.#store = store
     this.#world = world
     this.#evaluator = evaluator
