@@ -1,6 +1,6 @@
 // What a run says of the tests that it left out, and of the engines that it met: a line for each engine or part in place of one for each test.
 
-const conformanceOf = /^(.+) keeps the (?:store|log|blobs) contract$/
+const conformanceOf = /^(.+) keeps the (?:store|log|blobs|queue) contract$/
 
 /**
  * A line for each part (the outermost group of tests), with how many were left out, and each reason with its number.

@@ -1,0 +1,92 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { afterEach, expect, test } from 'vitest'
+import { type Althing, open } from '../../src/index.ts'
+import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { waitFor } from '../levels/wait-for.ts'
+import { killAllChildren } from './support/child.ts'
+import { NodeCluster } from './support/node-cluster.ts'
+import { buildPreviousRelease } from './support/previous-release.ts'
+import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
+
+afterEach(async () => {
+  await killAllChildren()
+  removeScratchFolders()
+})
+
+const engines = [
+  { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
+  { name: 'PostgreSQL', unavailable: postgresUnavailable(), start: () => PostgresServer.start() },
+  { name: 'a cluster', start: async () => ({ url: (await NodeCluster.start(1)).url, stop: async () => {} }) },
+]
+const settings = { perKey: { concurrency: 1 }, backoff: { first: '5ms' } } as const
+
+/** Producers and workers of both releases on one queue. Each key has one producer, which numbers its jobs. */
+class Traffic {
+  readonly completed = { old: 0, new: 0 }
+  readonly problems: string[] = []
+  readonly #next = new Map<string, number>()
+  readonly #held = new Set<string>()
+  isOver = false
+
+  async produce({ queues }: Althing, key: string) {
+    const queue = queues.open<number>('orders')
+    for (let n = 0; !this.isOver; n += 3) {
+      const results: Promise<unknown>[] = []
+      for (const data of [n, n + 1, n + 2]) results.push((await queue.add(data, { key })).result())
+      expect(await Promise.all(results)).toEqual([n, n + 1, n + 2])
+    }
+  }
+
+  work({ queues }: Althing, release: 'old' | 'new') {
+    return queues.open<number>('orders', settings).process(
+      async ({ key = '', data, attempt }) => {
+        if (this.#held.has(key)) this.problems.push(`two workers hold ${key}`)
+        if (data !== (this.#next.get(key) ?? 0)) this.problems.push(`job ${data} of ${key} is out of order`)
+        this.#held.add(key)
+        await sleep(release === 'old' ? 150 : 5)
+        this.#held.delete(key)
+        if (data % 4 === 0 && attempt === 1) throw new Error('once more')
+        this.#next.set(key, data + 1)
+        this.completed[release] += 1
+        return data
+      },
+      { concurrency: 4 },
+    )
+  }
+}
+
+test.for(engines)(
+  'on $name, both releases share a queue and run each job once, in order',
+  { tags: 'long' },
+  async (engine, { skip, onTestFinished }) => {
+    if (engine.unavailable !== undefined) return skip(engine.unavailable)
+    const release = await buildPreviousRelease(scratchFolder('release'), '9de544b')
+    if ('missing' in release) return skip(release.missing)
+    const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
+    const server = await engine.start()
+    onTestFinished(() => server.stop())
+    const traffic = new Traffic()
+    await using first = await old.open(server.url)
+    await using upgraded = await open(server.url)
+    traffic.work(first, 'old')
+    const producers = ['a', 'b'].map((key) => traffic.produce(first, key))
+    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(2))
+    producers.push(...['c', 'd'].map((key) => traffic.produce(upgraded, key)))
+    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(30))
+
+    await using worker = await open(server.url)
+    traffic.work(worker, 'new')
+    traffic.work(upgraded, 'new')
+    await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(30))
+    await using restarted = await old.open(server.url)
+    traffic.work(restarted, 'old')
+    producers.push(traffic.produce(restarted, 'e'))
+    await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(150))
+    traffic.isOver = true
+    await Promise.all(producers)
+    await Promise.all([first, upgraded].map(({ queues }) => queues.open('orders').drained()))
+    expect(traffic.problems).toEqual([])
+  },
+)
