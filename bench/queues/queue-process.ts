@@ -3,9 +3,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { answerParent } from '../scale/bench-process.ts'
 import type { JobData, QueueDriver, QueueTarget } from './queue-driver.ts'
 
-const drivers: Partial<Record<QueueTarget['kind'], (target: QueueTarget) => Promise<QueueDriver>>> = {
+const drivers: Record<QueueTarget['kind'], (target: QueueTarget) => Promise<QueueDriver>> = {
   althing: async (target) => (await import('./our-queue.ts')).openOurQueue(target),
   bullmq: async (target) => (await import('./bullmq-queue.ts')).openBullmqQueue(target),
+  'pg-boss': async (target) => (await import('./pg-boss-queue.ts')).openPgBossQueue(target),
+  graphile: async (target) => (await import('./graphile-queue.ts')).openGraphileQueue(target),
 }
 
 const payload = 'x'.repeat(100)
@@ -40,7 +42,7 @@ async function repeat(seconds: number, inFlight: number, step: () => Promise<unk
 
 const calls = {
   async open(target: QueueTarget) {
-    queue = (await drivers[target.kind]?.(target)) as QueueDriver
+    queue = await drivers[target.kind](target)
   },
   add: ({ seconds, inFlight }: { seconds: number; inFlight: number }) =>
     repeat(seconds, inFlight, () => queue.add({ payload })),

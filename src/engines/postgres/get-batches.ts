@@ -3,7 +3,7 @@ import type { KeyValue, RangeReply, RangeRequest, TxnReply } from '../../core/co
 import type { TxnMutation } from '../../core/model/txn.ts'
 import type { Batches } from '../polling/server.ts'
 import { decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
-import { bufferOf, jobKeysPrefix } from './key-bounds.ts'
+import { bufferOf, jobKeyPattern } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
@@ -26,7 +26,7 @@ left join ${schema}.keys k on k.key = wanted.wanted_key order by wanted.place`
   return {
     bytesOf: (key) => key.length,
     callOf: (keys) => {
-      if (keys.some((key) => key.startsWith(jobKeysPrefix))) {
+      if (keys.some((key) => jobKeyPattern.test(key))) {
         const text = `select ${schema}.read_txn($1, $2) as reply, pg_is_in_recovery() as standby`
         return { text, values: [encodeTxn(readingOf(keys.map((key) => ({ key })))), Number.MAX_SAFE_INTEGER] }
       }

@@ -15,5 +15,5 @@ export function bufferOf(bytes: ByteString): Buffer {
   return Buffer.from(bytes, 'latin1')
 }
 
-/** Keys below it are not rows of `keys`: the server's functions answer them from the tables of the queues. */
-export const jobKeysPrefix = '/althing/jobs/'
+/** These keys are not rows of `keys`: the server's functions answer them from the tables of the queues. */
+export const jobKeyPattern = /^\/althing\/queues\/([^/]+)\/(?:job|fence)\//

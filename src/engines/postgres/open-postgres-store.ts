@@ -83,6 +83,12 @@ async function openOn(
     const openJobs = (): Promise<JobStore> =>
       postgresJobs?.({ world, connection, place, timeoutMs, closing: closing.signal, prepare }) ??
       noAdapter('queues')
+    // Later, the application's transactions may hold its whole pool while they wait to add a job. The first use of a queue reports any failure.
+    if ('pool' in source)
+      await openJobs().then(
+        (jobs) => jobs.close(),
+        () => {},
+      )
     return new PollingStore({ calls, connection, commands, capabilities, history, openJobs, ...renewal })
   } catch (error) {
     await release()

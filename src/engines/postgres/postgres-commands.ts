@@ -16,7 +16,7 @@ import { commandBatches } from './command-batches.ts'
 import { type Command, commandOf, decodeTxnReply, encodeTxn, type TxnReplyJson } from './command-json.ts'
 import { getBatches, rangesOf, readingOf } from './get-batches.ts'
 import { historyPageOf, historyStatement, spansOf, wholeRevisionOf } from './history-query.ts'
-import { jobKeysPrefix } from './key-bounds.ts'
+import { jobKeyPattern } from './key-bounds.ts'
 import type { Row } from './library.ts'
 import { notifyingBatches } from './notified-messages.ts'
 import type { Place } from './place.ts'
@@ -82,7 +82,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
 
   /** One statement, one snapshot of the primary. */
   async range(request: RangeRequest, attempt: Attempt, bytesMax?: number): Promise<RangeReply> {
-    if (request.end === undefined && request.key.startsWith(jobKeysPrefix))
+    if (request.end === undefined && jobKeyPattern.test(request.key))
       return rangesOf(await this.readTxn(readingOf([request]), attempt))[0] as RangeReply
     const rows = await this.#run(attempt, rangeStatement(this.#place, request, bytesMax))
     return rangeReplyOf(rows, request)

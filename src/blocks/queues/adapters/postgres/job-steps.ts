@@ -71,7 +71,7 @@ export class SentStep {
     const named = this.#isAtomic ? parts.filter((part) => /^\d+$/m.test(idsOf(part).join('\n'))) : []
     return {
       commands: parts.map((part) => ({
-        ...part,
+        ...(this.#isAtomic ? part : (heldEnds(part) ?? part)),
         queue: queues.indexOf(part.queue) + 1,
         reserved:
           part.type === 'add' && part.jobs[0]?.id === undefined
@@ -156,6 +156,24 @@ function partsOf(command: JobCommand): JobCommand[] {
   return parts
 }
 
+const endFields = new Set(['id', 'state', 'ifDelivery', 'ifVersion', 'event', 'body', 'note'])
+
+/** The short form of a command that only completes, or only removes, jobs under their deliveries. */
+function heldEnds(command: JobCommand): object | undefined {
+  if (command.type !== 'change') return undefined
+  const type = command.changes[0]?.state
+  if (type !== 'removed' && type !== 'completed') return undefined
+  const changes: unknown[] = []
+  for (const change of command.changes) {
+    const { id, state, ifDelivery, ifVersion = -1, event, body, note } = change
+    if (state !== type || ifDelivery === undefined) return undefined
+    for (const field in change)
+      if (!endFields.has(field) && change[field as keyof JobChange] !== undefined) return undefined
+    changes.push([id, ifDelivery, ifVersion, event, body, note])
+  }
+  return { type, changes }
+}
+
 function addedIds(part: JobCommand, answer: readonly string[]): readonly (string | undefined)[] {
   const ids = idsOf(part)
   if (ids[0] === undefined) return answer
@@ -163,7 +181,7 @@ function addedIds(part: JobCommand, answer: readonly string[]): readonly (string
   return ids.map((id) => (taken.has(id) ? undefined : id))
 }
 
-/** The answer is null where the queue does not exist. */
+/** The answer is null where there was nothing to do. */
 function replyOf(
   command: Exclude<JobCommand, { type: 'add' }>,
   answer: unknown,

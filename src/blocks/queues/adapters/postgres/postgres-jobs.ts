@@ -41,6 +41,7 @@ export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobSt
 /** Jobs in tables of their own, changed by functions in the server. Start reading at `sql/running.ts`. */
 class PostgresJobs implements SqlJobStore {
   readonly atomicJobsMax = atomicJobsMax
+  readonly isBesideKeys = true
   readonly sql: SqlJobs
   readonly #access: PostgresAccess
   readonly #calls: JobCalls

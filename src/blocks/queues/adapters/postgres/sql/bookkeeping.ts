@@ -3,15 +3,11 @@ import { is, never } from './tables.ts'
 const eventBytesKept = 16 * 1024 * 1024
 const eventBytesCleared = 256 * 1024
 
-/** Sums the rows of `moved` into `job_move[]`, so that the bookkeeping costs the same for one job and for a thousand. */
-export const moves = `array(
-  select row(was, state, lane, was_prioritized, is_prioritized, was_retry, is_retry, is_fenced, was_starting, count(*), min(rank), min(seq))::job_move
-  from moved
-  group by was, state, lane, was_prioritized, is_prioritized, was_retry, is_retry, is_fenced, was_starting, case state when ${is.keyed} then rank end)`
-
-/** Joins the events of the rows into a JSON array of `ID/FROM/TO/ATTEMPTS/TEXT`. */
-export const eventsOf = (rows: string): string =>
-  `to_json(array(select concat_ws('/', id, was, state, attempts, event) from ${rows}))::text`
+/** Aggregates rows into `job_move[]`. The plain ones, which touch no lane, rate or special count, become one move; each other row is the move `own`. */
+export const movesOf = (isPlain: string, was: number, state: number, own: string): string => `array_append(
+    array_agg(row(${own}, 1, rank, seq)::job_move) filter (where not (${isPlain})),
+    row(${was}, ${state}, null, false, false, false, false, true, false,
+      count(*) filter (where ${isPlain}), min(rank) filter (where ${isPlain}), min(seq) filter (where ${isPlain}))::job_move)`
 
 /** All that follows from jobs changing their states: counts, heads, lanes, rates, notices and events. */
 export const bookkeeping = `
@@ -20,11 +16,14 @@ create type job_move as (
   is_fenced boolean, was_starting boolean, jobs bigint, rank bigint, seq bigint
 );
 
-create function record_events(inout q job_queues, p_events text) language plpgsql as $$
+-- Each is ID/FROM/TO/ATTEMPTS/TEXT.
+create function record_events(inout q job_queues, p_events text[]) language plpgsql as $$
+declare
+  v_json text := to_json(p_events);
 begin
-  if p_events = '[]' then return; end if;
-  insert into job_events values (q.number, q.events_end, p_events);
-  q.events_end := q.events_end + octet_length(p_events) + 64;
+  if v_json is null then return; end if;
+  insert into job_events values (q.number, q.events_end, v_json);
+  q.events_end := q.events_end + octet_length(v_json) + 64;
   if q.events_end - q.events_from < ${eventBytesKept + eventBytesCleared} then return; end if;
   delete from job_events where queue = q.number and start >= q.events_from and start < q.events_end - ${eventBytesKept};
   q.events_from := q.events_end - ${eventBytesKept};
@@ -65,12 +64,13 @@ begin
   q.tick := q.tick + cardinality(p_moves);
 end $$;
 
-create function record_moves(inout q job_queues, p_moves job_move[], p_events text, p_now bigint) language plpgsql as $$
+create function record_moves(inout q job_queues, p_moves job_move[], p_events text[], p_now bigint) language plpgsql as $$
 declare
   m job_move;
   v_has_lanes boolean := false;
 begin
   foreach m in array p_moves loop
+    continue when m.jobs = 0;
     if m.lane is not null then v_has_lanes := true; end if;
     -- Without limits, a claim comes back short only from an empty line. So a backlog needs no notices.
     if (case when q.counts[${is.waiting}] + q.counts[${is.keyed}] = 0 then is_waiting(m.state)
@@ -89,6 +89,8 @@ begin
       if m.state = ${is.completed} or m.state = ${is.none} and m.is_fenced then q.completed := q.completed + m.jobs;
       elsif m.state in (${is.delayed}, ${is.dead}) then q.failed := q.failed + m.jobs; end if;
       if not m.is_fenced then q.taken_notices := q.taken_notices + 1; end if;
+    elsif has_ended(m.was) then
+      q.spared := q.spared - m.was::text;
     elsif m.was = ${is.delayed} and q.counts[m.was] = 0 then
       q.head_rank[m.was] := ${never};
     end if;

@@ -1,4 +1,4 @@
-import { eventsOf, moves } from './bookkeeping.ts'
+import { movesOf } from './bookkeeping.ts'
 import { is, never } from './tables.ts'
 
 /** Each entry `c` of a JSON array. */
@@ -13,7 +13,38 @@ const isAsExpected = `(c."ifVersion" is null or c."ifVersion" = j.version)
   and (c."ifDelivery" is null or c."ifDelivery" = j.delivery and j.state = ${is.active})
   and (c."ifState" is null or is_among(j.state, c."ifState"))`
 
+/** A trim passes over so many unique jobs. The next one goes on from there. */
+const sparedMax = 1_000
+
 const whenDue = `case c.place when 'front-when-due' then -1 when 'back-when-due' then 1 end`
+
+const returnChanged = `if v_done is null then return (q, 'null'::text); end if;
+  q.tick := v_tick + jsonb_array_length(p_changes);
+  return (record_moves(q, v_moves, v_events, p_now),
+    concat('[', v_tick, ',', case when cardinality(v_done) < jsonb_array_length(p_changes) then to_json(v_done) else 'null' end, ']'));`
+
+/** `change_jobs` at half the cost, for workers that end their own jobs well. A change is `[id, ifDelivery, ifVersion, event, body, note]`. */
+const endHeld = (name: string, state: number, statement: string): string => `
+create function ${name}(q job_queues, p_changes jsonb, p_now bigint) returns job_outcome language plpgsql as $$
+declare
+  v_prefix text := q.number || '/';
+  v_tick bigint := q.tick;
+  v_moves job_move[];
+  v_events text[];
+  v_done bigint[];
+begin
+  with moved as (
+    ${statement} jsonb_array_elements(p_changes) with ordinality asked(c, n)
+    where name = v_prefix || (c->>0) and state = ${is.active} and delivery = (c->1)::bigint and (c->2)::bigint in (version, -1)
+    returning n, lane, is_starting, rank, seq, concat_ws('/', c->>0, '${is.active}/${state}', attempts, c->>3) as event
+  )
+  select ${movesOf('lane is null and not is_starting', is.active, state, `${is.active}, ${state}, lane, false, false, false, false, true, is_starting`)},
+    array_agg(event), array_agg(n) into v_moves, v_events, v_done from moved;
+  ${returnChanged}
+end $$;`
+
+const completion = `update jobs set line = line_of(q.number, ${is.completed}), state = ${is.completed}, rank = p_now, at_ms = p_now, seq = v_tick + n,
+      version = v_tick + n, delivery = 0, worker = '', body = coalesce(c->>4, body), note = coalesce(c->>5, note) from`
 
 /** The commands but `claim`. Each takes the row of its locked queue, and returns it with the reply as JSON. */
 export const changing = `
@@ -36,7 +67,7 @@ declare
   v_taken text[];
   v_replaced text[];
   v_moves job_move[];
-  v_events text;
+  v_events text[];
 begin
   if p_jobs->0 ? 'id' then
     select array_agg(c.id) filter (where ${isInTheWay('p_now')}), array_agg(j.name) filter (where not ${isInTheWay('p_now')}) into v_taken, v_replaced
@@ -53,16 +84,17 @@ begin
     select coalesce(c.id, v_numbers[c.ordinality]) as id, v_prefix || nullif(c.key, '') as lane, q.tick + c.ordinality as version,
       state_of(coalesce(c.state, 'waiting'), c.key <> '') as state, coalesce(c.priority, 0) as priority, coalesce(c.attempts, 0) as attempts,
       (q.tick + c.ordinality) * case c.place when 'front' then -1 else 1 end as place, ${whenDue} as when_due,
-      case when c.state not in ('waiting', 'blocked') then coalesce(c."atMs", p_now + c."delayMs", p_now) else 0 end as at_ms,
-      coalesce(p_now + nullif(c."uniqueForMs", 0), 0) as unique_until_ms, c.body, coalesce(c.note, '') as note, c.event, ${is.none} as was
+      case when c.state not in ('waiting', 'blocked') then coalesce(moment_of(c."atMs", c."delayMs", p_now), p_now) else 0 end as at_ms,
+      coalesce(whole_ms(p_now + nullif(c."uniqueForMs", 0)), 0) as unique_until_ms, c.body, coalesce(c.note, '') as note, c.event
     from ${entries('p_jobs')} where v_taken is null or c.id <> all(v_taken)
   ), moved as (
     insert into jobs select line_of(q.number, state), rank_of(state, priority, at_ms), case when has_ended(state) then version else place end,
       place, version, at_ms, 0, unique_until_ms, attempts, priority, state, when_due, false, v_prefix || id, lane, '', note, body from asked
-    returning ${is.none} as was, state, lane, rank, seq, false as was_prioritized, priority <> 0 as is_prioritized,
-      false as was_retry, attempts > 0 as is_retry, false as is_fenced, false as was_starting
+    returning state, lane, rank, seq, priority, attempts, state = ${is.waiting} and priority = 0 and attempts = 0 as is_plain
   )
-  select ${moves}, ${eventsOf('asked')} into v_moves, v_events;
+  select ${movesOf('is_plain', is.none, is.waiting, `${is.none}, state, lane, false, priority <> 0, false, attempts > 0, false, false`)},
+    array(select concat_ws('/', id, ${is.none}, state, attempts, event) from asked)
+  into v_moves, v_events from moved;
   q.tick := q.tick + jsonb_array_length(p_jobs);
   return (record_moves(q, v_moves, v_events, p_now), to_json(coalesce(v_numbers, v_taken, '{}'))::text);
 end $$;
@@ -73,7 +105,7 @@ declare
   v_prefix text := q.number || '/';
   v_tick bigint := q.tick;
   v_moves job_move[];
-  v_events text;
+  v_events text[];
   v_done bigint[];
 begin
   with asked as (
@@ -82,12 +114,13 @@ begin
       coalesce(c.priority, j.priority) as priority, coalesce(c.attempts, j.attempts) as attempts,
       case c.place when 'front' then -v_tick - c.ordinality when 'back' then v_tick + c.ordinality else j.place end as place,
       case when c.place is null and j.state = ${is.delayed} then j.when_due else ${whenDue} end as when_due,
-      case when c.state is null then j.at_ms when c.state in ('waiting', 'blocked') then 0
-        else coalesce(c."atMs", p_now + c."delayMs", p_now) end as at_ms,
-      j.priority <> 0 as was_prioritized, j.attempts > 0 as was_retry, c."ifDelivery" is not null as is_fenced, j.is_starting as was_starting
+      case when j.state = ${is.delayed} and coalesce(c.state, 'delayed') = 'delayed' then coalesce(moment_of(c."atMs", c."delayMs", p_now), j.at_ms)
+        when c.state is null then j.at_ms when c.state in ('waiting', 'blocked') then 0
+        else coalesce(moment_of(c."atMs", c."delayMs", p_now), p_now) end as at_ms,
+      j.priority <> 0 as was_prioritized, j.attempts > 0 as was_retry, c."ifDelivery" is not null as is_fenced, j.is_starting and j.state = ${is.active} as was_starting
     from ${entries('p_changes')} join jobs j on j.name = v_prefix || c.id where ${isAsExpected}
   ), moved as not materialized (
-    select *, priority <> 0 as is_prioritized, attempts > 0 as is_retry, rank_of(state, priority, at_ms) as rank,
+    select *, rank_of(state, priority, at_ms) as rank,
       case when not has_ended(state) then place when is_kept then old_seq else v_tick + n end as seq
     from asked
   ), removed as (
@@ -99,11 +132,13 @@ begin
       note = coalesce(m.note, j.note), body = coalesce(m.body, j.body)
     from moved m where j.ctid = m.address and m.state <> ${is.none}
   )
-  select ${moves}, ${eventsOf('asked where was <> state or event is not null')}, array(select n from asked) into v_moves, v_events, v_done;
-  if v_done <> '{}' then q.tick := v_tick + jsonb_array_length(p_changes); end if;
-  return (record_moves(q, v_moves, v_events, p_now),
-    json_build_array(v_tick, case when cardinality(v_done) < jsonb_array_length(p_changes) then v_done end)::text);
+  select array_agg(row(was, state, lane, was_prioritized, priority <> 0, was_retry, attempts > 0, is_fenced, was_starting, 1, rank, seq)::job_move),
+    array_agg(concat_ws('/', id, was, state, attempts, event)) filter (where was <> state or event is not null), array_agg(n)
+  into v_moves, v_events, v_done from moved;
+  ${returnChanged}
 end $$;
+${endHeld('remove_held', is.none, 'delete from jobs using')}
+${endHeld('complete_held', is.completed, completion)}
 
 -- Whether every add or change of a command would succeed.
 create function can_apply(p_queue bigint, p_command jsonb, p_now bigint) returns boolean language plpgsql as $$
@@ -119,22 +154,29 @@ create function trim_jobs(q job_queues, p_trim jsonb, p_now bigint) returns job_
 declare
   v_state int := state_of(p_trim->>'state', false);
   v_excess bigint := coalesce(q.counts[v_state] - (p_trim->>'keep')::bigint, 0);
-  v_old_ms bigint := coalesce(p_now - (p_trim->>'ageMs')::bigint, -${never});
-  v_left bigint := p_trim->>'most';
+  v_old_ms bigint := coalesce(p_now - whole_ms((p_trim->>'ageMs')::float8), -${never});
+  v_most bigint := p_trim->>'most';
   v_names text[] := '{}';
-  v_has_spared boolean := false;
+  v_known jsonb := case when (q.spared->v_state::text->3)::bigint > p_now then q.spared->v_state::text end;
+  v_rank bigint := coalesce((v_known->0)::bigint, q.head_rank[v_state]);
+  v_seq bigint := coalesce((v_known->1)::bigint, q.head_seq[v_state]);
+  v_spared bigint := coalesce((v_known->2)::bigint, 0);
+  v_until_ms bigint := v_known->>3;
   j record;
 begin
   for j in
-    select name, rank, seq, unique_until_ms from jobs
-    where line = line_of(q.number, v_state) and (rank, seq) >= (q.head_rank[v_state], q.head_seq[v_state]) order by rank, seq
+    select name, rank, seq, unique_until_ms from jobs where line = line_of(q.number, v_state) and (rank, seq) >= (v_rank, v_seq) order by rank, seq
   loop
-    exit when v_left <= 0 or v_excess <= 0 and j.rank > v_old_ms;
-    v_excess := v_excess - 1;
-    if j.unique_until_ms > p_now then v_has_spared := true; continue; end if;
+    exit when cardinality(v_names) >= v_most or cardinality(v_names) + v_spared >= v_excess and j.rank > v_old_ms;
+    if j.unique_until_ms > p_now then
+      v_spared := v_spared + 1;
+      v_until_ms := least(v_until_ms, j.unique_until_ms);
+      continue when v_spared % ${sparedMax} > 0;
+      q.spared := q.spared || jsonb_build_object(v_state, array[j.rank, j.seq + 1, v_spared, v_until_ms]);
+      exit;
+    end if;
     v_names := array_append(v_names, j.name);
-    v_left := v_left - 1;
-    continue when v_has_spared;
+    continue when v_spared > 0;
     q.head_rank[v_state] := j.rank;
     q.head_seq[v_state] := j.seq;
   end loop;
@@ -143,7 +185,7 @@ end $$;
 
 create function configure_queue(inout q job_queues, p_change jsonb, p_now bigint) language plpgsql as $$
 declare
-  v_hold_ms bigint := p_change->>'holdMs';
+  v_hold_ms bigint := whole_ms((p_change->>'holdMs')::float8);
 begin
   if p_change->'limits' <> q.limits or p_change->'isPaused' = 'false' and q.is_paused or v_hold_ms is not null then
     q.work_notices := q.work_notices + 1;

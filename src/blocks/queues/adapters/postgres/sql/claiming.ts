@@ -1,4 +1,4 @@
-import { eventsOf, moves } from './bookkeeping.ts'
+import { movesOf } from './bookkeeping.ts'
 import { is, jobJson, never, replyBytesMax } from './tables.ts'
 
 /** Bounds the time for which one claim holds its queue. Where more is left, the worker is told to ask again. */
@@ -121,7 +121,7 @@ end $$;
 create function start_jobs(q job_queues, p_addresses tid[], p_worker text, p_is_rated boolean, p_now bigint) returns job_outcome language plpgsql as $$
 declare
   v_moves job_move[];
-  v_events text;
+  v_events text[];
   v_jobs text;
 begin
   q.token := greatest(q.token, (select revision from meta where id = 1)) + 1;
@@ -129,11 +129,12 @@ begin
     update jobs j set line = line_of(q.number, ${is.active}), state = ${is.active}, rank = 0, version = q.tick + n, at_ms = p_now,
       delivery = q.token, attempts = attempts + 1, is_starting = p_is_rated, worker = p_worker
     from unnest(p_addresses) with ordinality picked(address, n) where j.ctid = address
-    returning ${jobJson} as job, split_part(name, '/', 2) as id, attempts, worker as event, state_of('waiting', lane is not null) as was,
-      state, lane, rank, seq, priority <> 0 as was_prioritized, false as is_prioritized, attempts > 1 as was_retry, false as is_retry,
-      false as is_fenced, false as was_starting
+    returning ${jobJson} as job, name, attempts, priority, lane, rank, seq, lane is null and priority = 0 and attempts = 1 as is_plain,
+      state_of('waiting', lane is not null) as was
   )
-  select ${moves}, ${eventsOf('moved')}, (select string_agg(job, ',') from moved) into v_moves, v_events, v_jobs;
+  select ${movesOf('is_plain', is.waiting, is.active, `was, ${is.active}, lane, priority <> 0, false, attempts > 1, false, false, false`)},
+    array_agg(concat_ws('/', split_part(name, '/', 2), was, ${is.active}, attempts, p_worker)), string_agg(job, ',')
+  into v_moves, v_events, v_jobs from moved;
   q.tick := q.tick + cardinality(p_addresses);
   if p_is_rated then q.starting := q.starting + cardinality(p_addresses); end if;
   return (record_moves(q, v_moves, v_events, p_now), v_jobs);

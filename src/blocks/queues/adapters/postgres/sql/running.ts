@@ -3,7 +3,7 @@ import { entrySettings, is, jobJson } from './tables.ts'
 
 const changingColumns =
   `tick token last_number counts head_rank head_seq turn prioritized retrying_waiting retrying_delayed starting added completed
-failed limits meta is_paused held_until_ms dropped_ms events_from events_end work_notices taken_notices writer writer_sequence`.split(
+failed limits meta spared is_paused held_until_ms dropped_ms events_from events_end work_notices taken_notices writer writer_sequence`.split(
     /\s/,
   )
 
@@ -96,12 +96,14 @@ begin
           claimed := concat_ws(',', claimed, concat(to_json(q.name || '/' || (v_done.q).token), ':[', v_claim.claimed, ']'));
           claims := claims || array[[v_at, q.number, (v_done.q).token]];
         end if;
+      elsif v_type = 'removed' then v_done := remove_held(q, v_command->'changes', p_now);
+      elsif v_type = 'completed' then v_done := complete_held(q, v_command->'changes', p_now);
       elsif v_type = 'change' then v_done := change_jobs(q, v_command->'changes', p_now);
       elsif v_type = 'add' then v_done := add_jobs(q, v_command->'jobs', v_command->'reserved', p_now);
       elsif v_type = 'trim' then v_done := trim_jobs(q, v_command, p_now);
       elsif v_type = 'configure' then v_done := (configure_queue(q, v_command, p_now), 'null');
       elsif v_type = 'drop' then v_done := (drop_queue(q, p_now), 'null');
-      else v_done := (record_events(q, json_build_array('/0/0/0/' || (v_command->>'event'))::text), 'null');
+      else v_done := (record_events(q, array['/0/0/0/' || (v_command->>'event')]), 'null');
       end if;
       queues[v_at] := v_done.q;
       v_replies := array_append(v_replies, v_done.reply);

@@ -29,12 +29,12 @@ declare
   v_reply text := '';
   c record;
 begin
-  if not exists (select from job_store where id = (p_request->>'store')::uuid) then raise sqlstate '${foreignState}'; end if;
+  if exists (select from job_store where id <> (p_request->>'store')::uuid) then raise sqlstate '${foreignState}'; end if;
   for c in select * from ${entries('v_entries')} loop
     v_path := v_queue || '/' || c.id;
     if c."ifDelivery" is not null then
       insert into job_staged (delivery, queue, path, entry)
-        select delivery, v_queue, v_path, v_entries->0 from jobs where name = job_name(v_path) and delivery = c."ifDelivery"
+        select delivery, v_queue, v_path, (v_entries->0) - 'ifVersion' from jobs where name = job_name(v_path) and delivery = c."ifDelivery"
         on conflict do nothing returning v_top + ((xmin::text::bigint - v_top) & 4294967295) into v_reply;
       if not found then ${stale('v_path')}; end if;
       return v_reply;
@@ -44,7 +44,7 @@ begin
       or current_setting('transaction_isolation') <> 'serializable' and exists (select from job_staged where path = v_path and delivery is null)
     then v_reply := v_reply || 'f'; continue; end if;
     insert into job_staged (queue, path, entry)
-      values (v_queue, v_path, v_entries->(c.ordinality::int - 1) || jsonb_build_object('atMs', coalesce(c."atMs", v_now + c."delayMs")));
+      values (v_queue, v_path, v_entries->(c.ordinality::int - 1) || jsonb_build_object('atMs', moment_of(c."atMs", c."delayMs", v_now)));
     v_reply := v_reply || 't';
   end loop;
   perform pg_notify('althing_' || current_schema() || ':jobs', v_queue);

@@ -45,6 +45,8 @@ create table job_queues (
   failed bigint not null default 0,
   limits jsonb not null default '{}',
   meta jsonb not null default '{}',
+  -- By state: [rank, seq, count, until] of the unique jobs that trims have passed over.
+  spared jsonb not null default '{}',
   is_paused boolean not null default false,
   held_until_ms bigint not null default 0,
   dropped_ms bigint,
@@ -66,7 +68,7 @@ create table jobs (
   attempts bigint not null, priority int not null, state smallint not null,
   -- Once due it goes to the front (-1) or the back (1).
   when_due smallint,
-  -- Claimed under a rate, and unchanged since.
+  -- Of an active job: claimed under a rate, and unchanged since.
   is_starting boolean not null,
   -- NUMBER/ID and NUMBER/KEY, with the number of the queue.
   name text collate "C" primary key, lane text collate "C",
@@ -129,11 +131,18 @@ set enable_seqscan = off set enable_bitmapscan = off set enable_hashjoin = off s
 export const terms = `
 -- JobToAdd or JobChange. A job that becomes due has a keptVersion.
 create type job_entry as (
-  id text, key text, body text, note text, state text, priority int, attempts bigint, "delayMs" bigint, "atMs" bigint, place text, event text,
-  "uniqueForMs" bigint, "replacesEnded" boolean, "ifVersion" bigint, "ifDelivery" bigint, "ifState" jsonb, "keptVersion" bigint
+  id text, key text, body text, note text, state text, priority int, attempts bigint, "delayMs" float8, "atMs" float8, place text, event text,
+  "uniqueForMs" float8, "replacesEnded" boolean, "ifVersion" bigint, "ifDelivery" bigint, "ifState" jsonb, "keptVersion" bigint
 );
 
 create function now_ms() returns bigint language sql as $$ select floor(date_part('epoch', clock_timestamp()) * 1000)::bigint $$;
+
+create function whole_ms(ms float8) returns bigint language sql immutable as $$ select float8larger(0, float8smaller(ceil(ms), ${never}))::bigint $$;
+
+-- The clock is rounded down, and a delay must not end early.
+create function moment_of(at_ms float8, delay_ms float8, now_ms bigint) returns bigint language sql immutable as $$
+  select whole_ms(coalesce(at_ms, now_ms + delay_ms + sign(delay_ms)))
+$$;
 
 create function queue_lock(queue text) returns bigint language sql stable as $$ select hashtextextended(current_schema()::text || '/' || queue, 0) $$;
 
