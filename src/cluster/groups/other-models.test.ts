@@ -1,12 +1,19 @@
 import { describe, expect, test } from 'vitest'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import type { Connection, World } from '../../core/contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group.ts'
 import type { Callback, Feed, FeedSink, GroupCopy } from '../store/group-copy.ts'
 import { callCluster } from '../client/call.ts'
 import { EndpointPool } from '../client/endpoint-pool.ts'
-import { eventually, get, GrowingCluster, put, sleep } from '../node/growing-cluster.test-support.ts'
-import { decodeHello, encodeHello, groupVerbs, methods } from '../client/protocol.ts'
+import {
+  eventually,
+  get,
+  greetingAs,
+  GrowingCluster,
+  put,
+  sleep,
+} from '../node/growing-cluster.test-support.ts'
+import { groupVerbs, methods } from '../client/protocol.ts'
 import { RpcConnection } from '../client/rpc-connection.ts'
 
 /** A model that is no store: lines in the order of their arrival, each once. */
@@ -205,26 +212,3 @@ describe('a group of another model than the store', () => {
     })
   })
 })
-
-/** A node whose greetings to others name that version of the messages between nodes. */
-function greetingAs(peerVersion: number, world: World): World {
-  const old = (frame: Uint8Array): Uint8Array => {
-    try {
-      const hello = decodeHello(frame)
-      return hello.kind === 'peer' ? encodeHello({ ...hello, peerVersion }) : frame
-    } catch {
-      return frame
-    }
-  }
-  const greeting = (connection: Connection): Connection =>
-    new Proxy(connection, {
-      get: (target, name) => {
-        if (name === 'send') return (frame: Uint8Array) => target.send(old(frame))
-        const value: unknown = Reflect.get(target, name)
-        return typeof value === 'function' ? (value.bind(target) as unknown) : value
-      },
-    })
-  const { network } = world
-  const connect: typeof network.connect = async (...given) => greeting(await network.connect(...given))
-  return { ...world, network: { listen: (...given) => network.listen(...given), connect } }
-}

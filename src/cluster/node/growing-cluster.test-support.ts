@@ -1,7 +1,7 @@
 import { byteStringFromText, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { type AlthingError, asAlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { Connection, World } from '../../core/contracts/world.ts'
 import type { SimulatedProcess } from '../../testing/world/simulated-process.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { ClusterNodeOptions } from './cluster-node-options.ts'
@@ -9,6 +9,7 @@ import type { ClusterNode } from './cluster-node.ts'
 import type { ClusterStore } from '../../engines/cluster/cluster-store.ts'
 import { decodeJoinToken } from '../members/join-token.ts'
 import { NodeClient } from '../client/node-client.ts'
+import { decodeHello, encodeHello } from '../client/protocol.ts'
 import type { Plain } from '../operating/operator-calls.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
@@ -194,4 +195,27 @@ export class Writer {
       await sleep(world, 20)
     }
   }
+}
+
+/** A node whose greetings to others name that version of the messages between nodes. */
+export function greetingAs(peerVersion: number, world: World): World {
+  const old = (frame: Uint8Array): Uint8Array => {
+    try {
+      const hello = decodeHello(frame)
+      return hello.kind === 'peer' ? encodeHello({ ...hello, peerVersion }) : frame
+    } catch {
+      return frame
+    }
+  }
+  const greeting = (connection: Connection): Connection =>
+    new Proxy(connection, {
+      get: (target, name) => {
+        if (name === 'send') return (frame: Uint8Array) => target.send(old(frame))
+        const value: unknown = Reflect.get(target, name)
+        return typeof value === 'function' ? (value.bind(target) as unknown) : value
+      },
+    })
+  const { network } = world
+  const connect: typeof network.connect = async (...given) => greeting(await network.connect(...given))
+  return { ...world, network: { listen: (...given) => network.listen(...given), connect } }
 }

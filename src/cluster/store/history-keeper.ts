@@ -35,6 +35,10 @@ export class HistoryKeeper {
     this.#timer = undefined
   }
 
+  noteBulk(revision: number, writes: number): void {
+    this.#policy.noteBulk(revision, writes)
+  }
+
   /** To be called after changes. */
   look(): void {
     const { world, model, isLeading, compact } = this.#options

@@ -34,6 +34,8 @@ interface Moment {
 const momentsKept = 32
 /** The share of the quota that history may take once the store is nearly full. */
 const historyShareWhenNearlyFull = 0.1
+/** So many writes of bulk transactions count as one revision. Otherwise a busy queue would fill the quota with history. */
+const bulkWritesPerRevision = 8
 
 /**
  * When the leader compacts, and to which revision. Pure: it is told the monotonic time and the state.
@@ -44,6 +46,8 @@ const historyShareWhenNearlyFull = 0.1
 export class HistoryPolicy {
   readonly #bounds: HistoryBounds
   #moments: Moment[] = []
+  /** Bulk writes since the revision `from`. The history up to `due` has enough of them behind it. */
+  #bulk = { writes: 0, from: 0, due: 0 }
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
     this.#bounds = checkHistoryBounds(bounds)
@@ -67,10 +71,17 @@ export class HistoryPolicy {
     this.#moments.push({ atMs: nowMs, revision })
   }
 
+  noteBulk(revision: number, writes: number): void {
+    const writesMax = this.#bounds.keepRevisions * bulkWritesPerRevision
+    this.#bulk.writes += writes
+    if (writesMax > 0 && this.#bulk.writes >= writesMax)
+      this.#bulk = { writes: 0, from: revision, due: this.#bulk.from }
+  }
+
   /** The revision to compact to now, if any. */
   due(state: HistoryState, nowMs: number): number | undefined {
     if (this.#bounds.keepRevisions === 0 && this.#bounds.keepMs === 0) return undefined
-    const revision = Math.max(this.#byNumber(state), this.#byAge(nowMs), this.#bySize(state))
+    const revision = Math.max(this.#byNumber(state), this.#byAge(nowMs), this.#bySize(state), this.#bulk.due)
     const compactRevision = state.revision - state.revisionsKept
     return revision > compactRevision ? revision : undefined
   }

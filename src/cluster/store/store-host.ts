@@ -354,6 +354,8 @@ export class StoreHost implements GroupCopy {
     const { reply, change } = this.model.applyWithChange(command)
     if (change !== undefined) {
       if (this.group.isLeaderReady) this.#leases.follow(change)
+      if (command.type === 'txn' && command.isBulk === true)
+        this.#history.noteBulk(change.revision, change.events.length)
       this.watches.publish(change)
       if (touchesSystemKeys(change.events)) this.#tellSystemListeners(change.events)
     }

@@ -48,7 +48,7 @@ class LeaderEvaluator implements Evaluator {
       if (replies !== undefined) return replies
       this.#askAtMs = clock.monotonicMs() + askAgainMs
     }
-    return await this.#own.run(steps, { ...options, timeoutMs })
+    return await this.#own.run(steps, options)
   }
 
   /** `undefined`: the cluster does not evaluate, and nothing was changed. */

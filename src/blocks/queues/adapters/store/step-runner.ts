@@ -1,4 +1,4 @@
-import { defaultTimeoutMs, type Settle, withDeadline } from '../../../../cluster/store/deadline.ts'
+import { type Settle, withDeadline } from '../../../../cluster/store/deadline.ts'
 import { writtenAt } from '../../../../core/block/key-operations.ts'
 import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply } from '../../../../core/contracts/job-store.ts'
@@ -28,6 +28,8 @@ interface Round extends Effects {
 }
 
 const callsMax = 10_000
+/** Of a call without a timeout, which may need many commits. Each has the store's own. */
+const callMsMax = 60_000
 
 /** A single step can be the cause of these. */
 const stepErrors = [
@@ -46,7 +48,7 @@ export class StepRunner {
   readonly #backend: Backend
   readonly #isEngine: boolean
   readonly #calls = new Set<Call>()
-  /** The calls of the last evaluation, and how many steps it took. */
+  /** The calls of the last evaluation, and its plan. */
   #inFlight = new Map<Call, Progress>()
   #plan: CommitPlan | undefined
   /** Halved after a refusal, until the step that causes it is alone. */
@@ -68,8 +70,8 @@ export class StepRunner {
   ): Promise<readonly JobStepReply[]> {
     if (this.#calls.size >= callsMax)
       return Promise.reject(refusal('overloaded', `${callsMax} calls of queues are waiting already`))
-    const { timeoutMs = defaultTimeoutMs } = options
-    const endMs = this.#world.clock.monotonicMs() + timeoutMs
+    const { timeoutMs = callMsMax } = options
+    const endMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     let call: Call
     const outcome = (): 'unknown' | 'none' =>
       call.hasWritten || this.#inFlight.has(call) ? 'unknown' : 'none'
@@ -94,7 +96,7 @@ export class StepRunner {
     while (this.#calls.size > 0) {
       const calls = [...this.#calls]
       const endMs = calls.reduce((latest, call) => Math.max(latest, call.endMs), -Infinity)
-      const timeoutMs = Math.max(1, endMs - this.#world.clock.monotonicMs())
+      const timeoutMs = endMs === Infinity ? undefined : Math.max(1, endMs - this.#world.clock.monotonicMs())
       try {
         const { result, revision } = await this.#backend.commit((view) => this.#evaluate(view, calls), {
           timeoutMs,
