@@ -292,8 +292,8 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'duplicate-job-is-added',
-    file: 'compat/bullmq/job-duplicates.ts',
-    find: 'if (owner !== undefined) return owner',
+    file: 'compat/bullmq/data/job-addition.ts',
+    find: 'if (owner !== undefined) return { queue: job.queue, id: owner }',
     replace: '',
     source: "BullMQ's deduplication",
     test: 'compat/bullmq/bullmq.test.ts',

@@ -1,5 +1,5 @@
 import { assert } from '../../core/base/assert.ts'
-import { decodeCommand } from '../../core/model/codec.ts'
+import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import type { StoreChange, StoreCommand, StoreReply } from '../../core/model/types.ts'
 import type { Entry } from '../../protocols/raft/types.ts'
@@ -66,7 +66,7 @@ export class CommittedLog {
   }
 
   #apply(timeMs: number, entry: Entry): void {
-    const command = decodeCommand(entry.data)
+    const command = decodeLoggedCommand(entry.data)
     const { reply, change } = this.model.applyWithChange(command)
     this.commands.push({ index: entry.index, timeMs, command, reply, change, revision: this.model.revision })
     this.#events = undefined

@@ -1,6 +1,6 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
-import type { WatchEvent } from '../../../core/contracts/store.ts'
-import { headerIn } from '../job-record.ts'
+import type { KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
+import { dataTextIn, headerIn } from '../job-record.ts'
 import { decodeJob, type Job } from '../model/records.ts'
 import { lastSegment, type QueueKeys } from '../queue-keys.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
@@ -11,6 +11,9 @@ interface SeenJob {
   readonly key: string
   /** The revision that added it, directly or to the inbox. */
   readonly order: number
+  readonly isFromInbox: boolean
+  /** The revision when its `add` was called, which is its data. */
+  readonly calledAt: number
   readonly after: readonly string[]
   readonly notBeforeMs: number
   /** True time; in the past where it has no delay. */
@@ -23,7 +26,7 @@ export interface QueueRules {
   readonly keys: QueueKeys
   /** By how much a clock may be wrong. */
   readonly clockErrorMs: number
-  /** Of jobs that were acknowledged when they were added: each has written the key of its fence to `effects/ID` once. */
+  /** Of jobs that were acknowledged when they were added: each has written its token to `effects/ID` once. */
   readonly acknowledged: ReadonlySet<string>
   readonly effects: string
 }
@@ -35,35 +38,38 @@ export interface QueueRules {
 export function checkQueueRules(log: CommittedLog, rules: QueueRules): InvariantViolation | undefined {
   const { keys, clockErrorMs, effects } = rules
   const jobs = new Map<string, SeenJob>()
-  const active = new Set<string>()
+  const active = new Map<string, number>()
   const written = new Set<string>()
   const violated = (message: string) => new InvariantViolation('queue-rules', message)
   for (const { change, timeMs } of log.commands) {
     const events = change?.events ?? []
-    const started: string[] = []
+    const started: KeyValue[] = []
+    const before = new Map(active)
     for (const event of events) {
       const key = event.type === 'put' ? event.kv.key : event.key
       const id = lastSegment(key)
       const job = jobIn(event, keys)
-      if (key.startsWith(`${keys.prefix}job/`)) active.delete(id)
+      if (key === `${keys.prefix}held/${id}`) {
+        if (event.type === 'delete') active.delete(id)
+        else if (event.kv.version === 1) started.push(event.kv)
+      }
       if (key.startsWith(`${keys.prefix}job/`) && endedStates.has(job?.state)) jobs.delete(id)
       else if (event.type === 'put' && !jobs.has(id)) {
         const hasBody = key === keys.of('inbox', id) || key === `${keys.prefix}body/${id}`
         const body = hasBody ? textFromBytes(event.kv.value) : job?.body
-        if (typeof body === 'string') jobs.set(id, seenJob(body, event.kv.modRevision, timeMs))
+        if (typeof body === 'string') jobs.set(id, seenJob(body, event.kv, timeMs))
       }
-      if (job?.state === 'active') started.push(id)
       if (event.type !== 'put' || !key.startsWith(effects)) continue
       if (event.kv.version > 1) return violated(`job ${id} had its effect ${event.kv.version} times`)
-      const fence = textFromBytes(event.kv.value)
-      if (!events.some((each) => each.type === 'delete' && each.key === fence))
+      if (before.get(id) !== Number(textFromBytes(event.kv.value)))
         return violated(`job ${id} was completed by a worker that had lost it`)
       written.add(id)
     }
-    for (const id of started) {
+    for (const { key, createRevision } of started) {
+      const id = lastSegment(key)
       const wrong = wrongStart(id, jobs, active, timeMs + clockErrorMs)
       if (wrong !== undefined) return violated(`job ${id} started ${wrong}`)
-      active.add(id)
+      active.set(id, createRevision)
     }
   }
   const lost = [...rules.acknowledged].find((id) => !written.has(id))
@@ -75,12 +81,14 @@ function jobIn(event: WatchEvent, { prefix }: QueueKeys): Job | undefined {
   return decodeJob(lastSegment(event.kv.key), textFromBytes(event.kv.value))
 }
 
-function seenJob(body: string, order: number, timeMs: number): SeenJob {
+function seenJob(body: string, kv: KeyValue, timeMs: number): SeenJob {
   const { key = '', notBeforeMs = 0, atMs, after = [] } = headerIn(body)
   // A store that hung may have written it long after it was added.
   return {
     key,
-    order,
+    order: kv.modRevision,
+    isFromInbox: kv.key.includes('/inbox/'),
+    calledAt: Number(dataTextIn(body)),
     after,
     notBeforeMs,
     dueMs: Math.min(notBeforeMs - epochMs, timeMs + notBeforeMs - atMs),
@@ -90,7 +98,7 @@ function seenJob(body: string, order: number, timeMs: number): SeenJob {
 function wrongStart(
   id: string,
   jobs: ReadonlyMap<string, SeenJob>,
-  active: ReadonlySet<string>,
+  active: ReadonlyMap<string, number>,
   latestMs: number,
 ): string | undefined {
   const job = jobs.get(id)
@@ -100,7 +108,10 @@ function wrongStart(
     if (job.after.includes(name)) return `before the end of ${name}, which it waits for`
     if (job.key === '' || other.key !== job.key) continue
     if (active.has(name)) return `while ${name} of its key ${job.key} was at work`
-    if (other.order < job.order && other.notBeforeMs === 0 && job.notBeforeMs === 0)
+    // A transaction that commits during an `add` is concurrent with it: either may come first.
+    const isFirst =
+      other.isFromInbox && !job.isFromInbox ? other.order <= job.calledAt : other.order < job.order
+    if (isFirst && other.notBeforeMs === 0 && job.notBeforeMs === 0)
       return `before ${name} of its key ${job.key}, which was added first`
   }
   return undefined

@@ -76,10 +76,11 @@ class QueueWorkload extends Workload {
     const key = random.chance(0.5) ? random.pick(names) : undefined
     const parent = this.#lastId
     const after = key === undefined && parent !== undefined && random.chance(0.3) ? [parent] : undefined
+    const { revision } = this.stage.log.model
     const options = { key, delay, after, afterAny: true }
     const job = await tried(user, async (): Promise<{ readonly id: string }> => {
-      if (random.chance(0.7)) return await queue.add(random.integer(0, 9), options)
-      const { id, then } = await queue.writes(0, options)
+      if (random.chance(0.7)) return await queue.add(revision, options)
+      const { id, then } = await queue.writes(revision, options)
       await user.store.txn({ then })
       return { id }
     })
@@ -100,7 +101,7 @@ class QueueWorkload extends Workload {
       this.counts.failed++
       throw new Error('as chance has it')
     }
-    job.atEnd([{ op: 'put', key: effects + job.id, value: Buffer.from(job.fence.key) }])
+    job.atEnd([{ op: 'put', key: effects + job.id, value: Buffer.from(String(job.fence.token)) }])
     this.rounds++
   }
 }
