@@ -15,6 +15,7 @@ const runElsewhere = [
   'nest',
   'fencing-postgres',
   'outbox-postgres',
+  'queue-postgres',
   'rabbitmq',
   's3-endpoint',
   'first-steps',
