@@ -162,13 +162,16 @@ const { output } = await graph.write({
 })
 await graph.close()
 
-// A worker starts this again and again: it gets a file with only what it needs.
-const executor = 'src/blocks/compute/adapters/executor-main'
-await build({
-  input: inTree(`${executor}.ts`),
-  platform: 'node',
-  output: { file: inTree(`dist/${executor}.js`), format: 'esm' },
-})
+// Workers start these again and again: each gets a file with only what it needs.
+for (const executor of [
+  'src/blocks/compute/adapters/executor-main',
+  'src/compat/bullmq/sandbox/sandbox-main',
+])
+  await build({
+    input: inTree(`${executor}.ts`),
+    platform: 'node',
+    output: { file: inTree(`dist/${executor}.js`), format: 'esm' },
+  })
 
 // Agora's page loads the client of sessions as one file.
 const pageClient = 'apps/agora/page/client'

@@ -80,7 +80,7 @@ const engineLibraries: Readonly<Record<string, string>> = {
 
 /** Processes start and end here: they may open HTTP servers, child processes and files, but time and randomness are the world's all the same. */
 const compositionRoots = [
-  /^src\/(server|engines\/open|frameworks\/shutdown|compat\/(endpoints|etcd|s3|zookeeper))\//,
+  /^src\/(server|engines\/open|frameworks\/shutdown|compat\/(bullmq\/sandbox|endpoints|etcd|s3|zookeeper))\//,
   /^src\/blocks\/((discovery|gateway|telemetry)\/server|files\/server\/http|(compute|config|telemetry)\/adapters)\//,
   /^src\/blocks\/althing\.ts$|\/cli\//,
 ]

@@ -1,9 +1,12 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { type Althing, open } from '../../blocks/althing.ts'
+import type { Any } from './any.ts'
 import { refuseUnknown } from './lacking.ts'
 
 /** As programs with BullMQ have it: the jobs are kept in this Redis, under Althing's own keys. */
 export interface RedisAddress {
+  /** Any address for `open()`, in place of the other fields. */
+  readonly url?: string
   readonly host?: string
   readonly port?: number
   readonly username?: string
@@ -15,8 +18,14 @@ export interface RedisAddress {
   readonly maxRetriesPerRequest?: null
 }
 
+/** Only its address is used. */
+interface IoredisClient {
+  readonly isCluster: boolean
+  readonly options: Record<string, Any>
+}
+
 /** An address for `open()`, such as `'file:./data'`; what `open()` returned; or the address of a Redis. */
-export type ConnectionOptions = string | Althing | RedisAddress
+export type ConnectionOptions = string | Althing | RedisAddress | IoredisClient
 
 interface SharedStore {
   readonly althing: Promise<Althing>
@@ -69,11 +78,20 @@ export class Connection {
   }
 }
 
-function urlOf(connection: string | RedisAddress): string {
+function isIoredis(connection: object): connection is IoredisClient {
+  return 'options' in connection && 'isCluster' in connection && connection.isCluster === false
+}
+
+function urlOf(connection: string | RedisAddress | IoredisClient): string {
   if (typeof connection === 'string') return connection
   const allowed = "an address such as 'file:./data', what open() returned, or { host, port } of a Redis"
   if (typeof connection !== 'object' || connection === null)
     throw invalidArgument('connection', connection, allowed)
+  if (isIoredis(connection)) {
+    const { host, port, username, password, db, tls, path, sentinels, keyPrefix } = connection.options
+    const address = Object.entries({ host, port, username, password, db, tls, path, sentinels, keyPrefix })
+    return urlOf(Object.fromEntries(address.filter(([, value]) => value)))
+  }
   if ('duplicate' in connection || 'sendCommand' in connection)
     throw invalidArgument(
       'connection',
@@ -81,8 +99,11 @@ function urlOf(connection: string | RedisAddress): string {
       `${allowed}: for a client, write 'redis://HOST:PORT'`,
     )
   refuseUnknown('connection', connection, [
-    ...['host', 'port', 'username', 'password', 'db', 'tls', 'maxRetriesPerRequest'],
+    ...['host', 'port', 'username', 'password', 'db', 'tls', 'url'],
+    // Althing connects and retries by its own rules.
+    ...['maxRetriesPerRequest', 'enableReadyCheck', 'enableOfflineQueue', 'lazyConnect', 'retryStrategy'],
   ])
+  if (connection.url !== undefined) return connection.url
   const { host = '127.0.0.1', port = 6379, username = '', password, db = 0, tls } = connection
   if (tls !== undefined) refuseUnknown('connection.tls', tls, [])
   const user =

@@ -1,3 +1,5 @@
+import { refusal } from '../../core/contracts/errors.ts'
+
 /** Throw it to have a job fail at once, whatever attempts are left. */
 export class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError'
@@ -14,4 +16,60 @@ export class DelayedError extends Error {
   constructor(message = 'bullmq:movedToDelayed') {
     super(message)
   }
+}
+
+/** Throw it after `job.moveToWait(...)`. */
+export class WaitingError extends Error {
+  override readonly name = 'WaitingError'
+
+  constructor(message = 'bullmq:movedToWait') {
+    super(message)
+  }
+}
+
+/** Throw it after `job.moveToWaitingChildren(...)` has returned true. */
+export class WaitingChildrenError extends Error {
+  override readonly name = 'WaitingChildrenError'
+
+  constructor(message = 'bullmq:movedToWaitingChildren') {
+    super(message)
+  }
+}
+
+/** Throw it after `queue.rateLimit(...)`. The job waits again, and uses no attempt. */
+export class RateLimitError extends Error {
+  override readonly name = 'RateLimitError'
+
+  constructor(message = 'bullmq:rateLimitExceeded') {
+    super(message)
+  }
+}
+
+const coded = (code: number, message: string, Type: new (message: string) => Error = Error): Error =>
+  Object.assign(new Type(message), { code })
+
+/** Applications match these codes and messages, so they are part of BullMQ's interface. */
+export const jobErrors = {
+  missing: (id: string, call: string) => coded(-1, `Missing key for job ${id}. ${call}`),
+  notHeld: (id: string, call: string) => coded(-2, `Missing lock for job ${id}. ${call}`),
+  notIn: (state: string, id: string, call: string) =>
+    coded(-3, `Job ${id} is not in the ${state} state. ${call}`),
+  pendingChildren: (id: string, call: string) => coded(-4, `Job ${id} has pending dependencies. ${call}`),
+  missingParent: (key: string, call: string) => coded(-5, `Missing key for parent job ${key}. ${call}`),
+  heldByAnother: (id: string, call: string) =>
+    coded(-6, `Lock mismatch for job ${id}. Cmd ${call} from active`),
+  otherParent: (key: string) => coded(-7, `The parent job ${key} cannot be replaced. addJob`),
+  scheduled: (id: string) =>
+    coded(-8, `Job ${id} belongs to a job scheduler and cannot be removed directly. removeJob`),
+  failedChild: (id: string, call: string) =>
+    coded(
+      -9,
+      `Cannot complete job ${id} because it has at least one failed child. ${call}`,
+      UnrecoverableError,
+    ),
+}
+
+/** An `invalid-argument` with the message that BullMQ has for it. */
+export function badOption(field: string, value: unknown, message: string): Error {
+  return refusal('invalid-argument', message, { field, value })
 }

@@ -1,111 +1,106 @@
-import { refusal } from '../../core/contracts/errors.ts'
-import { type Compare, limitsOf, type Operation, type Store } from '../../core/contracts/store.ts'
-import type { Althing } from '../../blocks/althing.ts'
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { keySegment } from '../../core/block/names.ts'
 import type { Any } from './any.ts'
-import { Job } from './job.ts'
-import { pendingChild } from './job-children.ts'
-import type { JobsOptions } from './job-options.ts'
-import { lacking, refuseMethods, refuseUnknown } from './lacking.ts'
+import { addJobs } from './data/job-addition.ts'
+import type { NewJob } from './data/new-job.ts'
+import { QueueData } from './data/queue-data.ts'
+import { badOption } from './errors.ts'
+import { type JobNode, type NodeOpts, otherQueue, readFlow } from './flow-reader.ts'
+import { Job, newJob } from './job.ts'
+import type { DefaultJobOptions, JobsOptions } from './job-options.ts'
 import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
-import { QueueData } from './queue-data.ts'
-import { parentJob, type ParentLink, waitingJob } from './stored-job.ts'
+import { traced } from './telemetry.ts'
 
 export interface FlowJob {
   readonly name: string
   readonly queueName: string
+  readonly prefix?: string
   readonly data?: Any
   readonly opts?: JobsOptions
   /** They end before it begins. */
   readonly children?: readonly FlowJob[]
 }
 
-export interface JobNode {
-  readonly job: Job
-  readonly children?: JobNode[]
+export interface FlowOpts {
+  /** By the name of the queue. */
+  readonly queuesOptions?: Readonly<Record<string, { readonly defaultJobOptions?: DefaultJobOptions }>>
 }
 
-interface Write {
-  readonly compare: readonly Compare[]
-  readonly then: readonly Operation[]
+interface Plan extends FlowOpts {
+  /** Parents come before their children. */
+  readonly jobs: Map<Job, NewJob>
 }
 
-/** In their order: no parent is there before all its children are noted, and no child begins before its parent is there. */
-interface FlowWrites {
-  readonly pending: Write[]
-  readonly parents: Write[]
-  readonly leaves: Write[]
-}
-
-/** Adds jobs that wait for others, in any queues. */
+/** Adds jobs that wait for others, in any queues. Each call is atomic if it fits one step of the engine. */
 export class FlowProducer extends QueueBase {
-  readonly opts: QueueBaseOptions
-
-  static {
-    refuseMethods(this, 'getFlow')
-  }
-
   constructor(options: QueueBaseOptions) {
-    super('flows', options?.connection)
-    refuseUnknown('FlowProducer', options, ['connection'])
-    this.opts = options
+    super('flows', options)
   }
 
-  /** A flow of more than about 25 jobs is stored in several transactions. */
-  async add(flow: FlowJob, ...rest: unknown[]): Promise<JobNode> {
-    if (rest.some((each) => each !== undefined)) throw lacking('the second argument of FlowProducer.add()')
-    return (await this.addBulk([flow]))[0] as JobNode
+  async add(flow: FlowJob, options?: FlowOpts): Promise<JobNode> {
+    const start = { operation: 'addFlow', attributes: { 'flow.name': flow.name } }
+    const [root] = await traced(otherQueue(this, flow.queueName), start, () => this.#add([flow], options))
+    return root as JobNode
   }
 
   async addBulk(flows: readonly FlowJob[]): Promise<JobNode[]> {
-    const { althing } = await this.data()
-    const writes: FlowWrites = { pending: [], parents: [], leaves: [] }
-    const nodes: JobNode[] = []
-    for (const flow of flows) nodes.push(await this.#node(althing, flow, undefined, writes))
-    await this.#store(althing.raw, [...writes.pending, ...writes.parents, ...writes.leaves])
-    return nodes
+    const attributes = {
+      'job.bulk.count': flows.length,
+      'job.bulk.names': flows.map(({ name }) => name).join(),
+    }
+    return await traced(otherQueue(this, ''), { operation: 'addBulkFlows', attributes }, () =>
+      this.#add(flows),
+    )
   }
 
-  async #store(store: Store, writes: readonly Write[]): Promise<void> {
-    // The writes of one job are five at most.
-    const most = Math.floor(limitsOf(store.capabilities).txnOperationsMax / 5)
-    for (let at = 0; at < writes.length; at += most) {
-      const part = writes.slice(at, at + most)
-      const { succeeded } = await store.txn({
-        compare: part.flatMap(({ compare }) => compare),
-        then: part.flatMap(({ then }) => then),
+  getFlow(node: NodeOpts): Promise<JobNode | undefined> {
+    return readFlow(this, node)
+  }
+
+  protected override get hasQueue(): boolean {
+    return false
+  }
+
+  async #add(flows: readonly FlowJob[], options?: FlowOpts): Promise<JobNode[]> {
+    const { althing, nowMs } = await this.data()
+    const plan: Plan = { ...options, jobs: new Map() }
+    const roots: JobNode[] = []
+    for (const flow of flows) roots.push(await this.#plan(plan, flow, flow.opts?.parent))
+    const added = [...plan.jobs.values()]
+    const ids = await addJobs(QueueData.of(althing, added[0]?.queue ?? this.name), added, nowMs)
+    for (const [i, job] of [...plan.jobs.keys()].entries()) {
+      job.id = ids[i] as string
+      job.timestamp ||= nowMs
+    }
+    return roots
+  }
+
+  #plan(plan: Plan, flow: FlowJob, parent: JobsOptions['parent']): Promise<JobNode> {
+    const { name, queueName, children = [] } = flow
+    keySegment('queueName', queueName)
+    const home = otherQueue(this, queueName, flow.prefix)
+    return traced(home, { operation: 'addNode' }, async (trace) => {
+      const data = await home.data()
+      const given = withDefaults(plan.queuesOptions?.[queueName]?.defaultJobOptions ?? {}, {
+        ...flow.opts,
+        parent,
       })
-      if (!succeeded) throw refusal('conflict', 'a job of the flow has the id of one that is there already')
-    }
-  }
-
-  async #node(
-    althing: Althing,
-    { name, queueName, data, opts = {}, children = [], ...rest }: FlowJob,
-    parent: ParentLink | undefined,
-    writes: FlowWrites,
-  ): Promise<JobNode> {
-    refuseUnknown('a job of a flow', rest, [])
-    if (opts.deduplication !== undefined) throw lacking('the option deduplication of a job of a flow')
-    const queue = QueueData.of(althing, queueName)
-    const { writer, clock } = queue
-    const entry = await writer.entryOf({
-      name,
-      data,
-      opts,
-      parent,
-      hasChildren: children.length > 0 || undefined,
+      const opts = trace?.passOn(given) ?? given
+      if (opts.deduplication && children.length > 0)
+        throw badOption(
+          'deduplication',
+          opts.deduplication,
+          'Deduplication options cannot be used on flow nodes with children',
+        )
+      const added = newJob(data, { name, data: flow.data, opts })
+      const id = added.id || data.ids.v7()
+      const job = new Job(home, name, flow.data, opts, id)
+      trace?.set({ 'job.name': name, 'job.id': id })
+      plan.jobs.set(job, { ...added, id, children: children.length })
+      const nodes: JobNode[] = []
+      for (const child of children)
+        nodes.push(await this.#plan(plan, child, { id, queue: home.qualifiedName }))
+      return nodes.length === 0 ? { job } : { job, children: nodes }
     })
-    const place = { queue: queueName, id: decodeURIComponent(entry.id) }
-    if (parent !== undefined) writes.pending.push({ compare: [], then: [pendingChild(parent, place)] })
-    const home = { name: queueName, data: () => Promise.resolve(queue), emit: () => false }
-    const kv = { key: entry.id, value: entry.record }
-    if (children.length === 0) {
-      writes.leaves.push({ compare: writer.isFree(entry), then: writer.insertion(entry) })
-      return { job: new Job(home, waitingJob(kv, undefined, undefined, clock.wallMs())) }
-    }
-    writes.parents.push({ compare: writer.isFree(entry), then: [writer.parentInsertion(entry)] })
-    const nodes: JobNode[] = []
-    for (const child of children) nodes.push(await this.#node(althing, child, place, writes))
-    return { job: new Job(home, parentJob(kv)), children: nodes }
   }
 }

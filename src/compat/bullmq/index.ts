@@ -1,18 +1,34 @@
 /** BullMQ's classes on Althing's queues: most programs change an import, and say where the jobs are. */
-export type { BackoffStrategy } from './attempt.ts'
 export type { ConnectionOptions, RedisAddress } from './connection.ts'
-export { DelayedError, UnrecoverableError } from './errors.ts'
-export { type FlowJob, FlowProducer, type JobNode } from './flow-producer.ts'
-export { Job, type JobProgress } from './job.ts'
-export type {
-  BackoffOptions,
-  DeduplicationOptions,
-  DefaultJobOptions,
-  JobsOptions,
-  KeepJobs,
+export type { JobState } from './data/entry.ts'
+export type { DependenciesOpts } from './data/job-dependencies.ts'
+export type { JobType } from './data/job-lists.ts'
+export type { JobSchedulerJson, JobTemplate } from './data/job-schedulers.ts'
+export { type Metrics, MetricsTime } from './data/queue-metrics.ts'
+export {
+  DelayedError,
+  RateLimitError,
+  UnrecoverableError,
+  WaitingChildrenError,
+  WaitingError,
+} from './errors.ts'
+export { type FlowJob, type FlowOpts, FlowProducer } from './flow-producer.ts'
+export type { JobNode, NodeOpts } from './flow-reader.ts'
+export { Job } from './job.ts'
+export type { BackoffStrategy } from './job-failure.ts'
+export type { JobJson, JobProgress } from './job-fields.ts'
+export {
+  type BackoffOptions,
+  type DeduplicationOptions,
+  type DefaultJobOptions,
+  type JobsOptions,
+  type KeepJobs,
+  PRIORITY_LIMIT,
 } from './job-options.ts'
-export type { JobSchedulerJson, JobTemplate, RepeatOptions } from './job-schedulers.ts'
-export { type JobType, Queue, type QueueOptions } from './queue.ts'
-export { QueueEvents, type QueueEventsOptions } from './queue-events.ts'
-export type { JobState } from './stored-job.ts'
-export { type Processor, Worker, type WorkerOptions } from './worker.ts'
+export { Queue, type QueueOptions } from './queue.ts'
+export { QueueEvents, type QueueEventsOptions, QueueEventsProducer } from './queue-events.ts'
+export { getNextMillis, type RepeatOptions, type RepeatStrategy } from './repeat-times.ts'
+export type { SandboxedJob } from './sandbox/sandbox-pool.ts'
+export type { Telemetry } from './telemetry.ts'
+export { type Processor, Worker } from './worker.ts'
+export type { WorkerOptions } from './worker-options.ts'

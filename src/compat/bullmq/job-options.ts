@@ -1,8 +1,10 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment } from '../../core/block/names.ts'
-import type { JobOptions } from '../../blocks/queues/job-options.ts'
-import { lacking, refuseUnknown } from './lacking.ts'
+import { badOption } from './errors.ts'
+import type { RepeatOptions } from './repeat-times.ts'
+import { lacking } from './lacking.ts'
 
 export interface BackoffOptions {
   /** `fixed`, `exponential`, or one that `settings.backoffStrategy` of the worker knows. */
@@ -17,6 +19,8 @@ export interface KeepJobs {
   /** In seconds. */
   readonly age?: number
   readonly count?: number
+  /** The most jobs that one end removes for their age. Default 1,000. */
+  readonly limit?: number
 }
 
 export interface DefaultJobOptions {
@@ -31,12 +35,22 @@ export interface DefaultJobOptions {
   readonly removeOnFail?: boolean | number | KeepJobs
   readonly keepLogs?: number
   readonly sizeLimit?: number
+  /** The job goes to the front of the queue. */
+  readonly lifo?: boolean
+  /** How many failures `stacktrace` keeps. */
+  readonly stackTraceLimit?: number
 }
 
 export interface DeduplicationOptions {
   readonly id: string
   /** For so many milliseconds. Default: until the job has ended. */
   readonly ttl?: number
+  /** Each duplicate restarts the `ttl`. */
+  readonly extend?: boolean
+  /** A duplicate replaces the job while that is delayed. */
+  readonly replace?: boolean
+  /** The last duplicate of an active job runs after it. */
+  readonly keepLastIfActive?: boolean
 }
 
 export interface JobsOptions extends DefaultJobOptions {
@@ -48,68 +62,78 @@ export interface JobsOptions extends DefaultJobOptions {
   /** Of a child: its parent goes on without it. */
   readonly ignoreDependencyOnFailure?: boolean
   readonly removeDependencyOnFailure?: boolean
+  /** Of a child: its parent starts as soon as it fails. */
+  readonly continueParentOnFailure?: boolean
+  /** `queue` is a qualified name, such as `bull:paint`. */
+  readonly parent?: { readonly id: string; readonly queue: string } | undefined
+  readonly telemetry?: { readonly metadata?: string | undefined; readonly omitContext?: boolean }
+  /** Set by a job scheduler. */
+  readonly repeat?: RepeatOptions
+  readonly prevMillis?: number
 }
+
+/** What a child's failure does to its parent, with the short names of `job.parent`. */
+export const failurePolicies = [
+  ['removeDependencyOnFailure', 'rdof'],
+  ['failParentOnFailure', 'fpof'],
+  ['continueParentOnFailure', 'cpof'],
+  ['ignoreDependencyOnFailure', 'idof'],
+] as const
 
 const known = [
-  ...[
-    'timestamp',
-    'priority',
-    'delay',
-    'attempts',
-    'backoff',
-    'removeOnComplete',
-    'removeOnFail',
-    'keepLogs',
-  ],
-  ...[
-    'sizeLimit',
-    'jobId',
-    'deduplication',
-    'failParentOnFailure',
-    'ignoreDependencyOnFailure',
-    'removeDependencyOnFailure',
-  ],
+  ...['timestamp', 'priority', 'delay', 'attempts', 'backoff', 'removeOnComplete', 'removeOnFail', 'lifo'],
+  ...['keepLogs', 'sizeLimit', 'stackTraceLimit', 'jobId', 'deduplication', 'parent', 'telemetry'],
+  ...['repeat', 'prevMillis', ...failurePolicies.map(([name]) => name)],
 ]
 
-/** As BullMQ allows them. */
-const priorityMax = 2 ** 21 - 1
+export const PRIORITY_LIMIT = 2 ** 21 - 1
 
-/** Throws for what is not supported, and for what BullMQ refuses too. */
-export function checkJobOptions(
-  options: JobsOptions & { readonly lifo?: boolean; readonly repeat?: unknown },
-) {
-  const { lifo, repeat, ...rest } = options
-  if (lifo === true) throw lacking('the option lifo of a job', 'a priority has it done earlier')
-  if (repeat !== undefined) throw lacking('the option repeat of a job', 'use queue.upsertJobScheduler()')
-  refuseUnknown('a job', rest, known)
-  const { jobId, priority = 0, attempts = 0, backoff, deduplication } = rest
-  wholeNumber('attempts', attempts, 0, Number.MAX_SAFE_INTEGER)
-  if (deduplication !== undefined) {
-    refuseUnknown('deduplication', deduplication, ['id', 'ttl'])
+export function checkJobOptions(options: JobsOptions & { readonly debounce?: unknown }): void {
+  const { jobId, priority, attempts, deduplication, repeat, debounce, parent } = options
+  if (debounce !== undefined)
+    throw badOption(
+      'debounce',
+      debounce,
+      'Debounce option has been removed. Use deduplication option instead',
+    )
+  if (repeat !== undefined && repeat.count === undefined)
+    throw lacking('the option repeat of a job', 'use queue.upsertJobScheduler()')
+  warnOfUnknownOptions(options, known)
+  wholeNumber('attempts', attempts ?? 0, 0)
+  checkPriority(priority ?? 0)
+  if (jobId) checkJobId(String(jobId))
+  if (Number(options.delay) === Infinity) throw invalidArgument('delay', options.delay, 'a finite number')
+  if (options.timestamp) checkMs('timestamp', options.timestamp)
+  if (parent && !(parent.id && parent.queue))
+    throw invalidArgument('parent', parent, 'the id of a job and the qualified name of its queue')
+  if (deduplication) {
+    if (!deduplication.id)
+      throw badOption('deduplication.id', deduplication.id, 'Deduplication id must be provided')
+    if (parent) throw badOption('parent', parent, 'Deduplication and parent options cannot be used together')
     keySegment('deduplication.id', deduplication.id)
   }
-  wholeNumber('priority', priority, 0, priorityMax)
-  if (jobId !== undefined && (/^\d+$/.test(jobId) || jobId.includes(':')))
-    throw invalidArgument('jobId', jobId, "a text without ':' that is not a whole number")
-  if (typeof backoff === 'object' && !((backoff.jitter ?? 0) >= 0 && (backoff.jitter ?? 0) <= 1))
-    throw invalidArgument('backoff.jitter', backoff.jitter, 'a number from 0 to 1')
+  const { jitter = 0 } = backoffOf(options) ?? {}
+  if (!(jitter >= 0 && jitter <= 1))
+    throw badOption('backoff.jitter', jitter, 'Jitter should be between 0 and 1')
 }
 
-/** What Althing's queue goes by. */
-export function coreOptions(options: JobsOptions): JobOptions {
-  const { priority = 0, delay = 0 } = options
-  const backoff = backoffOf(options)
-  const pauseMs = Math.max(0, backoff?.delay ?? 0)
-  return {
-    ...(priority === 0 ? {} : { priority: -priority }),
-    ...(delay > 0 ? { delay } : {}),
-    // A job whose worker dies is done again, once, as with BullMQ.
-    lossesMax: 1,
-    backoff: {
-      first: pauseMs,
-      most: backoff?.type === 'exponential' ? Math.max(pauseMs, 3_600_000) : pauseMs,
-    },
-  }
+export function checkPriority(priority: number): void {
+  if (!(priority >= 0 && priority <= PRIORITY_LIMIT))
+    throw badOption('priority', priority, `Priority should be between 0 and ${PRIORITY_LIMIT}`)
+  if (!Number.isInteger(priority)) throw badOption('priority', priority, 'Priority should not be float')
+}
+
+/** Returns whole milliseconds. */
+export function checkMs(field: string, ms: number): number {
+  if (!Number.isFinite(ms)) throw invalidArgument(field, ms, 'a time in milliseconds')
+  return Math.max(0, Math.ceil(ms))
+}
+
+function checkJobId(id: string): void {
+  if (/^0(:|$)/.test(id)) throw badOption('jobId', id, "JobId cannot be '0' or start with '0:'")
+  if (/^[1-9]\d*$/.test(id)) throw badOption('jobId', id, 'Custom Id cannot be integers')
+  if (!/^[^:]*(:[^:]*:[^:]*)?$/.test(id)) throw badOption('jobId', id, 'Custom Id cannot contain :')
+  keySegment('jobId', id)
 }
 
 export function backoffOf({ backoff }: JobsOptions): BackoffOptions | undefined {
@@ -117,15 +141,7 @@ export function backoffOf({ backoff }: JobsOptions): BackoffOptions | undefined 
 }
 
 /** Which ended jobs stay. */
-export interface Kept {
-  readonly count: number
-  readonly ageMs: number
-}
-
-export function keptBy(option: boolean | number | KeepJobs | undefined): Kept {
-  if (typeof option === 'object') {
-    const { age = Infinity, count = Infinity } = option
-    return { count, ageMs: age * 1_000 }
-  }
-  return { count: typeof option === 'number' ? option : option === true ? 0 : Infinity, ageMs: Infinity }
+export function keptBy(option: JobsOptions['removeOnComplete']): KeepJobs {
+  if (typeof option === 'number') return option < 0 ? {} : { count: option }
+  return option === true ? { count: 0 } : option || {}
 }

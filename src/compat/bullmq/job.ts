@@ -1,209 +1,250 @@
-import { AlthingError } from '../../core/contracts/errors.ts'
-import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
+import { refusal } from '../../core/contracts/errors.ts'
+import { valueIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
-import { lacking, refuseMethods } from './lacking.ts'
-import { jobKey } from './job-children.ts'
-import { backoffOf, type JobsOptions } from './job-options.ts'
-import type { QueueData } from './queue-data.ts'
-import type { JobState, StoredJob } from './stored-job.ts'
+import type { Edit } from './data/edit.ts'
+import type { Entry, JobState } from './data/entry.ts'
+import { type Hold, lockError } from './data/hold.ts'
+import { addJobs, sharedLane } from './data/job-addition.ts'
+import {
+  type Dependencies,
+  type DependenciesOpts,
+  dependenciesOf,
+  dependencyCounts,
+  type DependencyKind,
+} from './data/job-dependencies.ts'
+import { freeId } from './data/job-duplicates.ts'
+import { outcomesOf, parentOf, settleAndRelease } from './data/job-family.ts'
+import { addLog, trimLogs } from './data/job-logs.ts'
+import { awaitChildren, complete, fail, refund, retry, type RetryOpts } from './data/job-moves.ts'
+import { type JobPlace, queueOf } from './data/job-place.ts'
+import { removeJob, removeUnprocessedChildren } from './data/job-removal.ts'
+import type { NewJob } from './data/new-job.ts'
+import type { QueueData } from './data/queue-data.ts'
+import { countEnd } from './data/queue-metrics.ts'
+import { jobErrors } from './errors.ts'
+import { failureOf } from './job-failure.ts'
+import { JobFields, type JobJson, type JobProgress } from './job-fields.ts'
+import {
+  checkJobOptions,
+  checkMs,
+  checkPriority,
+  type JobsOptions,
+  type KeepJobs,
+  keptBy,
+} from './job-options.ts'
+import { type FinishedEvents, resultOf } from './job-result.ts'
+import { refuseMethods } from './lacking.ts'
+import { meterAttempt, traced } from './telemetry.ts'
+import type { WorkerOptions } from './worker-options.ts'
 
-export type JobProgress = string | boolean | number | object
-
-/** The queue or worker that a job was got from. */
+/** The queue or worker that a job came from. */
 export interface JobHome {
   readonly name: string
+  readonly qualifiedName: string
+  readonly opts: WorkerOptions
   data(): Promise<QueueData>
-  emit(event: 'progress' | 'removed', ...values: unknown[]): boolean
+  emit(event: 'progress' | 'removed' | 'error', ...values: unknown[]): boolean
 }
 
-/** A job at work, as its worker sees it. */
-export interface JobAtWork {
-  progress(value: unknown): Promise<void>
-  update(data: unknown): Promise<void>
-  delayUntil(timestamp: number): void
-  hasLogged: boolean
-  /** Where it was fetched by hand. */
-  complete?(result: unknown): Promise<void>
-  fail?(error: Error): Promise<void>
-}
-
-interface FinishedEvents {
-  waitUntilReady(): Promise<unknown>
-  on(event: string, listener: (event: Any) => void): unknown
-  off(event: string, listener: (event: Any) => void): unknown
-}
-
-export class Job<DataType = Any, ReturnType = Any, NameType extends string = string> {
-  readonly id: string
+export interface BulkJob<DataType = Any, NameType extends string = string> {
   readonly name: NameType
-  data: DataType
-  readonly opts: JobsOptions
-  progress: JobProgress = 0
-  returnvalue: ReturnType
-  /** Of the last attempt that failed. */
-  stacktrace: string[]
-  delay: number
-  priority: number
-  readonly timestamp: number
-  attemptsStarted: number
-  /** Attempts that have ended. */
-  attemptsMade: number
-  failedReason: string | undefined
-  finishedOn: number | undefined
-  processedOn: number | undefined
-  processedBy: string | undefined
-  readonly parent: { readonly id: string; readonly queueKey: string } | undefined
-  readonly parentKey: string | undefined
-  /** The id of the scheduler that added it. */
-  readonly repeatJobKey: string | undefined
-  readonly queueName: string
+  readonly data: DataType
+  readonly opts?: JobsOptions | undefined
+}
+
+type Change<T> = (entry: Entry, edit: Edit) => T | Promise<T>
+
+export class Job<DataType = Any, ReturnType = Any, NameType extends string = string> extends JobFields<
+  DataType,
+  ReturnType,
+  NameType
+> {
   readonly #home: JobHome
-  readonly #atWork: JobAtWork | undefined
+  #hold: Hold | undefined
 
   static {
-    refuseMethods(
-      this,
-      'moveToWait moveToWaitingChildren extendLock removeChildDependency removeUnprocessedChildren removeDeduplicationKey ' +
-        'getIgnoredChildrenFailures getFailedChildrenValues getDependencies addJob asJSON asJSONSandbox toFlowEntry',
-    )
+    refuseMethods(this, 'addJob toFlowEntry')
   }
 
-  /** Jobs come from `queue.add`, `queue.getJob` and the worker. */
-  constructor(home: JobHome, stored: StoredJob, atWork?: JobAtWork) {
-    const { header, attemptsMade, stack } = stored
-    const { opts = {}, parent, scheduler } = header.bullmq ?? {}
-    this.#home = home
-    this.#atWork = atWork
-    this.id = stored.id
-    this.name = (header.type ?? '') as NameType
-    this.queueName = home.name
-    this.data = stored.data as DataType
-    const backoff = backoffOf(opts)
-    this.opts = { attempts: 0, ...opts, ...(backoff === undefined ? {} : { backoff }) }
-    this.progress = (stored.progress as JobProgress | undefined) ?? 0
-    this.returnvalue = (stored.returnvalue ?? null) as ReturnType
-    this.stacktrace = stack === undefined ? [] : [stack]
-    this.delay = stored.delay ?? Math.max(0, (header.notBeforeMs ?? 0) - header.atMs)
-    this.priority = -(header.priority ?? 0) || 0
-    this.timestamp = header.atMs
-    this.attemptsMade = attemptsMade
-    this.attemptsStarted = attemptsMade
-    this.failedReason = stored.failedReason
-    this.finishedOn = stored.finishedOn
-    this.processedOn = stored.processedOn
-    this.processedBy = stored.processedBy
-    this.repeatJobKey = scheduler
-    this.parent = parent && { id: parent.id, queueKey: `bull:${parent.queue}` }
-    this.parentKey = parent && jobKey(parent)
+  /** Stores nothing: use `queue.add`. */
+  constructor(queue: JobHome, name: NameType, data: DataType, opts: JobsOptions = {}, id = '') {
+    super(queue, name, data, opts, id)
+    this.#home = queue
+  }
+
+  static async create<T = Any, R = Any, N extends string = string>(
+    queue: JobHome,
+    name: N,
+    data: T,
+    opts?: JobsOptions,
+  ): Promise<Job<T, R, N>> {
+    return (await this.createBulk<T, R, N>(queue, [{ name, data, opts }]))[0] as Job<T, R, N>
+  }
+
+  static async createBulk<T = Any, R = Any, N extends string = string>(
+    queue: JobHome,
+    jobs: readonly BulkJob<T, N>[],
+  ): Promise<Job<T, R, N>[]> {
+    const data = await queue.data()
+    const added = jobs.map((job) => newJob(data, job))
+    const { nowMs } = data
+    const ids = await addJobs(data, added, nowMs)
+    return jobs.map(({ name, data: given, opts }, i) => {
+      const job = new this<T, R, N>(queue, name, given, opts, ids[i])
+      job.timestamp ||= nowMs
+      return job
+    })
   }
 
   static async fromId<T = Any, R = Any, N extends string = string>(
     queue: JobHome,
     id: string,
   ): Promise<Job<T, R, N> | undefined> {
-    const stored = await (await queue.data()).finder.find(id)
-    return stored && new Job<T, R, N>(queue, stored)
+    const entry = id ? await (await queue.data()).find(id) : undefined
+    return entry && this.fromEntry<T, R, N>(queue, entry)
   }
 
-  get prefix(): string {
-    return 'bull'
+  static fromJSON<T = Any, R = Any, N extends string = string>(
+    queue: JobHome,
+    json: JobJson,
+    id?: string,
+  ): Job<T, R, N> {
+    const job = new this<T, R, N>(queue, json['name'] as N, {} as T, json['opts'] as JobsOptions, id)
+    const texts = ['data', 'returnvalue', 'stacktrace', 'failedReason']
+    for (const [name, value] of Object.entries(json))
+      Reflect.set(job, name, texts.includes(name) ? valueIn(value as string) : value)
+    return job
   }
 
-  get queueQualifiedName(): string {
-    return `bull:${this.queueName}`
+  /** @internal */
+  static fromEntry<T = Any, R = Any, N extends string = string>(
+    home: JobHome,
+    entry: Entry,
+    hold?: Hold,
+  ): Job<T, R, N> {
+    const job = new this<T, R, N>(
+      home,
+      (entry.header.type ?? '') as N,
+      undefined as T,
+      entry.bull.opts,
+      entry.id,
+    )
+    job.#hold = hold
+    return job.read(entry)
+  }
+
+  static async addJobLog(queue: JobHome, id: string, row: string, keepLogs?: number): Promise<number> {
+    return await addLog(await queue.data(), id, row, keepLogs)
   }
 
   async updateProgress(progress: JobProgress): Promise<void> {
     this.progress = progress
-    if (this.#atWork !== undefined) await this.#atWork.progress(progress)
-    else await this.#data().then(({ writer }) => writer.progress(this.id, progress))
+    await this.#edit('updateProgress', (entry) => {
+      this.#refuseIfLost(entry, 'updateProgress')
+      entry.tell('progress', { data: progress }).note.progress = progress
+    })
     this.#home.emit('progress', this, progress)
   }
 
   async updateData(data: DataType): Promise<void> {
     this.data = data
-    if (this.#atWork !== undefined) await this.#atWork.update(data)
-    else await this.#data().then(({ writer }) => writer.update(this.id, data))
+    const text = (await this.#home.data()).json('data', data)
+    await this.#edit('updateData', (entry) => {
+      this.#refuseIfLost(entry, 'updateData')
+      entry.setBody({}, text)
+    })
   }
 
   /** Returns how many rows there are. */
   async log(row: string): Promise<number> {
-    if (this.#atWork !== undefined) this.#atWork.hasLogged = true
-    const { logs } = await this.#data()
-    return await logs.add(this.id, row, this.opts.keepLogs)
+    return await addLog(await this.#home.data(), this.id, row, this.opts.keepLogs, {
+      lane: sharedLane(this.opts),
+    })
   }
 
   async clearLogs(keepLogs = 0): Promise<void> {
-    const { logs } = await this.#data()
-    await logs.trim(this.id, keepLogs)
+    await trimLogs(await this.#home.data(), this.id, keepLogs)
   }
 
   async getState(): Promise<JobState | 'unknown'> {
-    return (await this.#stored())?.state ?? 'unknown'
+    return (await (await this.#home.data()).find(this.id))?.bullState ?? 'unknown'
   }
 
   async isCompleted(): Promise<boolean> {
-    return await this.#is('completed')
+    return (await this.getState()) === 'completed'
   }
 
   async isFailed(): Promise<boolean> {
-    return await this.#is('failed')
+    return (await this.getState()) === 'failed'
   }
 
   async isDelayed(): Promise<boolean> {
-    return await this.#is('delayed')
+    return (await this.getState()) === 'delayed'
   }
 
   async isActive(): Promise<boolean> {
-    return await this.#is('active')
+    return (await this.getState()) === 'active'
   }
 
   async isWaiting(): Promise<boolean> {
-    return await this.#is('waiting')
+    return (await this.getState()) === 'waiting'
   }
 
   async isWaitingChildren(): Promise<boolean> {
-    return await this.#is('waiting-children')
+    return (await this.getState()) === 'waiting-children'
   }
 
-  /** Throws for a job at work, or with a child at work. */
-  async remove(): Promise<void> {
-    const stored = await this.#stored()
-    if (stored === undefined) return
-    if (!(await (await this.#data()).remove(stored)))
-      throw new Error(`Job ${this.id} could not be removed because it is at work`)
+  /** Throws for an active job, or one with an active child. */
+  async remove({ removeChildren = true } = {}): Promise<void> {
+    if (!(await removeJob(await this.#home.data(), this.id, removeChildren)))
+      throw new Error(`Job ${this.id} could not be removed because it is locked by another worker`)
     this.#home.emit('removed', this)
   }
 
-  /** Has an ended job done again. */
-  async retry(
-    state: 'completed' | 'failed' = 'failed',
-    { resetAttemptsMade = false }: { readonly resetAttemptsMade?: boolean } = {},
-  ): Promise<void> {
-    const { writer } = await this.#data()
-    await writer.retry(await this.#storedAs(state, 'retry'), resetAttemptsMade)
-    this.failedReason = undefined
-    this.finishedOn = undefined
-    this.processedOn = undefined
-    this.returnvalue = null as ReturnType
-    if (resetAttemptsMade) this.attemptsMade = 0
+  async removeUnprocessedChildren(): Promise<void> {
+    await removeUnprocessedChildren(await this.#home.data(), this.id)
   }
 
-  /** Has a delayed job start now. */
-  async promote(): Promise<void> {
-    const { writer } = await this.#data()
-    await writer.reschedule(await this.#storedAs('delayed', 'promote'), {
-      delayMs: undefined,
-      notBeforeMs: undefined,
+  /** Its parent stops waiting for it. */
+  async removeChildDependency(): Promise<boolean> {
+    const isRemoved = await this.#edit('removeChildDependency', async (entry, edit) => {
+      if ((await parentOf(edit, entry)) === undefined)
+        throw jobErrors.missingParent(String(this.parentKey), 'removeChildDependency')
+      const wasPending = await settleAndRelease(edit, entry, 'dropped')
+      if (wasPending) entry.setBody({ parent: undefined })
+      return wasPending
     })
+    if (isRemoved) this.setParent(undefined)
+    return isRemoved
+  }
+
+  async removeDeduplicationKey(): Promise<boolean> {
+    const { deduplicationId } = this
+    return (
+      deduplicationId !== undefined &&
+      (await this.#run((edit, { queue, id }) => freeId(edit, queue, deduplicationId, id)))
+    )
+  }
+
+  /** Runs an ended job again. */
+  async retry(state: 'completed' | 'failed' = 'failed', options: RetryOpts = {}): Promise<void> {
+    await this.#editIn(state, 'reprocessJob', (entry, edit) => retry(edit, entry, options))
+    Object.assign(this, { failedReason: null, finishedOn: null, processedOn: null, returnvalue: null })
+    if (options.resetAttemptsMade) this.attemptsMade = 0
+    if (options.resetAttemptsStarted) this.attemptsStarted = 0
+  }
+
+  /** Ends the delay of a delayed job. */
+  async promote(): Promise<void> {
+    await this.#editIn('delayed', 'promote', (entry) => entry.toWaiting(false))
     this.delay = 0
   }
 
   async changeDelay(delay: number): Promise<void> {
-    const { writer, clock } = await this.#data()
-    const notBeforeMs = clock.wallMs() + delay
-    await writer.reschedule(await this.#storedAs('delayed', 'changeDelay'), { delayMs: delay, notBeforeMs })
+    const delayMs = checkMs('delay', delay)
+    await this.#editIn('delayed', 'changeDelay', (entry, { nowMs }) =>
+      entry.toDelayed(nowMs + delayMs, delayMs),
+    )
     this.delay = delay
   }
 
@@ -214,107 +255,200 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
     readonly priority?: number
     readonly lifo?: boolean
   }): Promise<void> {
-    if (lifo === true) throw lacking('the option lifo of changePriority')
-    const { writer } = await this.#data()
-    const stored = await this.#stored()
-    if (stored === undefined || !['waiting', 'prioritized', 'delayed'].includes(stored.state))
-      throw new Error(`Job ${this.id} does not wait. changePriority`)
-    await writer.reschedule(stored, { priority: priority === 0 ? undefined : -priority })
+    checkPriority(priority)
+    await this.#edit('changePriority', (entry) => {
+      entry.set({ priority: 0 - priority })
+      if (entry.state === 'waiting') entry.set({ place: lifo ? 'front' : 'back' })
+    })
     this.priority = priority
   }
 
-  /** To be called by the processor, which then throws a {@link DelayedError}. */
-  moveToDelayed(timestamp: number, _token?: string): Promise<void> {
-    if (this.#atWork === undefined)
-      throw lacking('job.moveToDelayed() outside of the processor', 'use changeDelay()')
-    this.#atWork.delayUntil(timestamp)
-    return Promise.resolve()
+  /** Returns 1 while the caller holds the job, and otherwise 0. */
+  async extendLock(token: string, duration: number): Promise<number> {
+    const data = await this.#home.data()
+    const entry = await data.find(this.id)
+    if (entry === undefined || lockError(entry, 'extendLock', token, this.#hold)) return 0
+    data.holds.get(this.id)?.extend(checkMs('duration', duration))
+    return 1
   }
 
-  /** Of a job that `worker.getNextJob()` gave. */
-  async moveToCompleted(returnValue: ReturnType, _token: string, _fetchNext = true): Promise<void> {
-    if (this.#atWork?.complete === undefined)
-      throw lacking('job.moveToCompleted() where getNextJob() did not give it')
-    await this.#atWork.complete(returnValue)
-  }
-
-  /** Of a job that `worker.getNextJob()` gave. */
-  async moveToFailed(error: Error, _token: string, _fetchNext = false): Promise<void> {
-    if (this.#atWork?.fail === undefined)
-      throw lacking('job.moveToFailed() where getNextJob() did not give it')
-    await this.#atWork.fail(error)
-  }
-
-  /** What the job returned, once it has. Rejects with the reason where it has failed, and after `ttl` milliseconds. */
-  async waitUntilFinished(queueEvents: FinishedEvents, ttl?: number): Promise<ReturnType> {
-    const { finder, core, world } = await this.#data()
-    const ending = new AbortController()
-    const finished = new Promise<ReturnType>((resolve, reject) => {
-      const onCompleted = (event: { returnvalue: ReturnType }): void => resolve(event.returnvalue)
-      const onFailed = (event: { failedReason: string }): void => reject(new Error(event.failedReason))
-      queueEvents.on(`completed:${this.id}`, onCompleted)
-      queueEvents.on(`failed:${this.id}`, onFailed)
-      ending.signal.addEventListener('abort', () => {
-        queueEvents.off(`completed:${this.id}`, onCompleted)
-        queueEvents.off(`failed:${this.id}`, onFailed)
-      })
+  /** The processor then throws a `DelayedError`. */
+  async moveToDelayed(timestamp: number, token?: string): Promise<void> {
+    checkMs('timestamp', timestamp)
+    await this.#leave('moveToDelayed', token, 'delayed', (entry, { nowMs }) => {
+      this.delay = Math.max(0, timestamp - nowMs)
+      refund(entry).toDelayed(nowMs + this.delay, this.delay)
     })
-    // It may lose the race below.
-    finished.catch(() => {})
-    try {
-      await queueEvents.waitUntilReady()
-      const stored = await finder.find(this.id)
-      if (stored?.state === 'completed') return stored.returnvalue as ReturnType
-      if (stored?.state === 'failed') throw new Error(stored.failedReason)
-      if (stored === undefined) return (await core.result(this.id)) as ReturnType
-      return await Promise.race(
-        ttl === undefined ? [finished] : [finished, this.#late(world, ttl, ending.signal)],
-      )
-    } finally {
-      ending.abort()
-    }
   }
 
-  async #late(world: World, ttl: number, signal: AbortSignal): Promise<never> {
-    await pause(world, ttl, signal, true)
-    throw new AlthingError(
-      'timeout',
-      `Job wait ${this.name} timed out before finishing, after ${ttl}ms (id=${this.id})`,
+  /** The processor then throws a `WaitingError`. Returns how long the queue stays rate limited. */
+  async moveToWait(token?: string): Promise<number> {
+    await this.#leave('moveJobFromActiveToWait', token, 'waiting', (entry) => refund(entry).toWaiting(true))
+    return (await (await this.#home.data()).link.status()).heldForMs
+  }
+
+  /** If it returns true, the processor throws a `WaitingChildrenError`. */
+  moveToWaitingChildren(
+    token: string,
+    { child }: { readonly child?: JobsOptions['parent'] } = {},
+  ): Promise<boolean> {
+    const only = child && { queue: queueOf(child.queue), id: child.id }
+    return this.#leave('moveToWaitingChildren', token, 'waiting-children', (entry, edit) =>
+      awaitChildren(edit, entry, only),
     )
   }
 
-  /** What its children returned, by `bull:QUEUE:ID`. */
-  async getChildrenValues<Value = Any>(): Promise<Record<string, Value>> {
-    const { children } = await this.#data()
-    return (await children.results(this.id)) as Record<string, Value>
+  /** It never fetches a next job, and so resolves with an empty list. */
+  moveToCompleted(returnValue: ReturnType, token: string, _fetchNext = true): Promise<Any> {
+    return this.#traced('complete', async () => {
+      const data = await this.#home.data()
+      const result = data.json('result', returnValue)
+      const kept = keptBy(this.opts.removeOnComplete ?? this.#home.opts.removeOnComplete)
+      const { nowMs } = data
+      await this.#leave('moveToFinished', token, 'completed', (entry, edit) =>
+        complete(edit, entry, result, kept.count !== 0),
+      )
+      this.returnvalue = returnValue
+      this.attemptsMade += 1
+      await this.#ended(data, 'completed', kept, nowMs)
+      return []
+    })
   }
 
-  /** How many children have ended, and how many have not. */
-  async getDependenciesCount(): Promise<{ processed: number; unprocessed: number }> {
-    const { children } = await this.#data()
-    return await children.counts(this.id)
+  /** Retries the job if it has attempts left. */
+  async moveToFailed(error: Error, token: string, _fetchNext = false): Promise<Any> {
+    const data = await this.#home.data()
+    this.failedReason = error.message
+    const failed = await failureOf(data.world, this, error, this.#home.opts.settings?.backoffStrategy)
+    const kept = keptBy(this.opts.removeOnFail ?? this.#home.opts.removeOnFail)
+    const { delayMs } = failed
+    const { nowMs } = data
+    const operation = delayMs < 0 ? 'fail' : delayMs > 0 ? 'delay' : 'retry'
+    if (delayMs === 0) data.promoteDueJobs()
+    const [call, state] = failedMoves[operation]
+    await this.#traced(operation, () =>
+      this.#leave(call, token, state, (entry, edit) => fail(edit, entry, failed, kept.count !== 0)),
+    )
+    this.failedReason = failed.failure.message
+    this.stacktrace = failed.stacktrace
+    this.attemptsMade += 1
+    if (delayMs > 0) this.delay = delayMs
+    if (delayMs < 0) await this.#ended(data, 'failed', kept, nowMs)
+    return []
   }
 
-  toJSON(): object {
-    return Object.fromEntries(Object.entries(this))
+  /** Resolves with the job's result. Rejects if the job fails, and after `ttl` milliseconds. */
+  async waitUntilFinished(queueEvents: FinishedEvents, ttl?: number): Promise<ReturnType> {
+    return (await resultOf(this.#home, this, queueEvents, ttl)) as ReturnType
   }
 
-  #data(): Promise<QueueData> {
-    return this.#home.data()
+  /** What its children returned, by `PREFIX:QUEUE:ID`. */
+  getChildrenValues<Value = Any>(): Promise<Record<string, Value>> {
+    return this.#outcomes('processed')
   }
 
-  async #stored(): Promise<StoredJob | undefined> {
-    return await (await this.#data()).finder.find(this.id)
+  getIgnoredChildrenFailures(): Promise<Record<string, string>> {
+    return this.#outcomes('ignored')
   }
 
-  async #storedAs(state: JobState, call: string): Promise<StoredJob> {
-    const stored = await this.#stored()
-    if (stored === undefined) throw new Error(`Missing key for job ${this.id}. ${call}`)
-    if (stored.state !== state) throw new Error(`Job ${this.id} is not in the ${state} state. ${call}`)
-    return stored
+  getFailedChildrenValues(): Promise<Record<string, string>> {
+    return this.#outcomes('ignored')
   }
 
-  async #is(state: JobState): Promise<boolean> {
-    return (await this.getState()) === state
+  getDependencies(pages: DependenciesOpts = {}): Promise<Dependencies> {
+    return this.#run((edit, place) => dependenciesOf(edit, place, pages))
   }
+
+  getDependenciesCount(
+    kinds: Partial<Record<DependencyKind, boolean>> = {},
+  ): Promise<Record<DependencyKind, number>> {
+    return this.#run((edit, place) => dependencyCounts(edit, place, kinds))
+  }
+
+  async #outcomes<T>(outcome: 'processed' | 'ignored'): Promise<Record<string, T>> {
+    return Object.fromEntries(await this.#run((edit, place) => outcomesOf(edit, place, outcome))) as Record<
+      string,
+      T
+    >
+  }
+
+  async #run<T>(work: (edit: Edit, place: JobPlace) => Promise<T>): Promise<T> {
+    const { editor, name } = await this.#home.data()
+    return await editor.run((edit) => work(edit, { queue: name, id: this.id }))
+  }
+
+  async #edit<T>(call: string, change: Change<T>): Promise<T> {
+    return await (await this.#home.data()).editJob(this.id, call, change, { lane: sharedLane(this.opts) })
+  }
+
+  #editIn(state: JobState, call: string, change: Change<unknown>): Promise<unknown> {
+    return this.#edit(call, (entry, edit) => {
+      if (entry.bullState !== state) throw jobErrors.notIn(state, this.id, call)
+      return change(entry, edit)
+    })
+  }
+
+  /** A processor that has lost its job must not overwrite the work of its successor. */
+  #refuseIfLost(entry: Entry, call: string): void {
+    const error = this.#hold?.hasMoved === false ? lockError(entry, call, '', this.#hold) : undefined
+    if (error !== undefined) throw error
+  }
+
+  /** Takes the job out of the state `active`. False if `move` has left it there. */
+  async #leave(
+    call: string,
+    token: string | undefined,
+    state: string,
+    move: Change<unknown>,
+  ): Promise<boolean> {
+    const data = await this.#home.data()
+    const hold = this.#hold ?? data.holds.get(this.id)
+    const change: Change<boolean> = async (entry, edit) => {
+      const error = lockError(entry, call, token ?? '0', this.#hold)
+      if (error !== undefined) throw error
+      const { note, stored } = entry
+      note.processedOn = stored?.atMs
+      note.processedBy = this.processedBy
+      // Without `ifDelivery`, the worker hears that its job was taken.
+      await move(entry.set({ ifDelivery: hold && stored?.delivery }), edit)
+      return entry.state !== 'active'
+    }
+    const options = { lane: sharedLane(this.opts), beforeCommit: hold?.beforeEnd }
+    const write = (): Promise<boolean> => data.editJob(this.id, call, change, options)
+    const hasLeft = await (hold?.store(write) ?? write())
+    if (hasLeft) meterAttempt(this.#home, this.name, state, data.nowMs - (this.processedOn ?? data.nowMs))
+    return hasLeft
+  }
+
+  /** The end is stored, so a failure here is not the job's. */
+  async #ended(data: QueueData, state: 'completed' | 'failed', kept: KeepJobs, atMs: number): Promise<void> {
+    const pointsMax = this.#home.opts.metrics?.maxDataPoints
+    this.finishedOn = atMs
+    try {
+      if (pointsMax) await countEnd(data, state, atMs, pointsMax)
+      if (kept.count !== 0 && (kept.count ?? kept.age) !== undefined) await data.trims[state].keep(kept)
+    } catch (error) {
+      this.#home.emit('error', error)
+    }
+  }
+
+  #traced<T>(operation: string, work: () => Promise<T>): Promise<T> {
+    return traced(this.#home, { operation, attributes: { 'job.name': this.name, 'job.id': this.id } }, work)
+  }
+}
+
+const failedMoves = {
+  fail: ['moveToFinished', 'failed'],
+  delay: ['moveToDelayed', 'delayed'],
+  retry: ['retryJob', 'retried'],
+} as const
+
+/** Checks and encodes a job. One that other records name needs its id beforehand, and so gets a UUID. */
+export function newJob(queue: QueueData, { name, data = {}, opts = {} }: BulkJob<unknown>): NewJob {
+  checkJobOptions(opts)
+  const text = queue.json('data', data)
+  if (opts.sizeLimit && Buffer.byteLength(text) > opts.sizeLimit)
+    throw refusal('too-large', `The size of job ${name} exceeds the limit ${opts.sizeLimit} bytes`)
+  const id = opts.jobId ? String(opts.jobId) : sharedLane(opts) === undefined ? '' : queue.ids.v7()
+  return { queue: queue.name, id, name, data: text, opts }
 }

@@ -9,23 +9,10 @@ export function lacking(what: string, instead?: string): AlthingError {
   })
 }
 
-const whileAlive = 'leave it out: a job stays with its worker while that lives'
-
-/** What to do about options that many programs set. */
-const hints: Readonly<Record<string, string>> = {
-  prefix: 'leave it out, or make it part of the name of the queue',
-  lockDuration: whileAlive,
-  lockRenewTime: whileAlive,
-  stalledInterval: whileAlive,
-  maxStalledCount: 'leave it out: a job whose worker dies is done again once',
-  drainDelay: 'leave it out: workers hear of new jobs at once',
-}
-
 /** Throws for an option that is set and not among `known`. */
 export function refuseUnknown(owner: string, options: object, known: readonly string[]): void {
   for (const [name, value] of Object.entries(options))
-    if (value !== undefined && !known.includes(name))
-      throw lacking(`the option ${name} of ${owner}`, hints[name])
+    if (value !== undefined && !known.includes(name)) throw lacking(`the option ${name} of ${owner}`)
 }
 
 /** Gives a class the methods that BullMQ has there: each throws, and says its name. */

@@ -1,82 +1,101 @@
 import { EventEmitter } from 'node:events'
 import { isAlthingError } from '../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { NodeLogger } from '../../world/logger.ts'
 import type { Any } from './any.ts'
 import { Connection, type ConnectionOptions } from './connection.ts'
-import { lacking, refuseMethods } from './lacking.ts'
-import { QueueData } from './queue-data.ts'
+import { queueOf } from './data/job-place.ts'
+import { QueueData } from './data/queue-data.ts'
+import { flowBackend } from './flow-reader.ts'
+import { refuseMethods } from './lacking.ts'
+import type { Telemetry } from './telemetry.ts'
 
 export interface QueueBaseOptions {
   /** Where the jobs are: see {@link ConnectionOptions}. */
   readonly connection: ConnectionOptions
+  /** Queues with different prefixes are different queues. Default `bull`. */
+  readonly prefix?: string
+  readonly telemetry?: Telemetry
 }
 
-/** BullMQ's events that never come here. */
-const neverEmitted = new Set([
-  'ioredis:close',
-  'lockRenewalFailed',
-  'locksRenewed',
-  'deduplicated',
-  'duplicated',
-])
+const commonOptions = [
+  ...['connection', 'prefix', 'telemetry', 'defaultJobOptions', 'settings'],
+  // These tune BullMQ's use of Redis, and need no counterpart.
+  ...[
+    'skipVersionCheck',
+    'skipWaitingForReady',
+    'skipMetasUpdate',
+    'blockingConnection',
+    'blockingTimeout',
+    'streams',
+  ],
+  // @nestjs/bullmq passes its own options on.
+  ...['name', 'configKey', 'processors', 'sharedConnection', 'forceDisconnectOnShutdown', 'extraOptions'],
+]
 
+const retryMs = 500
 const keepAliveMs = 60_000
 
 type Events = Record<string, Any[]>
 
 /** What queues, workers and the like have in common. */
-export class QueueBase extends EventEmitter<Events> {
+export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> extends EventEmitter<Events> {
   readonly name: string
+  readonly qualifiedName: string
+  readonly opts: Options
   readonly #connection: Connection
   readonly #closing = new AbortController()
   #data: Promise<QueueData> | undefined
+  #world: World | undefined
   closing: Promise<void> | undefined
 
   static {
-    refuseMethods(this, 'getBackend trace')
+    refuseMethods(this, 'trace')
   }
 
-  constructor(name: string, connection: ConnectionOptions) {
+  constructor(name: string, options: Options, ownOptions: readonly string[] = []) {
     super()
     if (typeof name !== 'string' || name === '') throw new Error('Queue name must be provided')
     if (name.includes(':')) throw new Error('Queue name cannot contain :')
+    this.#connection = new Connection(options?.connection)
+    warnOfUnknownOptions(options, [...ownOptions, ...commonOptions])
     this.name = name
-    this.#connection = new Connection(connection)
-    this.on('newListener', (event: string) => {
-      if (neverEmitted.has(event)) throw lacking(`the event ${event}`)
-    })
+    this.opts = options
+    this.qualifiedName = `${options.prefix ?? 'bull'}:${name}`
   }
 
-  get qualifiedName(): string {
-    return `bull:${this.name}`
+  toKey(type: string): string {
+    return `${this.qualifiedName}:${type}`
   }
 
-  /** What a listener throws is an error of this queue, and none of the job that the event tells of. */
+  /** Only reads flows, for Bull Board. It has no Redis client. */
+  getBackend(): Any {
+    return flowBackend(this)
+  }
+
+  /** A listener's exception is an `error` event, and harms no job. An error without a listener is logged. */
   override emit(event: string, ...values: Any[]): boolean {
-    if (event === 'newListener' || event === 'error') return super.emit(event, ...values)
     try {
       return super.emit(event, ...values)
     } catch (error) {
-      this.report(error)
-      return true
+      const world = this.#world ?? { logger: new NodeLogger() }
+      if (event === 'error') logUserError(world, 'warn', 'a queue has failed', error, { queue: this.name })
+      else this.report(error)
+      return event !== 'error'
     }
   }
 
-  /** Opens the store at the first call, and again where that has failed. */
+  /** @internal Opens the store at the first call, and again if that has failed. */
   data(): Promise<QueueData> {
-    if (this.closingSignal.aborted) return Promise.reject(this.closingSignal.reason as Error)
-    this.#data ??= this.#connection.open().then(
-      (althing) => {
-        void this.#keepAlive(althing.world)
-        return QueueData.of(althing, this.name)
-      },
-      (error: unknown) => {
-        this.#data = undefined
-        throw error
-      },
-    )
+    if (this.#data === undefined && this.closingSignal.aborted)
+      return Promise.reject(this.closingSignal.reason as Error)
+    this.#data ??= this.#open().catch((error: unknown) => {
+      this.#data = undefined
+      throw error
+    })
     return this.#data
   }
 
@@ -84,7 +103,7 @@ export class QueueBase extends EventEmitter<Events> {
     await this.data()
   }
 
-  /** Idempotent. The store is closed with the last that uses it, unless it was given open. */
+  /** Idempotent. The store is closed with its last user, unless it was given open. */
   close(): Promise<void> {
     this.closing ??= this.#close()
     return this.closing
@@ -101,11 +120,15 @@ export class QueueBase extends EventEmitter<Events> {
   /** Of subclasses: what ends before the store is closed. */
   protected async end(): Promise<void> {}
 
+  protected get hasQueue(): boolean {
+    return true
+  }
+
   protected get closingSignal(): AbortSignal {
     return this.#closing.signal
   }
 
-  /** Opens the store, however long that takes. */
+  /** @internal Opens the store, however long that takes. */
   protected async dataWhenever(): Promise<QueueData> {
     for (;;) {
       try {
@@ -113,18 +136,21 @@ export class QueueBase extends EventEmitter<Events> {
       } catch (error) {
         if (!isAlthingError(error) || !error.retryable || this.closingSignal.aborted) throw error
         this.report(error)
+        if (this.#world !== undefined) await pause(this.#world, retryMs, this.closingSignal)
       }
     }
   }
 
-  /** An error that no caller waits for. Without a listener it is logged, and ends no process. */
+  /** For an error that no caller waits for. */
   protected report(error: unknown): void {
-    if (this.listenerCount('error') > 0) this.emit('error', error)
-    else
-      void this.#data?.then(
-        ({ world }) => logUserError(world, 'warn', 'a queue has failed', error, { queue: this.name }),
-        () => {},
-      )
+    if (!this.closingSignal.aborted) this.emit('error', error)
+  }
+
+  async #open(): Promise<QueueData> {
+    const data = QueueData.of(await this.#connection.open(), queueOf(this.qualifiedName))
+    if (this.#world === undefined) void this.#keepAlive(data.world)
+    this.#world = data.world
+    return this.hasQueue ? await data.ready() : data
   }
 
   /** As with a connection to a Redis, the process lives until this is closed, on every engine. */
@@ -133,7 +159,7 @@ export class QueueBase extends EventEmitter<Events> {
   }
 
   async #close(): Promise<void> {
-    this.emit('closing', 'closing')
+    this.emit('closing', 'closing queue')
     await this.end()
     this.#closing.abort(new Error(`${this.constructor.name} ${this.name} is closed`))
     await this.#connection.close().catch(() => {})

@@ -1,10 +1,14 @@
 import { detached } from '../../core/base/async-context.ts'
-import { pause } from '../../core/contracts/waiting.ts'
-import { type QueueEvent, queueEvents } from '../../blocks/queues/queue-events.ts'
-import { lacking, refuseUnknown } from './lacking.ts'
-import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
-import type { BullHeader } from './stored-job.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { StoredJobEvent } from '../../core/contracts/job-store.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { resultInNote } from '../../blocks/queues/job-end.ts'
+import { valueIn } from '../../blocks/queues/job-record.ts'
+import { type BullEvent, bullStates, eventsMark } from './data/entry.ts'
+import type { QueueData } from './data/queue-data.ts'
+import type { JobEnd } from './job-result.ts'
+import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
 
 export interface QueueEventsOptions extends QueueBaseOptions {
   /** Default true. */
@@ -14,110 +18,120 @@ export interface QueueEventsOptions extends QueueBaseOptions {
 }
 
 const retryMs = 500
+const recentMax = { ends: 1_000, chars: 16 * 1024 }
 
 /** Tells what happens in a queue, whichever process does it. */
-export class QueueEvents extends QueueBase {
-  readonly opts: QueueEventsOptions
+export class QueueEvents extends QueueBase<QueueEventsOptions> {
   readonly #watching = createDeferred<void>()
+  readonly #recentEnds = new Map<string, JobEnd>()
   #position: string | undefined
   #running: Promise<void> | undefined
 
   constructor(name: string, options: QueueEventsOptions) {
-    super(name, options?.connection)
-    refuseUnknown('QueueEvents', options, ['connection', 'autorun', 'lastEventId'])
-    this.opts = options
-    this.#position = options.lastEventId === '$' ? undefined : options.lastEventId
+    super(name, options, ['autorun', 'lastEventId'])
+    const { lastEventId } = options
+    this.#position = lastEventId === '$' ? undefined : lastEventId?.replace(/^\d+$/, '$&-0')
     this.#watching.promise.catch(() => {})
-    this.on('newListener', (event: string) => {
-      if (event === 'cleaned' || event === 'waiting-children')
-        throw lacking(`the event ${event} of QueueEvents`)
-    })
     if (options.autorun !== false) this.run().catch((error: unknown) => this.report(error))
   }
 
   /** Resolves when it is closed. */
   run(): Promise<void> {
-    if (this.#running !== undefined) return Promise.reject(new Error('Queue events is already running.'))
+    if (this.#running !== undefined) return Promise.reject(new Error('Queue Events is already running.'))
     this.#running = detached(() => this.#run())
-    this.#running.catch((error: unknown) => this.#watching.reject(error))
+    this.#running.then(this.#watching.resolve, this.#watching.reject)
     return this.#running
   }
 
-  /** From then on no event is missed. */
+  /** If it runs, no event is missed from then on. */
   override async waitUntilReady(): Promise<void> {
-    await this.#watching.promise
+    await (this.#running === undefined ? this.data() : this.#watching.promise)
+  }
+
+  /** @internal For `waitUntilFinished` on a job that has removed itself. */
+  recentEnd(jobId: string): JobEnd | undefined {
+    return this.#recentEnds.get(jobId)
   }
 
   async #run(): Promise<void> {
-    const { althing, finder } = await this.dataWhenever()
+    const data = await this.dataWhenever()
     const signal = this.closingSignal
     while (!signal.aborted) {
       try {
-        for await (const event of queueEvents(althing.raw, this.name, { after: this.#position, signal })) {
-          this.#position = event.position
-          if (event.type === 'watching') this.#watching.resolve()
-          else this.#tell(event)
-          const hasEnded = event.type === 'completed' || event.type === 'failed'
-          if (hasEnded && this.listenerCount('drained') > 0) {
-            const { waiting, prioritized, active } = await finder.counts()
-            if (waiting + prioritized + active === 0) this.emit('drained', event.position)
-          }
+        for await (const batch of data.link.jobs.events(data.link.queue, { after: this.#position, signal })) {
+          if (batch.kind === 'events') await this.#tellAll(data, batch.events)
+          else this.#position = batch.position
+          if (batch.kind === 'missed') this.report(new Error(`events of queue ${this.name} were missed`))
+          this.#watching.resolve()
         }
       } catch (error) {
-        if (signal.aborted) return
+        if (isAlthingError(error, 'closed')) return
+        if (isAlthingError(error, 'invalid-argument')) throw error
         this.report(error)
-        await pause(althing.world, retryMs, signal)
       }
+      await pause(data.world, retryMs, signal)
     }
   }
 
-  #tell(event: QueueEvent): void {
-    const { position } = event
-    if (!('id' in event)) {
-      if (event.type === 'missed') this.report(new Error(`events of queue ${this.name} were missed`))
-      else this.emit(event.type, {}, position)
-      return
-    }
-    const tell = (name: string, details: object = {}): void => {
-      this.emit(name, { jobId: event.id, ...details }, position)
-    }
-    switch (event.type) {
-      case 'added': {
-        const { type = '', notBeforeMs = 0, atMs } = event.header as BullHeader
-        tell('added', { name: type })
-        return notBeforeMs > atMs ? tell('delayed', { delay: notBeforeMs }) : tell('waiting')
+  async #tellAll(data: QueueData, events: readonly StoredJobEvent[]): Promise<void> {
+    let hasEnd = false
+    for (const event of events) {
+      const { id, text, position } = event
+      const jobId = decodeURIComponent(id)
+      if (event.from === undefined) this.#recentEnds.delete(jobId)
+      const told = text.startsWith(eventsMark)
+        ? (valueIn(text.slice(1)) as BullEvent[])
+        : await implied(data, event)
+      for (const [name, given] of told) {
+        const fields: { jobId?: string } & JobEnd = id === '' ? { ...given } : { jobId, ...given }
+        const isEnd = name === 'completed' || name === 'failed'
+        if (isEnd && event.to === 'removed' && text.length <= recentMax.chars) this.#remember(jobId, fields)
+        hasEnd ||= isEnd
+        this.emit(name, fields, position)
+        if (fields.jobId !== undefined) this.emit(`${name}:${fields.jobId}`, fields, position)
       }
-      case 'active':
-        return tell('active', { prev: 'waiting' })
-      case 'progress':
-        return tell('progress', { data: event.progress })
-      case 'retrying': {
-        if (event.failure.reason === 'worker-lost') return tell('stalled')
-        return event.delayMs > 0
-          ? tell('delayed', { delay: event.notBeforeMs })
-          : tell('waiting', { prev: 'active' })
-      }
-      case 'completed':
-        return this.#tellEnd(
-          tell,
-          { returnvalue: event.result ?? null, prev: 'active' },
-          'completed',
-          event.id,
-        )
-      case 'failed': {
-        const { message } = event.failure
-        if (event.failure.reason === 'failed')
-          tell('retries-exhausted', { attemptsMade: String(event.attempts) })
-        return this.#tellEnd(tell, { failedReason: message, prev: 'active' }, 'failed', event.id)
-      }
-      default:
-        return tell('removed', { prev: event.type === 'purged' ? 'failed' : 'waiting' })
+      this.#position = position
     }
+    if (!hasEnd || this.listenerCount('drained') === 0) return
+    const { counts } = await data.link.status()
+    if (counts.waiting + counts.active === 0) this.emit('drained', this.#position)
   }
 
-  /** `job.waitUntilFinished` listens for its own job alone. */
-  #tellEnd(tell: (name: string, details: object) => void, details: object, name: string, id: string): void {
-    tell(name, details)
-    tell(`${name}:${id}`, details)
+  #remember(jobId: string, end: JobEnd): void {
+    const [oldest = jobId] = this.#recentEnds.set(jobId, end).keys()
+    if (this.#recentEnds.size > recentMax.ends) this.#recentEnds.delete(oldest)
   }
+}
+
+/** Publishes events of your own to every `QueueEvents` of a queue. */
+export class QueueEventsProducer extends QueueBase {
+  /** The fields arrive as texts. */
+  async publishEvent<T extends { eventName: string }>(
+    { eventName, ...fields }: T,
+    _maxEvents?: number,
+  ): Promise<void> {
+    const { editor, name } = await this.data()
+    const texts = Object.fromEntries(Object.entries(fields).map(([field, value]) => [field, String(value)]))
+    await editor.run((edit) => edit.tell(name, eventName, texts))
+  }
+}
+
+/** BullMQ's events for claims, completions, and the changes that native queues make. */
+async function implied(
+  data: QueueData,
+  { id, from, to, text }: StoredJobEvent,
+): Promise<readonly BullEvent[]> {
+  if (to === undefined) return text === 'paused' || text === 'resumed' ? [[text]] : []
+  const prev = from && bullStates[from]
+  const isCompletion = to === 'completed' || (to === 'removed' && from === 'active')
+  if (isCompletion && text !== resultInNote)
+    return [['completed', { returnvalue: valueIn(text) ?? null, prev }]]
+  if (to === 'removed' || to === 'cancelled') return [['removed', { prev }]]
+  if (from !== undefined && from !== to && (to === 'active' || to === 'waiting')) return [[to, { prev }]]
+  const { note, header, stored } = (await data.find(decodeURIComponent(id))) ?? {}
+  if (from === to) return note?.progress === undefined ? [] : [['progress', { data: note.progress }]]
+  if (isCompletion) return [['completed', { returnvalue: note?.result ?? null, prev }]]
+  if (to === 'dead') return [['failed', { failedReason: note?.failure?.message ?? '', prev }]]
+  const entered: BullEvent = [bullStates[to], to === 'delayed' ? { delay: stored?.atMs } : {}]
+  return from === undefined ? [['added', { name: header?.type ?? '' }], entered] : [entered]
 }

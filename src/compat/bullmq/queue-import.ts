@@ -1,12 +1,12 @@
 import { refusal } from '../../core/contracts/errors.ts'
-import { limitsOf, type Store } from '../../core/contracts/store.ts'
-import { keySegment, nameOfSegment } from '../../core/block/names.ts'
+import { limitsOf } from '../../core/contracts/store.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { Althing } from '../../blocks/althing.ts'
-import { BullKeys, lastPart } from './bull-keys.ts'
+import { lastName } from './data/bull-keys.ts'
 import type { JobsOptions } from './job-options.ts'
-import type { JobEntry, JobWriter } from './job-writer.ts'
-import { QueueData } from './queue-data.ts'
+import type { Entry } from './data/entry.ts'
+import { newEntry } from './data/new-job.ts'
+import { QueueData } from './data/queue-data.ts'
 import { type RedisJob, RedisQueue, type Source, sources } from './redis-queue.ts'
 
 export interface QueueImportOptions {
@@ -111,75 +111,77 @@ function stateOf(source: Source): 'waiting' | 'prioritized' | 'delayed' {
 }
 
 class ImportTarget {
-  readonly #store: Store
-  readonly #writer: JobWriter
-  readonly #queue: string
-  readonly #own: BullKeys
-  /** Which queue of BullMQ the marks are about, as it stands in keys. */
+  readonly #data: QueueData
+  /** Which queue of BullMQ the marks are about. */
   readonly #source: string
 
   constructor(althing: Althing, queue: string, source: string) {
-    this.#store = althing.raw
-    this.#writer = QueueData.of(althing, queue).writer
-    this.#queue = queue
-    this.#own = new BullKeys(queue)
-    this.#source = keySegment('queue', source)
+    this.#data = QueueData.of(althing, queue)
+    this.#source = source
   }
 
   /** Of the data of a job: beside it stand its options. */
   get bytesMax(): number {
-    return limitsOf(this.#store.capabilities).valueBytesMax - headerBytesMax
+    return limitsOf(this.#data.link.store.capabilities).valueBytesMax - headerBytesMax
   }
 
   /** Adds those that are not here yet. */
   async add(jobs: readonly RedisJob[]): Promise<void> {
+    const { editor, link, name } = await this.#data.ready()
     const known = await this.#marked()
-    const entries: JobEntry[] = []
-    for (const job of jobs) if (!known.has(job.id)) entries.push(await this.#entryOf(job))
-    const [refused] = await this.#writer.add(entries)
-    if (refused === undefined) return
-    const id = nameOfSegment(refused.id)
-    throw refusal('conflict', `queue ${this.#queue} has another job ${id} already: import into another one`)
+    const fresh = jobs.filter(({ id }) => !known.has(id))
+    await editor.runAll(fresh, async (edit, part) => {
+      const entries = part.map((job) => entryOf(name, job))
+      await edit.load(entries)
+      for (const entry of entries) {
+        if (edit.include(entry) !== entry)
+          throw refusal(
+            'conflict',
+            `queue ${name} has another job ${entry.id} already: import into another one`,
+          )
+        edit.write(this.#markOf(entry.id), true)
+      }
+      // New jobs must not get the numbers of imported ones.
+      const lastNumber = Math.max(0, ...part.map(({ id }) => (/^[1-9]\d{0,14}$/.test(id) ? Number(id) : 0)))
+      if (lastNumber > 0) edit.command({ queue: link.queue, type: 'configure', lastNumber })
+      return []
+    })
   }
 
   /** Removes the marks of jobs that BullMQ has no more; `there` are those that it still has. */
   async forget(there: readonly string[] = []): Promise<void> {
     const old = [...(await this.#marked())].filter((id) => !there.includes(id))
-    if (old.length === 0) return
     for (let at = 0; at < old.length; at += batchMax)
-      await this.#store.txn({
+      await this.#data.link.store.txn({
         then: old.slice(at, at + batchMax).map((id) => ({ op: 'delete', key: this.#markOf(id) })),
       })
   }
 
   async #marked(): Promise<ReadonlySet<string>> {
-    const { kvs } = await readWholeRange(this.#store, {
-      ...this.#own.range('imported', this.#source),
-      keysOnly: true,
-    })
-    return new Set(kvs.map(({ key }) => nameOfSegment(lastPart(key))))
+    const { link, keys } = this.#data
+    const { kvs } = await readWholeRange(link.store, keys.range('imported', this.#source))
+    return new Set(kvs.map(({ key }) => lastName(key)))
   }
 
   #markOf(id: string): string {
-    return this.#own.of('imported', this.#source, keySegment('jobId', id))
+    return this.#data.keys.of('imported', this.#source, id)
   }
+}
 
-  async #entryOf({ id, fields }: RedisJob): Promise<JobEntry> {
-    const { name = '', data = '{}', timestamp, priority, atm = '0', failedReason = '', althingDueMs } = fields
-    const opts: JobsOptions = Object.fromEntries(
-      Object.entries(JSON.parse(fields['opts'] ?? '{}') as JobsOptions).map(([key, value]) => [
-        shortNames[key] ?? key,
-        value,
-      ]),
-    )
-    const notBeforeMs = althingDueMs === undefined ? undefined : Number(althingDueMs)
-    const entry = await this.#writer.recordOf(
-      { name, data: JSON.parse(data), opts: { ...opts, priority: Number(priority ?? 0) } },
-      { id, header: { atMs: Number(timestamp), delayMs: undefined, notBeforeMs } },
-    )
-    const mark = { op: 'put', key: this.#markOf(id), value: new Uint8Array() } as const
-    // When it is due stands in its header.
-    const tried = this.#writer.tried({ id, attemptsMade: Number(atm), failedReason })
-    return { ...entry, also: { compare: [], then: [mark, ...tried] } }
+function entryOf(queue: string, { id, fields }: RedisJob): Entry {
+  const { name = '', data = '{}', priority = 0, atm = 0, failedReason, althingDueMs = 0 } = fields
+  const given = Object.entries(JSON.parse(fields['opts'] ?? '{}') as JobsOptions)
+  const opts: JobsOptions = Object.fromEntries(given.map(([key, value]) => [shortNames[key] ?? key, value]))
+  const timestamp = Number(fields['timestamp'])
+  // The jobs come in their order, also those with `lifo`.
+  const place = {
+    priority: Number(priority),
+    timestamp,
+    delay: Number(althingDueMs) - timestamp,
+    lifo: false,
   }
+  const entry = newEntry({ queue, id, name, data, opts: { ...opts, ...place } }, timestamp)
+  entry.set({ attempts: Number(atm) }).setBody({ opts })
+  if (failedReason !== undefined) entry.note.failure = { reason: 'failed', message: failedReason }
+  return entry
 }

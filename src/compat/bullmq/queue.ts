@@ -1,347 +1,281 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
-import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment } from '../../core/block/names.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Any } from './any.ts'
-import { Job, type JobProgress } from './job.ts'
+import type { Edit } from './data/edit.ts'
+import type { Entry } from './data/entry.ts'
+import { freeId } from './data/job-duplicates.ts'
+import { editEach, type JobType, selectionOf } from './data/job-lists.ts'
+import { retry } from './data/job-moves.ts'
+import { obliterate, purge, removeJob } from './data/job-removal.ts'
+import {
+  isNextOfScheduler,
+  type JobTemplate,
+  removeScheduler,
+  upsertScheduler,
+} from './data/job-schedulers.ts'
+import { newEntry } from './data/new-job.ts'
+import type { QueueData } from './data/queue-data.ts'
+import { changeLimits, checkedRate, holdQueue, readLimits } from './data/queue-limits.ts'
+import { type BulkJob, Job, newJob } from './job.ts'
+import type { JobProgress } from './job-fields.ts'
 import { checkJobOptions, type DefaultJobOptions, type JobsOptions } from './job-options.ts'
-import type { JobSchedulerJson, JobTemplate, RepeatOptions } from './job-schedulers.ts'
-import type { NewJob } from './job-writer.ts'
-import { lacking, refuseMethods, refuseUnknown } from './lacking.ts'
-import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
-import { type JobState, type StoredJob, waitingJob } from './stored-job.ts'
+import { lacking, refuseMethods } from './lacking.ts'
+import type { QueueBaseOptions } from './queue-base.ts'
+import { QueueGetters } from './queue-getters.ts'
+import { checkedRepeat, type RepeatOptions, type RepeatStrategy } from './repeat-times.ts'
+import { type Trace, traced } from './telemetry.ts'
 
 export interface QueueOptions extends QueueBaseOptions {
   readonly defaultJobOptions?: DefaultJobOptions
+  readonly settings?: { readonly repeatStrategy?: RepeatStrategy }
 }
 
-export type JobType = JobState | 'wait'
+/** The release whose interface this layer follows. Bull Board recognises a queue by it. */
+const version = 'bullmq:6.2.0'
 
-const states: readonly JobState[] = [
-  ...(['active', 'completed', 'delayed', 'failed', 'prioritized', 'waiting', 'waiting-children'] as const),
-]
-
-/** Adds jobs to a queue, and looks into it. */
-export class Queue<DataType = Any, ResultType = Any, NameType extends string = string> extends QueueBase {
-  readonly opts: QueueOptions
-  readonly #jobOptions: DefaultJobOptions
+/** Adds jobs to a queue, and manages it. */
+export class Queue<DataType = Any, ResultType = Any, NameType extends string = string> extends QueueGetters<
+  DataType,
+  ResultType,
+  NameType,
+  QueueOptions
+> {
+  readonly jobsOpts: DefaultJobOptions
+  readonly metaValues = { version }
 
   static {
-    refuseMethods(
-      this,
-      'setGlobalConcurrency setGlobalRateLimit removeGlobalConcurrency removeGlobalRateLimit getGlobalConcurrency ' +
-        'getGlobalRateLimit rateLimit isMaxed getRateLimitTtl removeRateLimitKey removeDebounceKey getDebounceJobId ' +
-        'getDependencies getRanges getWorkers getWorkersCount ' +
-        'getQueueEvents getMetrics exportPrometheusMetrics recordJobCountsMetric getCountsPerPriority getMeta getVersion ' +
-        'trimEvents removeDeprecatedPriorityKey removeOrphanedJobs',
-    )
+    refuseMethods(this, 'getQueueEvents trimEvents removeDeprecatedPriorityKey')
   }
 
   constructor(name: string, options: QueueOptions) {
-    super(name, options?.connection)
-    refuseUnknown('Queue', options, ['connection', 'defaultJobOptions'])
-    this.opts = options
-    this.#jobOptions = options.defaultJobOptions ?? {}
-    checkJobOptions(this.#jobOptions)
+    super(name, options)
+    this.jobsOpts = options.defaultJobOptions ?? {}
+    checkJobOptions(this.jobsOpts)
   }
 
   get defaultJobOptions(): DefaultJobOptions {
-    return { ...this.#jobOptions }
+    return { ...this.jobsOpts }
   }
 
-  async add(
-    name: NameType,
-    data: DataType,
-    opts?: JobsOptions,
-  ): Promise<Job<DataType, ResultType, NameType>> {
-    const [job] = await this.addBulk([{ name, data, ...(opts === undefined ? {} : { opts }) }])
-    this.emit('waiting', job)
-    return job as Job<DataType, ResultType, NameType>
-  }
-
-  /** Stores up to 25 jobs in one transaction: of each transaction all or none. */
-  async addBulk(
-    jobs: readonly { readonly name: NameType; readonly data: DataType; readonly opts?: JobsOptions }[],
-  ): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.#add(
-      jobs.map(({ name, data, opts }) => {
-        return { name, data, opts: withDefaults(this.#jobOptions, opts ?? {}) }
-      }),
-    )
-  }
-
-  async #add(jobs: readonly NewJob[], id?: string): Promise<Job<DataType, ResultType, NameType>[]> {
-    const { writer, duplicates, clock } = await this.data()
-    const entries = await Promise.all(jobs.map((job) => writer.entryOf(job, id)))
-    const ids = entries.map((entry) => entry.id)
-    if (jobs.some(({ opts }) => opts.deduplication !== undefined)) {
-      for (const [i, entry] of entries.entries()) {
-        const { deduplication } = jobs[i]?.opts ?? {}
-        if (deduplication === undefined) await writer.add([entry])
-        else ids[i] = keySegment('jobId', await duplicates.add(entry, deduplication))
-      }
-    } else await writer.add(entries)
-    return entries.map(({ record }, i) => {
-      const stored = waitingJob(
-        { key: ids[i] as string, value: record },
-        undefined,
-        undefined,
-        clock.wallMs(),
+  add(name: NameType, data: DataType, opts?: JobsOptions): Promise<Job<DataType, ResultType, NameType>> {
+    return traced(this, { operation: 'add', target: `${this.name}.${name}` }, async (trace) => {
+      const job = await Job.create<DataType, ResultType, NameType>(
+        this,
+        name,
+        data,
+        this.#optionsOf(opts, trace),
       )
-      return this.#jobOf(stored)
+      trace?.set({ 'job.name': name, 'job.id': job.id })
+      this.emit('waiting', job)
+      return job
     })
   }
 
-  async getJob(jobId: string): Promise<Job<DataType, ResultType, NameType> | undefined> {
-    return await Job.fromId(this, jobId)
+  /** Atomic if it fits one step of the engine. */
+  addBulk(jobs: readonly BulkJob<DataType, NameType>[]): Promise<Job<DataType, ResultType, NameType>[]> {
+    return traced(this, { operation: 'addBulk' }, async (trace) => {
+      trace?.set({ 'job.bulk.names': jobs.map(({ name }) => name), 'job.bulk.count': jobs.length })
+      const full = jobs.map(({ name, data, opts }) => ({ name, data, opts: this.#optionsOf(opts, trace) }))
+      return await Job.createBulk<DataType, ResultType, NameType>(this, full)
+    })
   }
 
-  /** Of each type from the first to the last of these places, `-1` for all. */
-  async getJobs(
-    types: readonly JobType[] | JobType = states,
-    start = 0,
-    end = -1,
-    asc = false,
-  ): Promise<Job<DataType, ResultType, NameType>[]> {
-    const { finder } = await this.data()
-    wholeNumber('start', start, 0, Infinity)
-    if (!Number.isInteger(end) || end < -1) throw invalidArgument('end', end, 'a whole number from 0, or -1')
-    const found: StoredJob[] = []
-    for (const state of statesOf(types)) found.push(...(await finder.list(state, start, end, asc)))
-    return found.map((stored) => this.#jobOf(stored))
-  }
-
-  async getWaiting(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('waiting', start, end, true)
-  }
-
-  async getActive(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('active', start, end, true)
-  }
-
-  async getDelayed(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('delayed', start, end, true)
-  }
-
-  async getPrioritized(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('prioritized', start, end, true)
-  }
-
-  async getWaitingChildren(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('waiting-children', start, end, true)
-  }
-
-  async getCompleted(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('completed', start, end)
-  }
-
-  async getFailed(start = 0, end = -1): Promise<Job<DataType, ResultType, NameType>[]> {
-    return await this.getJobs('failed', start, end)
-  }
-
-  async getJobCounts(...types: JobType[]): Promise<Record<string, number>> {
-    const { finder } = await this.data()
-    const counts = await finder.counts()
-    const asked = types.length === 0 ? states : types
-    return Object.fromEntries(asked.map((type) => [type, counts[type === 'wait' ? 'waiting' : type]]))
-  }
-
-  async getJobCountByTypes(...types: JobType[]): Promise<number> {
-    return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0)
-  }
-
-  /** Jobs that have not begun. */
-  async count(): Promise<number> {
-    return await this.getJobCountByTypes('waiting', 'delayed', 'prioritized', 'waiting-children')
-  }
-
-  async getWaitingCount(): Promise<number> {
-    return await this.getJobCountByTypes('waiting')
-  }
-
-  async getActiveCount(): Promise<number> {
-    return await this.getJobCountByTypes('active')
-  }
-
-  async getDelayedCount(): Promise<number> {
-    return await this.getJobCountByTypes('delayed')
-  }
-
-  async getPrioritizedCount(): Promise<number> {
-    return await this.getJobCountByTypes('prioritized')
-  }
-
-  async getWaitingChildrenCount(): Promise<number> {
-    return await this.getJobCountByTypes('waiting-children')
-  }
-
-  async getCompletedCount(): Promise<number> {
-    return await this.getJobCountByTypes('completed')
-  }
-
-  async getFailedCount(): Promise<number> {
-    return await this.getJobCountByTypes('failed')
-  }
-
-  async getJobState(jobId: string): Promise<JobState | 'unknown'> {
-    return (await (await this.data()).finder.find(jobId))?.state ?? 'unknown'
-  }
-
-  async getJobLogs(
-    jobId: string,
-    start = 0,
-    end = -1,
-    asc = true,
-  ): Promise<{ logs: string[]; count: number }> {
-    const rows = await (await this.data()).logs.list(jobId)
-    const sorted = asc ? rows : rows.toReversed()
-    return { logs: sorted.slice(start, end === -1 ? undefined : end + 1), count: rows.length }
-  }
-
-  async addJobLog(jobId: string, logRow: string, keepLogs?: number): Promise<number> {
-    return await (await this.data()).logs.add(jobId, logRow, keepLogs)
-  }
-
-  /** Adds a job again and again; with `every`, the first one at once. Returns the next one. */
-  async upsertJobScheduler(
-    jobSchedulerId: string,
+  /** Returns the next job. A schedule without any further time changes nothing, and returns nothing. */
+  upsertJobScheduler(
+    id: string,
     repeatOpts: RepeatOptions,
     jobTemplate: JobTemplate<DataType> = {},
   ): Promise<Job<DataType, ResultType, NameType>> {
-    const { schedulers, clock } = await this.data()
-    const { name = jobSchedulerId, data } = jobTemplate
-    const opts = withDefaults(this.#jobOptions, jobTemplate.opts ?? {})
-    const job = { name, data, opts, scheduler: jobSchedulerId }
-    const { next, isNew } = await schedulers.upsert(jobSchedulerId, repeatOpts, job)
-    if (!isNew || repeatOpts.every === undefined) return this.#jobOf(next)
-    const [first] = await this.#add([job], `${jobSchedulerId}@${clock.wallMs()}`)
-    return first as Job<DataType, ResultType, NameType>
+    const { name = id } = jobTemplate
+    return traced(this, { operation: 'add', target: `${this.name}.${name}` }, async (trace) => {
+      const data = await this.data()
+      keySegment('jobSchedulerId', id)
+      const repeat = checkedRepeat(repeatOpts, data.nowMs)
+      const opts = this.#optionsOf(jobTemplate.opts, trace)
+      for (const option of ['deduplication', 'parent'] as const)
+        if (opts[option]) throw lacking(`the option ${option} of a job scheduler`)
+      const template = { ...newJob(data, { name, data: jobTemplate.data, opts }), id }
+      const strategy = this.opts.settings?.repeatStrategy
+      const next = await data.editor.run(
+        (edit) => upsertScheduler(edit, template, repeat, strategy),
+        schedulerLane(id),
+      )
+      trace?.set({ 'job.scheduler.id': id, 'job.id': next?.id })
+      return (next && Job.fromEntry(this, newEntry(next, data.nowMs))) as Job<DataType, ResultType, NameType>
+    })
   }
 
-  async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<DataType>[]> {
-    const found = await (await this.data()).schedulers.list()
-    return (asc ? found : found.toReversed()).slice(start, end === -1 ? undefined : end + 1)
+  async removeJobScheduler(id: string): Promise<boolean> {
+    const { editor, name: queue } = await this.data()
+    return await editor.run((edit) => removeScheduler(edit, { queue, id }), schedulerLane(id))
   }
 
-  async getJobScheduler(id: string): Promise<JobSchedulerJson<DataType> | undefined> {
-    return (await this.getJobSchedulers()).find(({ key }) => key === id)
+  addJobLog(jobId: string, logRow: string, keepLogs?: number): Promise<number> {
+    return Job.addJobLog(this, jobId, logRow, keepLogs)
   }
 
-  async getJobSchedulersCount(): Promise<number> {
-    return (await this.getJobSchedulers()).length
+  async updateJobProgress(jobId: string, progress: JobProgress): Promise<void> {
+    await this.#traced('updateJobProgress', (data) =>
+      data.editJob(jobId, 'updateProgress', (entry) => {
+        entry.tell('progress', { data: progress }).note.progress = progress
+      }),
+    )
+    this.emit('progress', jobId, progress)
   }
 
-  async removeJobScheduler(jobSchedulerId: string): Promise<boolean> {
-    return await (await this.data()).schedulers.remove(jobSchedulerId)
+  /** Returns 1, or 0 if no job has this id. */
+  removeDeduplicationKey(id: string): Promise<number> {
+    return this.#traced('removeDeduplicationKey', async ({ editor, name }) =>
+      Number(await editor.run((edit) => freeId(edit, name, id))),
+    )
   }
 
-  async getDeduplicationJobId(id: string): Promise<string | null> {
-    return (await (await this.data()).duplicates.ownerOf(id)) ?? null
+  removeDebounceKey(id: string): Promise<number> {
+    return this.removeDeduplicationKey(id)
   }
 
-  /** Returns 1, or 0 where no job has it. */
-  async removeDeduplicationKey(id: string): Promise<number> {
-    return (await (await this.data()).duplicates.forget(id)) ? 1 : 0
-  }
-
-  /** Starts no more jobs in any worker until {@link resume}. */
+  /** No worker starts a job until {@link resume}. */
   async pause(): Promise<void> {
-    await (await this.data()).core.pause()
+    await this.#traced('pause', (data) => data.configure({ isPaused: true }, 'paused'))
     this.emit('paused')
   }
 
   async resume(): Promise<void> {
-    await (await this.data()).core.resume()
+    await this.#traced('resume', (data) => data.configure({ isPaused: false }, 'resumed'))
     this.emit('resumed')
   }
 
-  async isPaused(): Promise<boolean> {
-    return await (await this.data()).finder.isPaused()
+  async setGlobalConcurrency(concurrency: number): Promise<void> {
+    await changeLimits(await this.data(), { concurrency: wholeNumber('concurrency', concurrency, 0) })
   }
 
-  /** Returns 1, or 0 for a job at work, which stays. */
-  async remove(jobId: string): Promise<number> {
-    const data = await this.data()
-    const stored = await data.finder.find(jobId)
-    if (stored !== undefined && !(await data.remove(stored))) return 0
-    this.emit('removed', jobId)
-    return 1
+  async removeGlobalConcurrency(): Promise<void> {
+    await changeLimits(await this.data(), { concurrency: undefined })
   }
 
-  /** Removes the jobs that wait, and those that are delayed if asked to. */
-  async drain(delayed = false): Promise<void> {
-    const data = await this.data()
-    const drained: readonly JobState[] = [
-      'waiting',
-      'prioritized',
-      ...(delayed ? (['delayed'] as const) : []),
-    ]
-    for (const state of drained)
-      for (const job of await data.finder.list(state, 0, -1, true)) await data.remove(job)
+  async setGlobalRateLimit(max: number, duration: number): Promise<void> {
+    await changeLimits(await this.data(), { rate: checkedRate({ max, duration }) })
   }
 
-  /** Removes jobs of one state that are older than `grace` milliseconds. Returns their ids. */
-  async clean(grace: number, limit: number, type: JobType = 'completed'): Promise<string[]> {
-    const data = await this.data()
-    const [state] = statesOf(type) as [JobState]
-    if (state === 'active') throw lacking('Queue.clean() for active jobs')
-    const before = data.clock.wallMs() - grace
-    const jobs = await data.finder.list(state, 0, -1, true)
-    const old = jobs.filter(({ finishedOn, header }) => (finishedOn ?? header.atMs) <= before)
-    const cleaned = old.slice(0, limit === 0 ? undefined : limit)
-    for (const job of cleaned) await data.remove(job)
-    const ids = cleaned.map(({ id }) => id)
-    this.emit('cleaned', ids, type)
-    return ids
+  async removeGlobalRateLimit(): Promise<void> {
+    await changeLimits(await this.data(), { rate: undefined })
   }
 
-  /** Deletes the queue with all its jobs. Throws while jobs are at work, unless forced. */
-  async obliterate({
-    force = false,
-  }: {
-    readonly force?: boolean
-    readonly count?: number
-  } = {}): Promise<void> {
-    await this.pause()
-    if (!force && (await this.getActiveCount()) > 0)
-      throw new Error('Cannot obliterate queue with active jobs')
-    await (await this.data()).writer.obliterate()
+  /** No worker starts a job for this long. */
+  rateLimit(expireTimeMs: number): Promise<void> {
+    return this.#traced('rateLimit', (data) => holdQueue(data, expireTimeMs))
   }
 
-  /** Has all failed jobs done again, or all completed ones. */
-  async retryJobs({
-    state = 'failed',
-    timestamp = Infinity,
-  }: {
-    readonly state?: 'failed' | 'completed'
-    readonly timestamp?: number
-    readonly count?: number
-  } = {}) {
-    const { finder, writer } = await this.data()
-    for (const job of await finder.list(state, 0, -1, true))
-      if ((job.finishedOn ?? 0) <= timestamp) await writer.retry(job, false)
+  /** Returns 1 if the queue was rate limited. */
+  async removeRateLimitKey(): Promise<number> {
+    const leftMs = await this.getRateLimitTtl()
+    await this.rateLimit(0)
+    return Number(leftMs > 0)
   }
 
-  /** Has all delayed jobs start now. */
-  async promoteJobs(_options: { readonly count?: number } = {}): Promise<void> {
-    for (const job of await this.getDelayed()) await job.promote()
+  /** Every job has a state here, so there are none. */
+  removeOrphanedJobs(_count?: number, _limit?: number): Promise<number> {
+    return Promise.resolve(0)
   }
 
-  async updateJobProgress(jobId: string, progress: JobProgress): Promise<void> {
-    const { writer } = await this.data()
-    await writer.progress(jobId, progress)
-    this.emit('progress', jobId, progress)
+  getVersion(): Promise<string> {
+    return Promise.resolve(version)
   }
 
-  #jobOf(stored: StoredJob): Job<DataType, ResultType, NameType> {
-    return new Job(this, stored)
+  async getMeta(): Promise<{
+    version: string
+    paused: boolean
+    concurrency?: number
+    max?: number
+    duration?: number
+  }> {
+    const { concurrency, rate } = await readLimits(await this.data())
+    return withDefaults({ version, paused: await this.isPaused() }, { concurrency, ...rate })
+  }
+
+  /** Returns 1, or 0 if the job or one of its children is active. */
+  async remove(jobId: string, { removeChildren = true } = {}): Promise<number> {
+    const isRemoved = await this.#traced('remove', (data) => removeJob(data, jobId, removeChildren))
+    if (isRemoved) this.emit('removed', jobId)
+    return Number(isRemoved)
+  }
+
+  /** Removes the waiting jobs, and the delayed ones if asked to. Schedulers keep their next job. */
+  drain(delayed = false): Promise<void> {
+    return this.#traced('drain', async (data) => {
+      const pass = { change: purge, spares: isNextOfScheduler }
+      if (delayed) await editEach(data, { state: 'delayed' }, pass)
+      await editEach(data, { state: 'waiting' }, pass)
+    })
+  }
+
+  /** Removes jobs of one state that are older than `grace` milliseconds, unless a live worker holds them. Returns their ids. */
+  clean(grace: number, limit: number, type: JobType = 'completed'): Promise<string[]> {
+    return this.#traced('clean', async (data, trace) => {
+      const selection = selectionOf(type)
+      const hasEnded = type === 'completed' || type === 'failed'
+      const untilMs = (hasEnded ? (await data.link.status()).nowMs : data.nowMs) - grace
+      const spares = async (edit: Edit, entry: Entry): Promise<boolean> =>
+        !((entry.note.processedOn ?? entry.header.atMs) <= untilMs) ||
+        (await isNextOfScheduler(edit, entry)) ||
+        (type === 'active' &&
+          (await edit.read(data.link.keys.of('members', entry.stored?.worker ?? ''))) !== undefined)
+      const pass = { change: purge, most: limit || Infinity, ...(hasEnded ? { untilMs } : { spares }) }
+      const ids = selection === undefined ? [] : await editEach(data, selection, pass)
+      await data.editor.run((edit) => edit.tell(data.name, 'cleaned', { count: String(ids.length) }))
+      trace?.set({
+        'queue.grace': grace,
+        'job.type': type,
+        'queue.clean.limit': pass.most,
+        'queue.clean.count': ids.length,
+      })
+      this.emit('cleaned', ids, type === 'waiting' ? 'wait' : type)
+      return ids
+    })
+  }
+
+  /** Deletes the queue with all its jobs. Throws while jobs are active, unless forced. */
+  obliterate(options: { readonly force?: boolean; readonly count?: number } = {}): Promise<void> {
+    return this.#traced('obliterate', async (data) => {
+      await this.pause()
+      if (!options.force && (await this.getActiveCount()) > 0)
+        throw new Error('Cannot obliterate queue with active jobs')
+      await obliterate(data)
+    })
+  }
+
+  /** Runs all failed jobs again, or all completed ones. */
+  retryJobs(
+    options: {
+      readonly state?: 'failed' | 'completed'
+      readonly timestamp?: number
+      readonly count?: number
+    } = {},
+  ): Promise<void> {
+    return this.#traced('retryJobs', async (data) => {
+      const state = options.state === 'completed' ? 'completed' : 'dead'
+      await editEach(data, { state }, { change: retry, untilMs: options.timestamp })
+    })
+  }
+
+  /** Ends the delay of all delayed jobs. */
+  promoteJobs(_options: { readonly count?: number } = {}): Promise<void> {
+    return this.#traced('promoteJobs', async (data) => {
+      await editEach(data, { state: 'delayed' }, { change: (_, entry) => entry.toWaiting(false) })
+    })
+  }
+
+  #optionsOf(given: JobsOptions | undefined, trace: Trace | undefined): JobsOptions {
+    const options = given ? withDefaults(this.jobsOpts, given) : this.jobsOpts
+    return trace?.passOn(options) ?? options
+  }
+
+  #traced<T>(operation: string, work: (data: QueueData, trace?: Trace) => Promise<T>): Promise<T> {
+    return traced(this, { operation }, async (trace) => await work(await this.data(), trace))
   }
 }
 
-function statesOf(types: readonly JobType[] | JobType): readonly JobState[] {
-  const given = (typeof types === 'string' ? [types] : types).map((type) =>
-    type === 'wait' ? 'waiting' : type,
-  )
-  for (const type of given) if (!states.includes(type)) throw invalidArgument('type', type, states.join(', '))
-  return given.length === 0 ? states : [...new Set(given)]
+function schedulerLane(id: string): { readonly lane: string; readonly id: string } {
+  return { lane: `scheduler ${id}`, id }
 }

@@ -1,93 +1,82 @@
 import { detached } from '../../core/base/async-context.ts'
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { exactJson } from '../../core/base/exact-json.ts'
+import { withinScope } from '../../core/block/call-scope.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
+import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
+import { parseTraceparent } from '../../core/contracts/trace-context.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { Delivery } from '../../blocks/queues/delivery.ts'
-import { reject, retryAfter } from '../../blocks/queues/job-errors.ts'
-import { queueEvents } from '../../blocks/queues/queue-events.ts'
-import type { Queue as CoreQueue } from '../../blocks/queues/queue.ts'
-import type { JobWorker } from '../../blocks/queues/worker.ts'
+import { handleTraced } from '../../core/messages/traced-handler.ts'
+import { headerIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
-import { Attempt, type AttemptOptions, type BackoffStrategy, type Verdict } from './attempt.ts'
-import { DelayedError, UnrecoverableError } from './errors.ts'
+import type { Hold } from './data/hold.ts'
+import { RateLimitError, UnrecoverableError } from './errors.ts'
 import type { Job } from './job.ts'
-import type { KeepJobs } from './job-options.ts'
-import { lacking, refuseMethods, refuseUnknown } from './lacking.ts'
-import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
-import type { QueueData } from './queue-data.ts'
+import { holdQueue } from './data/queue-limits.ts'
+import { JobSource } from './job-source.ts'
+import { refuseMethods } from './lacking.ts'
+import { ManualFetcher } from './manual-fetcher.ts'
+import { QueueBase } from './queue-base.ts'
+import { SandboxPool } from './sandbox/sandbox-pool.ts'
+import { type Trace, traced } from './telemetry.ts'
+import {
+  checkedConcurrency,
+  checkedWorkerOptions,
+  workerOptionNames,
+  type WorkerOptions,
+} from './worker-options.ts'
 
 export type Processor<DataType = Any, ResultType = Any, NameType extends string = string> = (
   job: Job<DataType, ResultType, NameType>,
   token?: string,
-  /** Fires when the job was removed, or went to another worker. */
+  /** Fires when the job is cancelled, removed, or lost to another worker. */
   signal?: AbortSignal,
 ) => Promise<ResultType>
 
-export interface WorkerOptions extends QueueBaseOptions {
-  /** Jobs at a time in this worker. Default 1. */
-  readonly concurrency?: number
-  /** Jobs started in so many milliseconds, over all workers of the queue. */
-  readonly limiter?: { readonly max: number; readonly duration: number }
-  /** Default true. */
-  readonly autorun?: boolean
-  readonly removeOnComplete?: KeepJobs
-  readonly removeOnFail?: KeepJobs
-  readonly settings?: { readonly backoffStrategy?: BackoffStrategy }
-}
+const movedErrors = new Set(['DelayedError', 'WaitingError', 'WaitingChildrenError'])
 
-const known = [
-  ...['connection', 'concurrency', 'limiter', 'autorun', 'removeOnComplete', 'removeOnFail', 'settings'],
-]
-const sweepMs = 30_000
-
-/** Has `processor` do the jobs of a queue. */
-export class Worker<DataType = Any, ResultType = Any, NameType extends string = string> extends QueueBase {
-  readonly opts: WorkerOptions
-  readonly #processor: Processor<DataType, ResultType, NameType> | undefined
-  readonly #attemptOptions: AttemptOptions
+/** Runs the jobs of a queue. A processor given as a file runs in child processes or threads. */
+export class Worker<
+  DataType = Any,
+  ResultType = Any,
+  NameType extends string = string,
+> extends QueueBase<WorkerOptions> {
+  /** Set once the worker is ready. */
+  id = ''
+  readonly #processor: Processor<Any, unknown, Any> | undefined
+  readonly #sandboxes: SandboxPool | undefined
+  readonly #opened: Promise<unknown>
+  #source: JobSource | undefined
+  #fetcher: ManualFetcher | undefined
+  #lastEnd: Promise<unknown> | undefined
   #concurrency: number
-  #worker: JobWorker | undefined
-  #byHand: CoreQueue | undefined
-  #running: Promise<void> | undefined
+  #run: Deferred<void> | undefined
   #isPaused = false
   #isForced = false
-  /** What follows the ends of jobs. */
-  readonly #following = new Set<Promise<void>>()
-  #active = 0
+  #isDrained = false
 
   static {
-    refuseMethods(
-      this,
-      'cancelJob cancelAllJobs extendJobLocks rateLimit startStalledCheckTimer processJob delay',
-    )
+    refuseMethods(this, 'extendJobLocks')
   }
 
   static RateLimitError(): Error {
-    throw lacking('Worker.RateLimitError()', 'use the option limiter')
+    return new RateLimitError()
   }
 
   constructor(
     name: string,
-    processor: Processor<DataType, ResultType, NameType> | null | undefined,
+    processor: Processor<DataType, ResultType, NameType> | string | URL | null | undefined,
     options: WorkerOptions,
   ) {
-    super(name, options?.connection)
-    if (typeof processor === 'string' || processor instanceof URL)
-      throw lacking('a processor in a file of its own', 'pass a function')
-    refuseUnknown('Worker', options, known)
-    refuseUnknown('Worker: settings', options.settings ?? {}, ['backoffStrategy'])
-    const { concurrency = 1, removeOnComplete, removeOnFail, settings, autorun = true } = options
-    this.opts = options
-    this.on('newListener', (event: string) => {
-      if (event === 'stalled' && this.listenerCount(event) === 0)
-        detached(() => this.#followStalled()).catch((error: unknown) => this.report(error))
-    })
-    this.#processor = processor ?? undefined
-    this.#concurrency = wholeNumber('concurrency', concurrency, 1, 10_000)
-    this.#attemptOptions = { removeOnComplete, removeOnFail, backoffStrategy: settings?.backoffStrategy }
-    if (processor !== undefined && processor !== null && autorun)
-      this.run().catch((error: unknown) => this.report(error))
+    super(name, checkedWorkerOptions(options), workerOptionNames)
+    this.#concurrency = checkedConcurrency(this.opts.concurrency as number)
+    if (processor && typeof processor !== 'function') this.#sandboxes = new SandboxPool(processor, options)
+    this.#processor =
+      typeof processor === 'function' ? (processor as Processor<Any, Any, Any>) : this.#sandboxes?.process
+    this.#opened = detached(() => this.#open())
+    const started = processor && this.opts.autorun ? this.run() : this.#opened
+    started.catch((error: unknown) => this.report(error))
   }
 
   get concurrency(): number {
@@ -95,182 +84,240 @@ export class Worker<DataType = Any, ResultType = Any, NameType extends string = 
   }
 
   set concurrency(concurrency: number) {
-    this.#concurrency = wholeNumber('concurrency', concurrency, 1, 10_000)
-    this.#allow().catch((error: unknown) => this.report(error))
+    this.#concurrency = checkedConcurrency(concurrency)
+    this.#allow()
   }
 
-  /** Resolves when the worker is closed. */
-  run(): Promise<void> {
-    if (this.#processor === undefined) return Promise.reject(new Error('No process function is defined.'))
-    if (this.#running !== undefined) return Promise.reject(new Error('Worker is already running.'))
-    this.#running = detached(() => this.#run())
-    return this.#running
+  override async waitUntilReady(): Promise<void> {
+    await this.data()
+    await this.#opened
+    await (this.#source ?? this.#fetcher?.source)?.joined.promise
+  }
+
+  /** Resolves when the worker is closed or paused. */
+  async run(): Promise<void> {
+    if (this.#processor === undefined) throw new Error('No process function is defined.')
+    if (this.isRunning()) throw new Error('Worker is already running.')
+    if (this.#isPaused || this.closing !== undefined || this.#source?.loop.closing.aborted) return
+    const run = (this.#run = createDeferred())
+    try {
+      await this.#opened
+      this.#allow()
+      await run.promise
+    } finally {
+      if (this.#run === run) this.#stop()
+    }
   }
 
   isRunning(): boolean {
-    return this.#running !== undefined && !this.closingSignal.aborted
+    return this.#run !== undefined
   }
 
   isPaused(): boolean {
     return this.#isPaused
   }
 
-  /** Takes no more jobs in this worker. Resolves when those at work are done, unless it is not to wait. */
+  /** This worker takes no more jobs. Resolves when its active jobs have ended, unless it is not to wait. */
   async pause(doNotWaitActive = false): Promise<void> {
     if (this.#isPaused) return
     this.#isPaused = true
-    await this.#allow()
-    const { world } = await this.data()
-    while (!doNotWaitActive && this.#active > 0) await pause(world, 10, this.closingSignal)
+    this.#allow()
+    const stopped = Promise.resolve(this.#source?.loop.idle()).then(() => this.#isPaused && this.#stop())
+    if (!doNotWaitActive) await stopped
     this.emit('paused')
   }
 
-  async resume(): Promise<void> {
-    if (!this.#isPaused) return
-    this.#isPaused = false
-    await this.#allow()
-    this.emit('resumed')
+  resume(): Promise<void> {
+    const mayStart = !this.isRunning() && this.#processor !== undefined
+    if (this.#isPaused || mayStart) {
+      this.#isPaused = false
+      if (mayStart) this.run().catch((error: unknown) => this.report(error))
+      this.#allow()
+      this.emit('resumed')
+    }
+    return Promise.resolve()
   }
 
-  /** Takes no more jobs, and resolves when those at work are done; with `force`, at once: they go to other workers. */
+  /** Resolves when the active jobs have ended. With `force` it resolves at once, and they stall. */
   override close(force = false): Promise<void> {
     this.#isForced ||= force
     return super.close()
   }
 
-  /** For programs that end their jobs by hand, with `job.moveToCompleted` and `job.moveToFailed`. */
+  /** For applications that end their jobs with `job.moveToCompleted` and `job.moveToFailed`. */
   async getNextJob(
-    _token: string,
+    token: string,
     { block = true }: { readonly block?: boolean } = {},
   ): Promise<Job<DataType, ResultType, NameType> | undefined> {
     const data = await this.data()
-    this.#byHand ??= this.#open(data)
-    const received = await this.#byHand.receive({
-      signal: this.closingSignal,
-      ...(block ? {} : { timeout: 100 }),
-    })
-    if (received === undefined) return undefined
-    const attempt = new Attempt(this, data, received, this.#attemptOptions, {
-      complete: async (result) => {
-        attempt.completed(result)
-        await received.ack(result)
-        await this.#afterCompletion(attempt)
-      },
-      fail: async (error) => {
-        const verdict = await attempt.failed(error)
-        if (verdict.next === 'dead') await received.reject(verdict.error)
-        else await received.nack(error, { delay: verdict.delayMs })
-        await this.#afterFailure(attempt, error)
-      },
-    })
-    return attempt.job as Job<Any, Any, NameType>
+    if (this.#isPaused || this.closing !== undefined) return undefined
+    this.#fetcher ??= new ManualFetcher(this, data)
+    return (await this.#fetcher.next(token, block)) as Job<Any, Any, NameType> | undefined
+  }
+
+  /** Fires the processor's signal. False if this worker does not run the job. */
+  cancelJob(jobId: string, reason?: string): boolean {
+    const hold = this.#source?.holds.get(jobId)
+    if (hold === undefined || hold.hasReturned) return false
+    hold.cancelling.abort(reason)
+    return true
+  }
+
+  cancelAllJobs(reason?: string): void {
+    for (const id of this.#source?.holds.keys() ?? []) this.cancelJob(id, reason)
+  }
+
+  /** See `queue.rateLimit`. */
+  async rateLimit(expireTimeMs: number): Promise<void> {
+    await holdQueue(await this.data(), expireTimeMs)
+  }
+
+  /** Every worker recovers stalled jobs once it is ready. */
+  startStalledCheckTimer(): Promise<void> {
+    return this.waitUntilReady()
+  }
+
+  async delay(milliseconds = 100, controller?: AbortController): Promise<void> {
+    await pause((await this.data()).world, milliseconds, controller?.signal, true)
+  }
+
+  /** Runs the processor on an active job, and stores the outcome. */
+  processJob(job: Job<DataType, ResultType, NameType>, token: string): Promise<void> {
+    return this.#process(job, token)
   }
 
   protected override async end(): Promise<void> {
-    if (this.#isForced) await this.#worker?.close()
-    else await this.#worker?.drain()
-    await this.#byHand?.close()
-    await Promise.allSettled([...this.#following])
+    await (this.#isForced ? this.#source?.loop.close() : this.#source?.loop.drain())
+    await this.#fetcher?.source.loop.close()
+    this.#sandboxes?.close()
+    this.#stop()
   }
 
-  #open({ althing }: QueueData): CoreQueue {
-    const { limiter } = this.opts
-    const rate = limiter && { max: limiter.max, per: limiter.duration }
-    return althing.queues.open(this.name, rate === undefined ? {} : { rate })
-  }
-
-  async #run(): Promise<void> {
+  async #open(): Promise<void> {
     const data = await this.dataWhenever()
     if (this.closing !== undefined) return
-    this.#worker = this.#open(data).process((delivery) => this.#process(data, delivery), {
-      concurrency: this.#concurrency,
-    })
-    if (this.#isPaused) await this.#allow()
-    this.emit('ready')
-    void this.#emitIfDrained(data)
-    while (!this.closingSignal.aborted) {
-      await data.children.releaseAll().catch((error: unknown) => this.report(error))
-      await data.duplicates.sweep().catch((error: unknown) => {
-        if (this.closing === undefined) this.report(error)
+    this.id = data.ids.v7()
+    if (this.#processor === undefined) this.#fetcher ??= new ManualFetcher(this, data)
+    else
+      this.#source = new JobSource(this, data, {
+        work: (job, hold) => this.#work(job, hold),
+        onShort: ({ jobs }) => void (jobs.length === 0 && this.#tellDrained()),
+        onError: (error) => this.report(error),
       })
-      await pause(data.world, sweepMs, this.closingSignal)
-    }
+    void this.#source?.loop.closed.then(() => this.#stop())
+    void (this.#source ?? this.#fetcher?.source)?.joined.promise.then(
+      () => this.closing === undefined && this.emit('ready'),
+    )
   }
 
-  async #allow(): Promise<void> {
-    await this.#worker?.setConcurrency(this.#isPaused ? 0 : this.#concurrency)
+  #stop(): void {
+    this.#run?.resolve()
+    this.#run = undefined
   }
 
-  async #process(data: QueueData, delivery: Delivery): Promise<unknown> {
-    const attempt = new Attempt(this, data, delivery, this.#attemptOptions)
-    const job = attempt.job as Job<Any, Any, NameType>
-    this.#active += 1
+  #allow(): void {
+    const isTaking = this.isRunning() && !this.#isPaused && this.closing === undefined
+    this.#source?.loop.setConcurrency(isTaking ? this.#concurrency : 0)
+  }
+
+  async #work(job: Job, hold: Hold): Promise<void> {
+    this.#isDrained = false
+    // The claim shared its call with the end of the job before, whose event comes first.
+    if (this.#concurrency === 1) await this.#lastEnd
     this.emit('active', job, 'waiting')
-    try {
-      if (attempt.inheritedFailure !== undefined) throw new UnrecoverableError(attempt.inheritedFailure)
-      const result: unknown = await this.#processor?.(job, delivery.fence.key, delivery.signal)
-      if (attempt.delayed !== undefined) throw new DelayedError()
-      attempt.completed(result)
-      this.#settle(data, delivery, () => this.#afterCompletion(attempt))
-      return result
-    } catch (thrown) {
-      const error = thrown instanceof Error ? thrown : new Error(errorText(thrown))
-      const verdict = attempt.delayed ?? (await attempt.failed(error))
-      this.#settle(data, delivery, () =>
-        verdict.next === 'later' ? Promise.resolve() : this.#afterFailure(attempt, error),
-      )
-      throw asWished(error, verdict)
-    }
+    await this.#process(job, job.token as string, hold)
   }
 
-  /** What follows once the store has the end of the job. */
-  #settle(data: QueueData, { settled }: Delivery, next: () => Promise<void>): void {
-    const follow = async (): Promise<void> => {
+  async #tellDrained(): Promise<void> {
+    if (this.#isDrained) return
+    this.#isDrained = true
+    await this.#lastEnd
+    this.emit('drained')
+  }
+
+  #process(job: Job, token: string, hold?: Hold): Promise<void> {
+    return traced(this, { operation: 'process', metadata: job.opts.telemetry?.metadata }, async (trace) => {
+      trace?.set({
+        'worker.id': this.id,
+        'worker.name': this.opts.name,
+        'job.id': job.id,
+        'job.name': job.name,
+      })
+      const attempt = { job, token, hold, trace }
+      let ending: Promise<void>
       try {
-        await settled
-        await next()
-      } catch (error) {
-        if (!isAlthingError(error, 'closed')) this.report(error)
-      } finally {
-        this.#active -= 1
-        await this.#emitIfDrained(data)
+        ending = this.#complete(attempt, await this.#call(attempt))
+      } catch (thrown) {
+        ending = this.#fail(attempt, thrown)
       }
-    }
-    const following = follow()
-    this.#following.add(following)
-    void following.finally(() => this.#following.delete(following))
+      if (hold !== undefined) hold.hasReturned = true
+      await (this.#lastEnd = ending.catch((error: unknown) => this.#isOver(attempt) || this.report(error)))
+      trace?.set({
+        'job.attempts.made': job.attemptsMade,
+        'job.processed.timestamp': job.processedOn,
+        'job.attempt_finished_timestamp': job.finishedOn ?? (await this.data()).nowMs,
+      })
+    })
   }
 
-  async #afterCompletion(attempt: Attempt): Promise<void> {
-    const { job } = attempt
-    await attempt.tidyCompleted()
-    this.emit('completed', job, job.returnvalue, 'active')
+  #call({ job, token, hold }: Attempt): unknown {
+    if (job.deferredFailure !== undefined) throw new UnrecoverableError(job.deferredFailure)
+    if (job.attemptsStarted > (this.opts.maxStartedAttempts || Infinity))
+      throw new UnrecoverableError('job started more than allowable limit')
+    const call = (): unknown => this.#processor?.(job, token, hold?.cancelling.signal)
+    if (hold === undefined) return call()
+    const header = headerIn(hold.claim.job.body)
+    const trace = parseTraceparent(header.traceparent)
+    const dueMs = header.notBeforeMs ?? header.atMs
+    const waitedMs = job.attemptsStarted === 1 ? Math.max(0, hold.claim.job.atMs - dueMs) : 0
+    return handleTraced({ id: job.id, header, destination: this.name, waitedMs }, () =>
+      withinScope(trace && { deadlineMs: Infinity, retriesLeft: Infinity, trace }, call),
+    )
   }
 
-  async #afterFailure(attempt: Attempt, error: Error): Promise<void> {
-    await attempt.tidyFailed()
-    this.emit('failed', attempt.job, error, 'active')
-  }
-
-  async #emitIfDrained({ finder }: QueueData): Promise<void> {
-    if (this.#active > 0 || this.listenerCount('drained') === 0 || this.closingSignal.aborted) return
+  async #complete(attempt: Attempt, result: unknown): Promise<void> {
+    const { job, token, trace } = attempt
+    if (this.#isOver(attempt)) return
     try {
-      const { waiting, prioritized } = await finder.counts()
-      if (waiting + prioritized === 0) this.emit('drained')
+      await job.moveToCompleted(result, token, false)
     } catch (error) {
-      this.report(error)
+      if (!this.#isOver(attempt)) this.report(error)
+      // Another attempt would return as much.
+      return await this.#fail(
+        attempt,
+        isAlthingError(error, 'too-large') ? new UnrecoverableError(error.message) : error,
+      )
     }
+    this.emit('completed', job, result, 'active')
+    trace?.event('job completed', { 'job.result': exactJson(result) })
   }
 
-  async #followStalled(): Promise<void> {
-    const { althing } = await this.dataWhenever()
-    for await (const event of queueEvents(althing.raw, this.name, { signal: this.closingSignal }))
-      if (event.type === 'retrying' && event.failure.reason === 'worker-lost')
-        this.emit('stalled', event.id, 'active')
+  async #fail(attempt: Attempt, thrown: unknown): Promise<void> {
+    const { job, token, hold, trace } = attempt
+    const error =
+      typeof (Object(thrown) as Error).message === 'string' ? (thrown as Error) : new Error(errorText(thrown))
+    if (this.#isOver(attempt) || (hold === undefined && movedErrors.has(error.name))) return
+    if (error.name === 'RateLimitError') return void (await job.moveToWait(token))
+    await job.moveToFailed(error, token, false)
+    this.emit('failed', job, error, 'active')
+    trace?.event('job failed', { 'job.failed.reason': error.message })
+    if (hold !== undefined && isAbortOf(hold.cancelling.signal, thrown)) return
+    const { world } = await this.data()
+    const subject = { queue: this.name, job: job.id, attempt: job.attemptsMade }
+    if (job.finishedOn)
+      logUserError(world, 'error', 'a job has failed, and is not tried again', error, subject)
+    else logUserError(world, 'warn', 'an attempt of a job has failed', error, subject)
+  }
+
+  /** The processor has moved the job itself, or the worker was closed by force. */
+  #isOver({ hold }: Attempt): boolean {
+    return hold !== undefined && (hold.hasMoved || this.#source?.loop.closing.aborted === true)
   }
 }
 
-function asWished(error: Error, verdict: Verdict): Error {
-  if (verdict.next === 'dead') return reject(verdict.error)
-  return retryAfter(verdict.delayMs, error, { counts: verdict.next === 'retry' })
+interface Attempt {
+  readonly job: Job
+  readonly token: string
+  readonly hold: Hold | undefined
+  readonly trace: Trace | undefined
 }

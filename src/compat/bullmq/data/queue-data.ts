@@ -1,0 +1,118 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import type { QueueChange } from '../../../core/contracts/job-store.ts'
+import { limitsOf } from '../../../core/contracts/store.ts'
+import { resultJson } from '../../../core/contracts/values.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { Althing } from '../../../blocks/althing.ts'
+import { Uuids } from '../../../blocks/ids/uuids.ts'
+import { assertFits } from '../../../blocks/queues/job-record.ts'
+import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
+import { QueueService, type QueueWorks } from '../../../blocks/queues/queue-service.ts'
+import { jobErrors } from '../errors.ts'
+import { BullKeys } from './bull-keys.ts'
+import type { Edit } from './edit.ts'
+import { type EditOptions, Editor } from './editor.ts'
+import { Entry } from './entry.ts'
+import type { Hold } from './hold.ts'
+import { JobTrims } from './job-trims.ts'
+import { convertOldLayout } from './old-layout.ts'
+
+const known = new WeakMap<Althing, Map<string, QueueData>>()
+const knownMax = 1_000
+
+/** A process's access to one queue. Its queues, workers and jobs share it. */
+export class QueueData {
+  readonly althing: Althing
+  readonly name: string
+  readonly world: World
+  readonly works: QueueWorks
+  readonly link: QueueLink
+  readonly keys: BullKeys
+  readonly editor: Editor
+  readonly ids: Uuids
+  readonly trims = { completed: new JobTrims(this, 'completed'), failed: new JobTrims(this, 'dead') }
+  /** The active jobs of this process's workers, by id. */
+  readonly holds = new Map<string, Hold>()
+  #ready: Promise<this> | undefined
+
+  /** One that is forgotten here still works. */
+  static of(althing: Althing, name: string): QueueData {
+    const queues = known.get(althing) ?? new Map<string, QueueData>()
+    const data = queues.get(name) ?? new QueueData(althing, name)
+    if (queues.size > knownMax) queues.clear()
+    known.set(althing, queues.set(name, data))
+    return data
+  }
+
+  private constructor(althing: Althing, name: string) {
+    this.althing = althing
+    this.name = name
+    this.world = althing.world
+    this.works = QueueService.worksOf(althing.queues)
+    this.link = this.works.links.to(name)
+    this.keys = new BullKeys(name)
+    this.editor = new Editor(this.link)
+    this.ids = new Uuids(this.world)
+  }
+
+  /** Converts the old layout first, once. Workers do it later if this process cannot write. */
+  ready(): Promise<this> {
+    this.#ready ??= detached(() => convertOldLayout(this)).then(
+      () => this,
+      (error: unknown) => {
+        if (isAlthingError(error, 'no-space') || isAlthingError(error, 'permission-denied')) return this
+        this.#ready = undefined
+        throw error
+      },
+    )
+    return this.#ready
+  }
+
+  get nowMs(): number {
+    return Math.floor(this.world.clock.wallMs())
+  }
+
+  async find(id: string): Promise<Entry | undefined> {
+    const stored = await this.link.get(keySegment('jobId', String(id)))
+    return stored === undefined || stored.state === 'cancelled' ? undefined : Entry.of(this.name, stored)
+  }
+
+  /** Edits a job that must exist. `call` names the caller in errors. */
+  editJob<T>(
+    id: string,
+    call: string,
+    work: (entry: Entry, edit: Edit) => T | Promise<T>,
+    options?: EditOptions,
+  ): Promise<T> {
+    const editFound = async (edit: Edit): Promise<T> => {
+      const entry = await edit.job({ queue: this.name, id })
+      if (entry === undefined) throw jobErrors.missing(id, call)
+      return await work(entry, edit)
+    }
+    const { lane = id, beforeCommit } = options ?? {}
+    return this.editor.run(editFound, { id, lane, beforeCommit, claim: this.holds.get(id)?.claim })
+  }
+
+  /** Lets due jobs line up before the next change of this process. If it fails, the next claim does it. */
+  promoteDueJobs(): void {
+    const claim = { queue: this.link.queue, type: 'claim', worker: 'none', most: 0 } as const
+    this.link.run({ commands: [claim] }).catch(() => {})
+  }
+
+  configure(change: QueueChange, event?: string): Promise<void> {
+    const { queue } = this.link
+    return this.editor.run((edit) => {
+      edit.command({ queue, type: 'configure', ...change })
+      if (event !== undefined) edit.command({ queue, type: 'emit', event })
+    })
+  }
+
+  /** Like BullMQ, it takes whatever `JSON.stringify` takes. Throws `too-large`. */
+  json(what: 'data' | 'result', value: unknown): string {
+    const text = resultJson(what, value)
+    assertFits(what, Buffer.byteLength(text), limitsOf(this.link.store.capabilities))
+    return text
+  }
+}

@@ -1,0 +1,58 @@
+import { errorText } from '../../core/base/error-text.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { Failure } from './data/job-moves.ts'
+import { UnrecoverableError } from './errors.ts'
+import type { Job } from './job.ts'
+import { backoffOf } from './job-options.ts'
+
+/** Gives the delay before the next attempt, or -1 for none. */
+export type BackoffStrategy = (
+  attemptsMade: number,
+  type?: string,
+  error?: Error,
+  job?: Job,
+) => number | Promise<number>
+
+const textCharsMax = 8_000
+const tracesCharsMax = 64_000
+const delayMsMax = 100 * 365 * 86_400_000
+
+/** What a failed attempt stores, and whether another follows. */
+export async function failureOf(
+  world: World,
+  job: Job,
+  error: Error,
+  strategy?: BackoffStrategy,
+): Promise<Failure> {
+  const isRejected = error instanceof UnrecoverableError || error.name === 'UnrecoverableError'
+  let message = String(error.message).slice(0, textCharsMax)
+  let delayMs = -1
+  try {
+    if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))
+      delayMs = Math.min((await backoffMs(world, job, error, strategy)) || 0, delayMsMax)
+  } catch (wrong) {
+    logUserError(world, 'error', 'the backoff strategy failed', wrong, { queue: job.queueName, job: job.id })
+    message += `; ${errorText(wrong)}`
+  }
+  const stack = world.isSimulated === true ? undefined : error.stack?.slice(0, textCharsMax)
+  const stacktrace = job.stacktrace.concat(stack ?? [])
+  const most = Math.max(0, job.opts.stackTraceLimit ?? Infinity)
+  while (stacktrace.length > most || stacktrace.join('').length > tracesCharsMax) stacktrace.shift()
+  return { failure: { reason: isRejected ? 'rejected' : 'failed', message, stack }, stacktrace, delayMs }
+}
+
+async function backoffMs(
+  { random }: World,
+  job: Job,
+  error: Error,
+  strategy?: BackoffStrategy,
+): Promise<number> {
+  const { type = 'fixed', delay = 0, jitter = 0 } = backoffOf(job.opts) ?? {}
+  if (type === 'fixed' || type === 'exponential')
+    return Math.round(delay * (type === 'fixed' ? 1 : 2 ** job.attemptsMade) * (1 - jitter * random.float()))
+  if (strategy === undefined)
+    throw invalidArgument('backoff.type', type, 'fixed, exponential, or known to settings.backoffStrategy')
+  return await strategy(job.attemptsMade + 1, type, error, job)
+}

@@ -1,0 +1,57 @@
+import { createDeferred } from '../../core/base/deferred.ts'
+import { AlthingError } from '../../core/contracts/errors.ts'
+import { settledWithin } from '../../core/contracts/waiting.ts'
+import type { Any } from './any.ts'
+import { jobErrors } from './errors.ts'
+import type { Job, JobHome } from './job.ts'
+
+export interface JobEnd {
+  readonly returnvalue?: unknown
+  readonly failedReason?: string | undefined
+}
+
+export interface FinishedEvents {
+  waitUntilReady(): Promise<unknown>
+  on(event: string, listener: (event: Any) => void): unknown
+  off(event: string, listener: (event: Any) => void): unknown
+  recentEnd?(jobId: string): JobEnd | undefined
+}
+
+/** The event of a job that removed itself may still be in flight. */
+const lateEventMs = 1_000
+
+export async function resultOf(
+  home: JobHome,
+  { id, name }: Job,
+  events: FinishedEvents,
+  ttl?: number,
+): Promise<unknown> {
+  const data = await home.data()
+  const { promise, resolve, reject } = createDeferred<JobEnd>()
+  const look = async (): Promise<void> => {
+    await events.waitUntilReady()
+    const entry = await data.find(id)
+    if (entry?.state === 'completed') resolve({ returnvalue: entry.note.result ?? null })
+    if (entry?.state === 'dead') resolve({ failedReason: entry.note.failure?.message ?? '' })
+    if (entry !== undefined) return
+    const recent = events.recentEnd?.(id)
+    if (recent !== undefined) return resolve(recent)
+    await settledWithin(data.world, promise, lateEventMs)
+    throw jobErrors.missing(`${home.qualifiedName}:${id}`, 'isFinished')
+  }
+  const late = `Job wait ${name} timed out before finishing, no finish notification arrived after ${ttl}ms (id=${id})`
+  const timer = ttl
+    ? data.world.timers.after(ttl, () => reject(new AlthingError('timeout', late)), true)
+    : undefined
+  const names = [`completed:${id}`, `failed:${id}`]
+  for (const each of names) events.on(each, resolve)
+  look().catch(reject)
+  try {
+    const { returnvalue, failedReason } = await promise
+    if (failedReason !== undefined) throw new Error(failedReason)
+    return returnvalue
+  } finally {
+    timer?.cancel()
+    for (const each of names) events.off(each, resolve)
+  }
+}

@@ -1,0 +1,156 @@
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
+import { limitsOf } from '../../core/contracts/store.ts'
+import { type Claim, isSameDelivery } from '../../blocks/queues/claims/claim.ts'
+import { ClaimLoop } from '../../blocks/queues/claims/claim-loop.ts'
+import type { Membership } from '../../blocks/queues/claims/membership.ts'
+import { queueSettings } from '../../blocks/queues/queue-settings.ts'
+import { startUpkeep } from '../../blocks/queues/queue-upkeep.ts'
+import { Entry } from './data/entry.ts'
+import { Hold, tokenOf } from './data/hold.ts'
+import { sweepIds } from './data/job-duplicates.ts'
+import { stall } from './data/job-moves.ts'
+import { advanceScheduler, sweepSchedulers } from './data/job-schedulers.ts'
+import { sweepOldLayout } from './data/old-layout.ts'
+import type { QueueData } from './data/queue-data.ts'
+import { changeLimits } from './data/queue-limits.ts'
+import { Job } from './job.ts'
+import type { QueueBase } from './queue-base.ts'
+import { workerNameMark, type WorkerOptions } from './worker-options.ts'
+
+export interface JobSink {
+  /** The job keeps its slot until this resolves or the job's end is sent. */
+  work(job: Job, hold: Hold): Promise<void>
+  /** No more jobs are ready. */
+  onShort(reply: ClaimReply): void
+  onError(error: unknown): void
+}
+
+const sweepMs = 30_000
+/** A shorter lease would be lost to ordinary delays. */
+const leaseMsMin = 1_000
+
+/** A worker's claim loop with BullMQ's rules: schedulers, locks and stalled jobs. It starts with no slots. */
+export class JobSource {
+  readonly loop: ClaimLoop
+  readonly holds = new Map<string, Hold>()
+  readonly joined = createDeferred<void>()
+  readonly #worker: QueueBase<WorkerOptions>
+  readonly #data: QueueData
+  readonly #sink: JobSink
+  /** An idle worker's claim may share its call with `queue.add()`, which must return before the job starts. */
+  #turn: Promise<void> | undefined
+  #onLook: ((status: QueueStatus) => void) | undefined
+
+  constructor(worker: QueueBase<WorkerOptions>, data: QueueData, sink: JobSink) {
+    const { link, works } = data
+    const { name, lockDuration = works.ttlMs } = worker.opts
+    const { leaseTtlMsMin, leaseTtlMsMax } = limitsOf(link.store.capabilities)
+    this.#worker = worker
+    this.#data = data
+    this.#sink = sink
+    this.loop = new ClaimLoop({
+      link,
+      keeper: works.keeper,
+      ttlMs: Math.min(Math.max(Math.ceil(lockDuration), leaseMsMin, leaseTtlMsMin), leaseTtlMsMax),
+      program: name === undefined ? works.program : works.program + workerNameMark + name,
+      concurrency: 0,
+      prefetch: 0,
+      work: (claim) => this.#work(claim),
+      recover: async (job) => {
+        if (!worker.opts.skipStalledCheck && !this.loop.closing.aborted) await this.#stall(job)
+        // Nothing is left for the loop to change.
+        return { change: { id: job.id, ifState: [] } }
+      },
+      onJoin: (member) => this.#join(member),
+      onLook: (status) => this.#onLook?.(status),
+      onShort: (reply) => {
+        this.#turn = undefined
+        sink.onShort(reply)
+      },
+      onError: (error) => sink.onError(error),
+    })
+    works.keep(this.loop)
+    void this.loop.closed.then(this.joined.resolve)
+  }
+
+  /** The job stalls unless its lock is extended in time. */
+  expire(hold: Hold): void {
+    hold.onExpiry = () => {
+      const lose = (): void => hold.claim.lost.abort(new Error('the lock of the job has expired'))
+      this.#stall(hold.claim.job).then(lose, (error: unknown) => this.#sink.onError(error))
+    }
+    hold.extend(this.#worker.opts.lockDuration ?? this.#data.works.ttlMs)
+  }
+
+  async #join(member: Membership): Promise<void> {
+    const data = this.#data
+    const { limiter, settings } = this.#worker.opts
+    await changeLimits(data, { limiter })
+    const sweeping = member.chore(async () => {
+      await sweepIds(data)
+      await sweepSchedulers(data, settings?.repeatStrategy)
+    })
+    const converting = member.chore(() => sweepOldLayout(data))
+    for (const range of [data.link.keys.range('repeats'), data.keys.range('parents')])
+      void converting.follow(range)
+    const nativeUpkeep = startUpkeep(data.link, member, queueSettings({}))
+    let dueMs = -Infinity
+    this.#onLook = (status) => {
+      if (data.world.clock.monotonicMs() < dueMs) return
+      dueMs = data.world.clock.monotonicMs() + sweepMs
+      sweeping.request()
+      converting.request()
+      // Completed jobs stay as long as their options say.
+      nativeUpkeep({ ...status, counts: { ...status.counts, completed: 0 } })
+    }
+    this.joined.resolve()
+  }
+
+  async #work(claim: Claim): Promise<void> {
+    const hold = new Hold(this.loop, claim)
+    const job = Job.fromEntry(this.#worker, Entry.of(this.#data.name, claim.job), hold)
+    const registers = [this.holds, this.#data.holds]
+    job.token = tokenOf(claim.job)
+    job.processedBy = this.#worker.opts.name
+    for (const holds of registers) holds.set(job.id, hold)
+    claim.lost.listen((reason) => {
+      hold.release()
+      if (hold.hasMoved) return
+      if (!this.loop.closing.aborted) this.#worker.emit('lockRenewalFailed', [job.id])
+      hold.cancelling.abort(reason)
+    })
+    try {
+      await (this.#turn ??= new Promise((resolve) => this.#data.world.timers.immediate(resolve)))
+      if (job.repeatJobKey !== undefined) await this.#scheduleNext(job.repeatJobKey, job.id)
+      if (this.#worker.opts.skipLockRenewal) this.expire(hold)
+      if (claim.lost.fired === undefined) await this.#sink.work(job, hold)
+    } catch (error) {
+      this.#sink.onError(error)
+    } finally {
+      hold.release()
+      for (const holds of registers) if (holds.get(job.id) === hold) holds.delete(job.id)
+    }
+  }
+
+  /** If this fails, the job still runs and the sweep adds the next one. */
+  async #scheduleNext(id: string, jobId: string): Promise<void> {
+    const { editor, name: queue } = this.#data
+    const strategy = this.#worker.opts.settings?.repeatStrategy
+    await editor
+      .run((edit) => advanceScheduler(edit, { queue, id }, jobId, strategy))
+      .catch((error: unknown) => this.#sink.onError(error))
+  }
+
+  async #stall(job: StoredJob): Promise<void> {
+    const { editor, name: queue } = this.#data
+    const id = decodeURIComponent(job.id)
+    const hasStalled = await editor.run(async (edit) => {
+      const entry = await edit.job({ queue, id })
+      if (entry === undefined || !isSameDelivery(job, entry.stored)) return false
+      await stall(edit, entry, this.#worker.opts.maxStalledCount ?? 1)
+      return true
+    })
+    if (hasStalled) this.#worker.emit('stalled', id, 'active')
+  }
+}

@@ -1,0 +1,81 @@
+import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import type { Hold } from './data/hold.ts'
+import type { QueueData } from './data/queue-data.ts'
+import type { Job } from './job.ts'
+import { type JobSink, JobSource } from './job-source.ts'
+import type { QueueBase } from './queue-base.ts'
+import type { WorkerOptions } from './worker-options.ts'
+
+interface Request extends Deferred<Job | undefined> {
+  readonly token: string
+  readonly isBlocking: boolean
+}
+
+/** Serves `getNextJob`. Its loop has a slot for each waiting caller and each job that it has given out. */
+export class ManualFetcher implements JobSink {
+  readonly source: JobSource
+  readonly #worker: QueueBase<WorkerOptions>
+  readonly #data: QueueData
+  readonly #requests = new Set<Request>()
+  #given = 0
+
+  constructor(worker: QueueBase<WorkerOptions>, data: QueueData) {
+    this.#worker = worker
+    this.#data = data
+    this.source = new JobSource(worker, data, this)
+    void this.source.loop.closed.then(() => this.#dismiss([...this.#requests]))
+  }
+
+  next(token: string, isBlocking: boolean): Promise<Job | undefined> {
+    const request = { ...createDeferred<Job | undefined>(), token, isBlocking }
+    const waitMs = (this.#worker.opts.drainDelay ?? 5) * 1_000
+    const timer = this.#data.world.timers.after(waitMs, () => this.#dismiss([request]))
+    this.#requests.add(request)
+    this.#resize()
+    return request.promise.finally(() => timer.cancel())
+  }
+
+  async work(job: Job, hold: Hold): Promise<void> {
+    const [request] = this.#requests
+    if (request === undefined) return void (await job.moveToWait())
+    const { token } = request
+    this.#requests.delete(request)
+    this.#given += 1
+    try {
+      // With the token in the store, any process can end the job.
+      await this.#data.editJob(job.id, 'getNextJob', (entry) => {
+        entry.set().note.lock = [hold.claim.job.delivery, token]
+      })
+      job.token = token
+      if (this.#worker.opts.lockDuration !== undefined) this.source.expire(hold)
+      this.#worker.emit('active', job, 'waiting')
+      request.resolve(job)
+      await hold.over.promise
+    } catch (error) {
+      request.reject(error)
+    } finally {
+      this.#given -= 1
+      this.#resize()
+    }
+  }
+
+  onShort(): void {
+    // Jobs that are claimed but not given out yet go to the first callers.
+    this.#dismiss(
+      [...this.#requests].slice(this.source.holds.size - this.#given).filter(({ isBlocking }) => !isBlocking),
+    )
+  }
+
+  onError(error: unknown): void {
+    this.#worker.emit('error', error)
+  }
+
+  #dismiss(requests: readonly Request[]): void {
+    for (const request of requests) if (this.#requests.delete(request)) request.resolve(undefined)
+    if (requests.length > 0) this.#resize()
+  }
+
+  #resize(): void {
+    this.source.loop.setConcurrency(this.#given + this.#requests.size)
+  }
+}

@@ -1,0 +1,272 @@
+import { recordIn } from '../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import type { MemberRecord } from '../../blocks/queues/claims/membership.ts'
+import { lastName } from './data/bull-keys.ts'
+import type { Entry, JobState } from './data/entry.ts'
+import { dependencyRows } from './data/job-dependencies.ts'
+import { ownerOf } from './data/job-duplicates.ts'
+import { countOf, jobStates, type JobType, listJobs, sliceOf } from './data/job-lists.ts'
+import { logsOf } from './data/job-logs.ts'
+import {
+  type JobSchedulerJson,
+  listSchedulers,
+  type Scheduler,
+  schedulerJson,
+} from './data/job-schedulers.ts'
+import { type RateLimit, readLimits } from './data/queue-limits.ts'
+import { type Metrics, readMetrics } from './data/queue-metrics.ts'
+import { nodeOf, readFlow } from './flow-reader.ts'
+import { Job } from './job.ts'
+import type { JobJson } from './job-fields.ts'
+import { QueueBase, type QueueBaseOptions } from './queue-base.ts'
+import { meterCounts } from './telemetry.ts'
+import { workerNameMark } from './worker-options.ts'
+
+/** The reading half of a queue. Ranges include both ends, and -1 is the last place. */
+export class QueueGetters<
+  Data,
+  Result,
+  Name extends string,
+  Options extends QueueBaseOptions,
+> extends QueueBase<Options> {
+  getJob(jobId: string): Promise<Job<Data, Result, Name> | undefined> {
+    return Job.fromId(this, jobId)
+  }
+
+  /** The range applies to each type. */
+  async getJobs(
+    types?: readonly JobType[] | JobType,
+    start = 0,
+    end = -1,
+    asc = false,
+  ): Promise<Job<Data, Result, Name>[]> {
+    const data = await this.data()
+    const found = new Map<string, Entry>()
+    for (const type of typesIn(types))
+      for (const entry of await listJobs(data, type, start, end, asc)) found.set(entry.id, entry)
+    return Array.from(found.values(), (entry) => Job.fromEntry(this, entry))
+  }
+
+  async getRanges(types: readonly JobType[], start = 0, end = 1, asc = false): Promise<string[]> {
+    return (await this.getJobs(types, start, end, asc)).map(({ id }) => id)
+  }
+
+  getWaiting(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('waiting', start, end, true)
+  }
+
+  getWaitingCount(): Promise<number> {
+    return this.getJobCountByTypes('waiting')
+  }
+
+  getActive(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('active', start, end, true)
+  }
+
+  getActiveCount(): Promise<number> {
+    return this.getJobCountByTypes('active')
+  }
+
+  getDelayed(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('delayed', start, end, true)
+  }
+
+  getDelayedCount(): Promise<number> {
+    return this.getJobCountByTypes('delayed')
+  }
+
+  getPrioritized(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('prioritized', start, end, true)
+  }
+
+  getPrioritizedCount(): Promise<number> {
+    return this.getJobCountByTypes('prioritized')
+  }
+
+  getWaitingChildren(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('waiting-children', start, end, true)
+  }
+
+  getWaitingChildrenCount(): Promise<number> {
+    return this.getJobCountByTypes('waiting-children')
+  }
+
+  getCompleted(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('completed', start, end)
+  }
+
+  getCompletedCount(): Promise<number> {
+    return this.getJobCountByTypes('completed')
+  }
+
+  getFailed(start = 0, end = -1): Promise<Job<Data, Result, Name>[]> {
+    return this.getJobs('failed', start, end)
+  }
+
+  getFailedCount(): Promise<number> {
+    return this.getJobCountByTypes('failed')
+  }
+
+  async getJobCounts(...types: JobType[]): Promise<Record<string, number>> {
+    const status = await (await this.data()).link.status()
+    return Object.fromEntries(typesIn(types).map((type) => [type, countOf(status, type)]))
+  }
+
+  async getJobCountByTypes(...types: JobType[]): Promise<number> {
+    return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0)
+  }
+
+  /** Jobs that have not begun. */
+  count(): Promise<number> {
+    return this.getJobCountByTypes('waiting', 'delayed', 'prioritized', 'waiting-children')
+  }
+
+  /** Reads the jobs of each priority but 0. */
+  async getCountsPerPriority(priorities: readonly number[]): Promise<Record<string, number>> {
+    const { link } = await this.data()
+    const counts: Record<string, number> = {}
+    for (const each of priorities) {
+      const query = { state: 'waiting', priority: { min: -each, max: -each }, limit: 1_000 } as const
+      let count = each === 0 ? await this.getWaitingCount() : 0
+      if (each !== 0) for await (const jobs of link.pages(query)) count += jobs.length
+      counts[each] = count
+    }
+    return counts
+  }
+
+  async getJobState(jobId: string): Promise<JobState | 'unknown'> {
+    return (await (await this.data()).find(jobId))?.bullState ?? 'unknown'
+  }
+
+  async getJobLogs(
+    jobId: string,
+    start = 0,
+    end = -1,
+    asc = true,
+  ): Promise<{ logs: string[]; count: number }> {
+    const rows = await logsOf(await this.data(), jobId)
+    return { logs: sliceOf(asc ? rows : rows.toReversed(), start, end), count: rows.length }
+  }
+
+  async getDependencies(
+    id: string,
+    type: 'processed' | 'pending',
+    start: number,
+    end: number,
+  ): Promise<{ items: { id: string; v?: unknown }[]; jobs: JobJson[]; total: number }> {
+    const { editor, name: queue } = await this.data()
+    const rows = await editor.run((edit) =>
+      dependencyRows(edit, { queue, id }, type === 'pending' ? 'unprocessed' : type),
+    )
+    const items = sliceOf(rows, start, end).map(([key, v]) =>
+      type === 'pending' ? { id: key } : { id: key, v },
+    )
+    const nodes = await Promise.all(items.map((item) => readFlow(this, { ...nodeOf(item.id), depth: 1 })))
+    return { items, jobs: nodes.map((node) => node?.job.asJSON() ?? {}), total: rows.length }
+  }
+
+  async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
+    const found = await listSchedulers(await this.data())
+    return sliceOf(asc ? found : found.toReversed(), start, end).map(schedulerJson)
+  }
+
+  async getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
+    const { editor, keys } = await this.data()
+    const found = await editor.run((edit) => edit.read<Scheduler>(keys.of('schedulers', id)))
+    return found && schedulerJson(found)
+  }
+
+  async getJobSchedulersCount(): Promise<number> {
+    const { link, keys } = await this.data()
+    return (await link.store.range({ ...keys.range('schedulers'), countOnly: true })).count
+  }
+
+  async getDeduplicationJobId(id: string): Promise<string | null> {
+    const { editor, name } = await this.data()
+    return (await editor.run((edit) => ownerOf(edit, name, id)))?.job ?? null
+  }
+
+  getDebounceJobId(id: string): Promise<string | null> {
+    return this.getDeduplicationJobId(id)
+  }
+
+  async isPaused(): Promise<boolean> {
+    return (await (await this.data()).link.status()).isPaused
+  }
+
+  async isMaxed(): Promise<boolean> {
+    const { counts, limits } = await (await this.data()).link.status()
+    return counts.active >= (limits.concurrency ?? Infinity)
+  }
+
+  async getGlobalConcurrency(): Promise<number | null> {
+    return (await readLimits(await this.data())).concurrency ?? null
+  }
+
+  async getGlobalRateLimit(): Promise<RateLimit | null> {
+    return (await readLimits(await this.data())).rate ?? null
+  }
+
+  /** How long the queue stays rate limited. If it is not: 0 with `maxJobs` or a global limit, and otherwise -2. */
+  async getRateLimitTtl(maxJobs?: number): Promise<number> {
+    const { heldForMs } = await (await this.data()).link.status()
+    return heldForMs > 0 || maxJobs || (await this.getGlobalRateLimit()) ? heldForMs : -2
+  }
+
+  async getWorkers(): Promise<Record<string, string>[]> {
+    const { link } = await this.data()
+    const client = this.qualifiedName.slice(0, -this.name.length) + Buffer.from(this.name).toString('base64')
+    return byCreation((await readWholeRange(link.store, link.keys.range('members'))).kvs).map((kv) => {
+      const [addr = '', name] = recordIn<MemberRecord>(kv).program.split(workerNameMark)
+      return { id: lastName(kv.key), addr, name: this.name, rawname: name ? `${client}:w:${name}` : client }
+    })
+  }
+
+  async getWorkersCount(): Promise<number> {
+    return (await this.getWorkers()).length
+  }
+
+  async getMetrics(type: 'completed' | 'failed', start = 0, end = -1): Promise<Metrics> {
+    return await readMetrics(await this.data(), type, start, end)
+  }
+
+  async recordJobCountsMetric(...types: JobType[]): Promise<Record<string, number>> {
+    const counts = await this.getJobCounts(...types)
+    meterCounts(this, counts)
+    return counts
+  }
+
+  async exportPrometheusMetrics(labels: Readonly<Record<string, string>> = {}): Promise<string> {
+    const lines: string[] = []
+    const family = (name: string, type: string, help: string, samples: readonly [object, number][]): void => {
+      lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`)
+      for (const [own, value] of samples) {
+        const pairs = Object.entries({ queue: this.name, ...own, ...labels })
+        lines.push(
+          `${name}{${pairs.map(([label, text]) => `${label}="${escaped(text)}"`).join(', ')}} ${value}`,
+        )
+      }
+    }
+    const counts = Object.entries(await this.getJobCounts())
+    family(
+      'bullmq_job_count',
+      'gauge',
+      'Number of jobs in the queue by state',
+      counts.map(([state, count]) => [{ state }, count]),
+    )
+    for (const type of ['completed', 'failed'] as const) {
+      const { meta } = await this.getMetrics(type)
+      family(`bullmq_job_${type}_total`, 'counter', `Total number of ${type} jobs`, [[{}, meta.count]])
+    }
+    return lines.join('\n')
+  }
+}
+
+function escaped(label: string): string {
+  return String(label).replace(/["\\\n]/g, (char) => `\\${char === '\n' ? 'n' : char}`)
+}
+
+function typesIn(types?: readonly JobType[] | JobType): readonly JobType[] {
+  const given = [types ?? []].flat()
+  return given.length === 0 ? jobStates : given
+}

@@ -1,0 +1,90 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { cronTimes } from '../../blocks/cron/cron-times.ts'
+import { badOption } from './errors.ts'
+
+type Moment = Date | string | number
+
+export interface RepeatOptions {
+  /** A cron expression. */
+  readonly pattern?: string | undefined
+  /** In milliseconds. The first job runs at once. */
+  readonly every?: number | undefined
+  /** Time zone of the pattern. Default: that of the process. */
+  readonly tz?: string | undefined
+  readonly startDate?: Moment | undefined
+  readonly endDate?: Moment | undefined
+  /** The most jobs that the scheduler adds. */
+  readonly limit?: number | undefined
+  /** How many of them count as added. */
+  readonly count?: number | undefined
+  /** With a pattern: the first job runs at once. */
+  readonly immediately?: boolean | undefined
+  /** With `every`: jobs run this long after its multiples. */
+  readonly offset?: number | undefined
+}
+
+/** Gives the first time after `millis`, or nothing to end the series. */
+export type RepeatStrategy = (
+  millis: number,
+  opts: RepeatOptions,
+  name?: string,
+) => number | undefined | Promise<number | undefined>
+
+/** Options as they are stored. */
+export interface Repeat extends RepeatOptions {
+  readonly startDate?: number | undefined
+  readonly endDate?: number | undefined
+}
+
+export function checkedRepeat(options: RepeatOptions, nowMs: number): Repeat {
+  const { pattern, every, immediately } = options
+  const [startDate, endDate] = [msOf(options, 'startDate'), msOf(options, 'endDate')]
+  const refuse = (what: string): Error =>
+    badOption('repeat', options, `${what} defined for this repeatable job`)
+  if (endDate !== undefined && endDate < nowMs)
+    throw badOption('endDate', endDate, 'End date must be greater than current timestamp')
+  if (pattern && every) throw refuse('Both .pattern and .every options are')
+  if (!pattern && !every) throw refuse('Either .pattern or .every options must be')
+  if (immediately && startDate !== undefined) throw refuse('Both .immediately and .startDate options are')
+  if (options.offset) wholeNumber('offset', options.offset, 0)
+  return {
+    ...options,
+    startDate,
+    endDate,
+    every: every ? wholeNumber('every', Math.round(every), 1) : undefined,
+  }
+}
+
+/** The default {@link RepeatStrategy}. */
+export function getNextMillis(millis: number, options: RepeatOptions): number | undefined {
+  const { pattern = '', every, tz, immediately } = options
+  if (every) return slotAfter(immediately ? millis - every : millis, every, 0)
+  const times = cronTimes(pattern, tz || Intl.DateTimeFormat().resolvedOptions().timeZone)
+  const nextMs = immediately ? millis : times.next(Math.max(millis, msOf(options, 'startDate') ?? 0))
+  return nextMs <= (msOf(options, 'endDate') ?? Number.MAX_SAFE_INTEGER) ? nextMs : undefined
+}
+
+/** An interval keeps its phase, and skips the times that it has missed. */
+export function nextInterval(
+  every: number,
+  { startDate, offset }: Repeat,
+  nowMs: number,
+  lastMs?: number,
+): number {
+  if (lastMs !== undefined) return slotAfter(Math.max(lastMs, nowMs - 1), every, lastMs)
+  if (startDate !== undefined) return Math.max(startDate, nowMs)
+  return offset ? slotAfter(nowMs, every, offset) : nowMs
+}
+
+function slotAfter(afterMs: number, everyMs: number, originMs: number): number {
+  return originMs + (Math.floor((afterMs - originMs) / everyMs) + 1) * everyMs
+}
+
+function msOf(options: RepeatOptions, field: 'startDate' | 'endDate'): number | undefined {
+  const moment = options[field]
+  if (!moment) return undefined
+  const ms = typeof moment === 'string' ? Date.parse(moment) : Math.ceil(Number(moment))
+  if (!Number.isFinite(ms)) throw invalidArgument(field, moment, 'a date')
+  return ms
+}

@@ -1,0 +1,121 @@
+import type { ForkOptions } from 'node:child_process'
+import { statSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
+import type { WorkerOptions } from 'node:worker_threads'
+import type { Any } from '../any.ts'
+import { badOption } from '../errors.ts'
+import type { Job } from '../job.ts'
+import type { JobJson } from '../job-fields.ts'
+import { Calls, jobMethods } from './messages.ts'
+
+export interface SandboxSettings {
+  /** A processor file runs in threads. Default: in child processes. */
+  readonly useWorkerThreads?: boolean
+  readonly workerForkOptions?: ForkOptions
+  readonly workerThreadsOptions?: WorkerOptions
+}
+
+/** The job that a processor file gets. */
+export type SandboxedJob<Data = Any, Result = Any> = JobJson &
+  Pick<Job<Data, Result>, (typeof jobMethods)[number] | 'id' | 'name' | 'data' | 'opts'>
+
+/** Runs a processor file. It starts a sandbox for each job in flight, and reuses those that survive. */
+export class SandboxPool {
+  readonly #url: string
+  readonly #settings: SandboxSettings
+  readonly #all = new Set<Sandbox>()
+
+  constructor(file: string | URL, settings: SandboxSettings) {
+    const tried = typeof file === 'string' ? [file, `${file}.js`].map((path) => pathToFileURL(path)) : [file]
+    const found = tried.find((url) => statSync(url, { throwIfNoEntry: false })?.isFile())
+    if (found === undefined) throw badOption('processor', file, `File ${String(file)} does not exist`)
+    this.#url = found.href
+    this.#settings = settings
+  }
+
+  readonly process = async (job: Job, token?: string, signal?: AbortSignal): Promise<unknown> => {
+    for (const each of this.#all) if (each.hasEnded) this.#all.delete(each)
+    const sandbox =
+      [...this.#all].find((each) => each.job === undefined) ?? new Sandbox(this.#url, this.#settings)
+    this.#all.add(sandbox)
+    return await sandbox.run(job, token, signal)
+  }
+
+  close(): void {
+    for (const sandbox of this.#all) sandbox.end(new Error('the worker is closed'))
+  }
+}
+
+class Sandbox {
+  job: Job | undefined
+  hasEnded = false
+  readonly #calls: Calls
+  readonly #kill: () => unknown
+  readonly #loaded: Promise<unknown>
+
+  constructor(url: string, settings: SandboxSettings) {
+    const { events, post, kill } = start(settings)
+    this.#kill = kill
+    this.#calls = new Calls(post, (method, args) => this.#serve(method, args))
+    events.on('message', (envelope) => void this.#calls.receive(envelope))
+    events.on('error', (error: Error) => this.end(error))
+    events.on('exit', (code: number | null, signal?: string) =>
+      this.end(new Error(`Unexpected exit code: ${code} signal: ${signal ?? null}`)),
+    )
+    this.#loaded = this.#calls.ask('load', url)
+    this.#loaded.catch((error: Error) => this.end(error))
+  }
+
+  async run(job: Job, token?: string, signal?: AbortSignal): Promise<unknown> {
+    const cancel = (): void => void this.#calls.ask('cancel', signal?.reason).catch(() => {})
+    this.job = job
+    try {
+      await this.#loaded
+      const result = this.#calls.ask('run', { ...job.asJSONSandbox(), data: job.data as unknown }, token)
+      if (signal?.aborted === true) cancel()
+      signal?.addEventListener('abort', cancel)
+      return (await result) ?? null
+    } finally {
+      signal?.removeEventListener('abort', cancel)
+      this.job = undefined
+    }
+  }
+
+  end(reason: Error): void {
+    this.#calls.failAll(reason)
+    if (!this.hasEnded) this.#kill()
+    this.hasEnded = true
+  }
+
+  #serve(method: string, [subject, ...args]: unknown[]): unknown {
+    if (method === 'crashed') return this.end(Object.assign(new Error(), subject))
+    // A late call must not change the next job.
+    if (this.job === undefined || this.job.id !== subject || !jobMethods.some((name) => name === method))
+      return undefined
+    return Reflect.apply(Reflect.get(this.job, method) as () => unknown, this.job, args)
+  }
+}
+
+function start({ useWorkerThreads, workerForkOptions, workerThreadsOptions }: SandboxSettings): {
+  readonly events: NodeJS.EventEmitter
+  readonly post: (envelope: object) => void
+  readonly kill: () => unknown
+} {
+  const main = new URL('./sandbox-main.js', import.meta.url)
+  if (useWorkerThreads === true) {
+    const thread = new (process.getBuiltinModule('node:worker_threads').Worker)(main, workerThreadsOptions)
+    return {
+      events: thread,
+      post: (envelope) => thread.postMessage(envelope),
+      kill: () => thread.terminate(),
+    }
+  }
+  const child = process.getBuiltinModule('node:child_process').fork(main, [], workerForkOptions)
+  child.stdout?.pipe(process.stdout)
+  child.stderr?.pipe(process.stderr)
+  return {
+    events: child,
+    post: (envelope) => child.send(envelope, () => {}),
+    kill: () => child.kill('SIGKILL'),
+  }
+}

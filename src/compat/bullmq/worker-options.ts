@@ -1,0 +1,75 @@
+import { withDefaults } from '../../core/base/with-defaults.ts'
+import { checkedRate, type RateLimit } from './data/queue-limits.ts'
+import { badOption } from './errors.ts'
+import type { BackoffStrategy } from './job-failure.ts'
+import type { KeepJobs } from './job-options.ts'
+import type { QueueBaseOptions } from './queue-base.ts'
+import type { RepeatStrategy } from './repeat-times.ts'
+import type { SandboxSettings } from './sandbox/sandbox-pool.ts'
+
+export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
+  /** Shown in `job.processedBy` and `queue.getWorkers()`. */
+  readonly name?: string
+  /** Jobs at a time in this worker. Default 1. */
+  readonly concurrency?: number
+  /** Jobs started in so many milliseconds, over all workers of the queue. */
+  readonly limiter?: RateLimit
+  /** Default true. */
+  readonly autorun?: boolean
+  readonly removeOnComplete?: KeepJobs
+  readonly removeOnFail?: KeepJobs
+  readonly settings?: { readonly backoffStrategy?: BackoffStrategy; readonly repeatStrategy?: RepeatStrategy }
+  /** How many minutes `queue.getMetrics()` covers. */
+  readonly metrics?: { readonly maxDataPoints?: number }
+  /** The jobs of a dead worker stall after this many milliseconds. Default 10,000. */
+  readonly lockDuration?: number
+  /** A job stalls after `lockDuration`, unless `job.extendLock()` is called. */
+  readonly skipLockRenewal?: boolean
+  /** Leaves stalled jobs to other workers. */
+  readonly skipStalledCheck?: boolean
+  /** A job that stalls more often fails. Default 1. */
+  readonly maxStalledCount?: number
+  /** A job that starts more often fails. */
+  readonly maxStartedAttempts?: number
+  /** How many seconds `getNextJob` waits. Default 5. */
+  readonly drainDelay?: number
+  /** This and the following options have no effect: workers are notified, and do not poll. */
+  readonly stalledInterval?: number
+  readonly lockRenewTime?: number
+  readonly runRetryDelay?: number
+  readonly maximumRateLimitDelay?: number
+}
+
+export const workerOptionNames = [
+  ...['concurrency', 'limiter', 'autorun', 'removeOnComplete', 'removeOnFail', 'metrics', 'lockDuration'],
+  ...['skipLockRenewal', 'skipStalledCheck', 'maxStalledCount', 'maxStartedAttempts', 'drainDelay'],
+  ...['stalledInterval', 'lockRenewTime', 'runRetryDelay', 'maximumRateLimitDelay'],
+  ...['useWorkerThreads', 'workerForkOptions', 'workerThreadsOptions'],
+]
+
+/** Stands between the process and the worker's name in the list of a queue's workers. */
+export const workerNameMark = ', worker '
+
+export function checkedWorkerOptions(options: WorkerOptions): WorkerOptions {
+  if (!options?.connection) throw badOption('connection', undefined, 'Worker requires a connection')
+  const check = (
+    field: keyof WorkerOptions,
+    isAllowed: (value: number) => boolean,
+    allowed: string,
+  ): void => {
+    const value = options[field]
+    if (value !== undefined && (typeof value !== 'number' || !isAllowed(value)))
+      throw badOption(field, value, `${field} must be ${allowed}`)
+  }
+  for (const field of ['maxStalledCount', 'maxStartedAttempts'] as const)
+    check(field, (value) => value >= 0, 'greater or equal than 0')
+  for (const field of ['stalledInterval', 'drainDelay', 'lockDuration'] as const)
+    check(field, (value) => value > 0, 'greater than 0')
+  const limiter = options.limiter && checkedRate(options.limiter)
+  return withDefaults({ concurrency: 1, autorun: true }, { ...options, limiter })
+}
+
+export function checkedConcurrency(concurrency: number): number {
+  if (Number.isFinite(concurrency) && concurrency >= 1) return Math.ceil(concurrency)
+  throw badOption('concurrency', concurrency, 'concurrency must be a finite number greater than 0')
+}
