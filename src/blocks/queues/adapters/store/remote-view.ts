@@ -6,10 +6,13 @@ import {
   type RangeRequest,
   type Store,
 } from '../../../../core/contracts/store.ts'
+import { modelKinds, queuesRoot } from '../../model/layout.ts'
 import type { KeyView } from './backend.ts'
 
 /** A round trip costs more than this many pages of an index. */
 const scanMin = 4
+const modelKey = new RegExp(`^${queuesRoot}[^/]+/(${modelKinds.join('|')})`)
+const isHead = ({ key }: RangeRequest): boolean => key.endsWith('/head')
 
 /** Evaluates on one revision of a store. Each run names the keys that it lacks, and they are fetched together for the next. */
 export async function readRemotely<Result>(
@@ -72,11 +75,14 @@ class RemoteView implements KeyView {
   }
 
   async fetch(): Promise<void> {
-    const requests = [...this.#missing.values()]
+    // The first read sets the revision, which on shards covers only the keys that it names.
+    const requests = [...this.#missing.values()].sort((a, b) => Number(isHead(b)) - Number(isHead(a)))
     this.#missing.clear()
     while (requests.length > 0) {
       const part = requests.splice(0, limitsOf(this.#store.capabilities).txnOperationsMax)
-      const then = part.map((request) => ({ op: 'range', ...request, revision: this.#revision }) as const)
+      const then = part.map(
+        (request) => ({ op: 'range', ...request, revision: this.#revisionOf(request) }) as const,
+      )
       const { replies, revision } = await this.#store.txn({ then }, this.#options)
       this.#revision ??= revision
       for (const [index, reply] of replies.entries()) {
@@ -87,13 +93,21 @@ class RemoteView implements KeyView {
     }
   }
 
+  /** No head guards a caller's own keys, so on another shard they may be newer than the revision. */
+  #revisionOf({ key }: RangeRequest): number | undefined {
+    return this.#store.capabilities.sharded === true && !modelKey.test(key) ? undefined : this.#revision
+  }
+
   /** Reads on where the bound on a reply's bytes has cut it. */
   async #completed({ request, kvs, more }: Fetched): Promise<Fetched> {
     while (more && kvs.length < (request.limit || Infinity)) {
       const last = kvs.at(-1)?.key
       const rest =
         last === undefined ? {} : request.order === 'descending' ? { end: last } : { key: `${last}\0` }
-      const reply = await this.#store.range({ ...request, ...rest, revision: this.#revision }, this.#options)
+      const reply = await this.#store.range(
+        { ...request, ...rest, revision: this.#revisionOf(request) },
+        this.#options,
+      )
       kvs = kvs.concat(reply.kvs)
       more = reply.more
     }
