@@ -14,8 +14,7 @@ const rights =
 
 /** A server with default settings, and the ACL user of the docs. */
 async function start() {
-  const server = await RedisServer.start({})
-  await server.command('acl', 'setuser', 'app', 'on', '>secret', ...rights.split(' '))
+  const server = await RedisServer.start({ user: `app on >secret ${rights}` })
   const logged: string[] = []
   const world = createNodeWorld({ dataFolder: '.', logger: { log: (_, text) => void logged.push(text) } })
   const store = await openRedisStore(world, { url: `redis://app:secret@${server.address}` })

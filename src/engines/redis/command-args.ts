@@ -62,8 +62,13 @@ function operationArgs(operation: Operation): RedisArgument[] {
 
 /** The two bounds as an index of Redis has them. */
 export function boundArgs({ key, end }: KeyRange): [low: RedisArgument, high: RedisArgument] {
-  if (end === null) return [bufferOf(`[${key}`), '+']
-  return [bufferOf(`[${key}`), end === undefined ? bufferOf(`[${key}`) : bufferOf(`(${end}`)]
+  if (end === null) return [argumentOf(`[${key}`), '+']
+  return [argumentOf(`[${key}`), end === undefined ? argumentOf(`[${key}`) : argumentOf(`(${end}`)]
+}
+
+/** The library sends a command without buffers faster. */
+function argumentOf(bytes: ByteString): RedisArgument {
+  return /^[ -~]*$/.test(bytes) ? bytes : bufferOf(bytes)
 }
 
 export function bufferOf(bytes: ByteString): Buffer {

@@ -45,11 +45,11 @@ local function field(number, key)
   return struct.pack('>d', number) .. key
 end
 
--- On a primary only, and in the store that the caller means.
-local function enter()
-  local info = call('INFO', 'server', 'replication')
+-- On a primary only, and in the store that the caller means. Learning the server's run takes half of the time.
+local function enter(isWithoutRun)
+  local info = isWithoutRun and call('INFO', 'replication') or call('INFO', 'server', 'replication')
   if not string.find(info, 'role:master', 1, true) then fail('READONLY', 'this server is a replica') end
-  run = string.match(info, 'run_id:(%w+)')
+  if not isWithoutRun then run = string.match(info, 'run_id:(%w+)') end
   local meta = call('HMGET', META, 'id', 'revision', 'compacted', 'purged', 'run', 'epoch', 'leaseEpoch', 'seen', 'nextLease')
   local wanted = take()
   if not meta[1] then fail('ALTHINGGONE', 'the store is not there') end

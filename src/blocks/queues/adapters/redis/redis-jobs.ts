@@ -1,4 +1,5 @@
 import { createDeferred } from '../../../../core/base/deferred.ts'
+import { flattened } from '../../../../core/base/flattened.ts'
 import { asAlthingError, invalidArgument, isAlthingError } from '../../../../core/contracts/errors.ts'
 import type {
   JobEventBatch,
@@ -34,6 +35,7 @@ type RawEvents = [newest: number, forgotten: number, ...entries: [number, Buffer
 /** The queue contract as scripts, on the connection of the store. */
 export class RedisJobs implements JobStore {
   readonly atomicJobsMax = atomicJobsMax
+  readonly isBesideKeys = true
   readonly #options: RedisAccess
   readonly #calls: Calls<ScriptCall, unknown>
   readonly #runs: BatchQueue<RedisArgument[], RawStepReply[], ScriptCall, unknown>
@@ -55,7 +57,7 @@ export class RedisJobs implements JobStore {
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
     const encoded = steps.map(stepArgs)
     const sent = encoded.filter((each) => Array.isArray(each))
-    const raw = await this.#runs.submit([String(sent.length), ...sent.flat()], options)
+    const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0
     return encoded.map((each, i) => {
       if (!Array.isArray(each)) return { refused: 'error', error: each }

@@ -1,3 +1,4 @@
+import { flattened } from '../../../../core/base/flattened.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { reserveShare, reserveShares } from '../../../../core/contracts/store-reserve.ts'
@@ -11,6 +12,8 @@ import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import type { RawStepReply } from './replies.ts'
 import { runScript } from './scripts/run.ts'
+
+const unmovedKeys = /^\/althing\/queues\/[^/]+\/(inbox|jobs|done|dead)\//
 
 /** The server does nothing else during a step. */
 export const atomicJobsMax = 50_000
@@ -26,7 +29,7 @@ export function stepBatches(
   return {
     bytesOf,
     callOf: (calls, number) => {
-      const args = [place.channel, String(number), flag(isUnanswered), ...calls.flat()]
+      const args = [place.channel, String(number), flag(isUnanswered), ...flattened(calls, (call) => call)]
       isUnanswered = true
       return { script: runScript, session, args }
     },
@@ -106,6 +109,8 @@ function shareOf({ commands, txn }: JobStep): number | undefined {
   if (changes(({ ifDelivery }) => ifDelivery !== undefined)) return reserveShares.finish
   // Jobs that take the place of keys are not new work.
   if (has('add'))
-    return txn?.then.some(({ op }) => op === 'delete') === true ? reserveShares.start : reserveShares.none
+    return txn?.then.some(({ key }) => unmovedKeys.test(key)) === true
+      ? reserveShares.move
+      : reserveShares.none
   return txn === undefined ? reserveShares.upkeep : reserveShare({ ...txn, else: [] })
 }

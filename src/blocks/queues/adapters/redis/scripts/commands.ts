@@ -1,6 +1,5 @@
 /** The commands of the queue contract. Each takes the queue and the command as JSON has it, and returns what `replies.ts` reads. */
 export const commands = String.raw`
-local claimedMax, dueMax, sparedMax = 1000, 1000, 1000
 local commands = {}
 
 local function wholeMs(ms)
@@ -150,88 +149,11 @@ function commands.change(q, command)
   end
   return versions
 end
+`
 
--- Returns when the next delayed job is due.
-local function promote(q)
-  if q.head.counts[stateCodes.delayed] == 0 then return never end
-  local due = members(q, 'delayed', '-', '(' .. pack('>d', now + 1), dueMax)
-  loadJobs(q, due, idOfMember)
-  for _, member in ipairs(due) do
-    local job = q.jobs[idOfMember(member)]
-    index(q, job, -1)
-    if job.whenDue ~= 0 then place(q, job, job.whenDue) end
-    job.state, job.atMs, q.mayHaveWork = 'waiting', 0, true
-    save(q, job)
-    emit(q, job.id, 'delayed', 'waiting', job.attempts)
-  end
-  local first = members(q, 'delayed', '-', '+', '1')[1]
-  return first and unpackStruct('>d', first) or never
-end
-
-local function start(q, job, worker)
-  local head = q.head
-  index(q, job, -1)
-  head.token = max(head.token, revision) + 1
-  job.state, job.worker, job.token, job.atMs, job.attempts = 'active', worker, head.token, now, job.attempts + 1
-  job.version = nextStamp(q)
-  job.mark = job.version
-  if q.limits.rate then head.starts[1], job.starts = head.starts[1] + 1, 1 end
-  if job.key == '' then head.turn = job.version
-  else
-    local key = touch(q, job.key)
-    key.turn = nil
-    if keyRate(q) then key.starts[1], job.starts = key.starts[1] + 1, job.starts + 2 end
-  end
-  save(q, job)
-  emit(q, job.id, 'waiting', 'active', job.attempts, worker)
-end
-
--- The key whose turn comes before that of this job without a key.
-local function keyBefore(q, plain)
-  if q.head.keyed == 0 then return nil end
-  local turn = members(q, 'turns', '-', plain and '(' .. sub(plain, 1, 8) .. pack('>d', q.head.turn) or '+', '1')[1]
-  return turn and idOfMember(turn)
-end
-
--- Returns the jobs, and when more may start.
-local function startJobs(q, worker, most)
-  local jobs, bytes, taken = {}, 0, 0
-  local plain = heldUntil(q) > now and {} or members(q, 'waiting', '-', '+', min(most, claimedMax))
-  loadJobs(q, plain, idOfMember)
-  for _ = 1, claimedMax do
-    if #jobs >= most then return jobs, never end
-    local time = heldUntil(q)
-    if time > now or bytes >= pageBytesMax then return jobs, time end
-    local member = plain[taken + 1]
-    local key = keyBefore(q, member)
-    -- The limits may have become stricter since the key got its turn.
-    if key then member = keyFreeAt(q, touch(q, key)) <= now and firstOfKey(q, key)
-    elseif member then taken = taken + 1
-    else return jobs, never end
-    if member then
-      local job = jobAt(q, idOfMember(member))
-      start(q, job, worker)
-      jobs[#jobs + 1], bytes = job, bytes + job.bodyBytes + job.noteBytes
-    end
-    settleKeys(q)
-  end
-  return jobs, now
-end
-
--- -> { jobs, milliseconds until more may start or -1, whether a rate applies }
-function commands.claim(q, command)
-  local head, jobs, time = q.head, {}, never
-  local dueAt = promote(q)
-  if head.hasKeys then wakeKeys(q, dueMax) end
-  settleKeys(q)
-  local most = min(command.most, (q.limits.concurrency or never) - head.counts[stateCodes.active])
-  if most > 0 and not head.isPaused and head.counts[stateCodes.waiting] > 0 then
-    jobs, time = startJobs(q, command.worker, most)
-    if head.keyed > 0 then time = min(time, nextWake(q)) end
-  end
-  time = #jobs < command.most and min(time, dueAt) or never
-  return { shown(q, jobs), time == never and -1 or max(0, time - now), (q.limits.rate or keyRate(q)) and 1 or 0 }
-end
+/** Defines `trim`, `configure`, `emit` and `drop`. */
+export const upkeep = String.raw`
+local sparedMax = 1000
 
 -- After many unique jobs a trim stops. The next goes on from there, until the first of them is no longer unique.
 function commands.trim(q, command)

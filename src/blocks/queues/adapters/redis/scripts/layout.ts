@@ -26,7 +26,7 @@ local ended = { completed = true, cancelled = true, dead = true }
 local recordFormat = '${jobRecordStart}sBi4ddddddI4I4bB'
 -- Lua's unpack has a small stack.
 local argumentsMax, pageBytesMax = 2000, 4194304
-local queues = {}
+local queues, jobsSeen = {}, 0
 
 local function callInPieces(command, key, list)
   for first = 1, #list, argumentsMax do call(command, key, unpack(list, first, min(first + argumentsMax - 1, #list))) end
@@ -41,7 +41,7 @@ local function queueOf(name)
     stamp = 0, order = 0, turn = 0, number = 0, token = tonumber(call('HGET', META, 'droppedToken') or 0),
     limits = '{}', limitsVersion = 0, heldUntil = 0, starts = { 0 }, spared = {}, eventBytes = 0, forgotten = 0,
   }
-  queues[name] = { name = name, prefix = prefix, head = head, isNew = not stored, limits = cjson.decode(head.limits),
+  queues[name] = { name = name, prefix = prefix, head = head, isNew = not stored, limits = head.limits == '{}' and {} or cjson.decode(head.limits),
     jobs = {}, keys = {}, touched = {}, writes = {}, events = {} }
   return queues[name]
 end
@@ -108,7 +108,7 @@ local function loadJobs(q, items, idOf)
     local id = idOf(items[i])
     if id and jobs[id] == nil then ids[#ids + 1] = id end
   end
-  work = work + #items
+  jobsSeen = jobsSeen + #items
   eachField(q, 'jobs', ids, function(id, record) jobs[id] = record and jobOf(id, record) end)
 end
 

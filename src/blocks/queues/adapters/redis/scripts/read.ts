@@ -100,7 +100,7 @@ function reads.events(q, from)
   return answer
 end
 
-enter()
+enter(true)
 return reads[take()](queueOf(take()), cjson.decode(take()))
 `
 

@@ -2,14 +2,15 @@ import { script } from '../../../../../engines/redis/script.ts'
 import { prelude, scanning, timekeeping } from '../../../../../engines/redis/scripts/prelude.ts'
 import { reading } from '../../../../../engines/redis/scripts/reading.ts'
 import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/writing.ts'
-import { commands } from './commands.ts'
+import { claiming } from './claiming.ts'
+import { commands, upkeep } from './commands.ts'
 import { layout } from './layout.ts'
 import { rates, turns } from './turns.ts'
 
 const main = String.raw`
 local SESSION = KEYS[11]
-local workMax, eventBytesMax, eventBytesWhenFull = 4096, 4194304, 65536
-local isFull
+local jobsMax, eventBytesMax, eventBytesWhenFull = 4096, 4194304, 65536
+local isFull, readTxn, refusalOfTxn
 
 local function jobsAreAsExpected(step)
   for _, command in ipairs(step) do
@@ -28,13 +29,28 @@ local function jobsAreAsExpected(step)
   return true
 end
 
-local function refusalOfTxn(txn)
-  -- The compares may ask for fences.
-  for _, q in pairs(queues) do flushed(q, 'jobs') end
-  if isStale() then refresh() end
-  local reply = applyTxn(txn, pageBytesMax)
-  if type(reply[1]) == 'string' then return reply end
-  if reply[2] == 0 then return { 'compare' } end
+-- Redis creates a script's functions again on each call, which costs more than adding a job. So these parts are defined on demand.
+local function defineClaim() ${claiming} end
+local function defineUpkeep() ${upkeep} end
+local function defineTxn()
+  ${scanning}${reading}${writing}
+  readTxn = takeTxn
+  function refusalOfTxn(txn)
+    -- The compares may ask for fences.
+    for _, q in pairs(queues) do flushed(q, 'jobs') end
+    run = run or string.match(call('INFO', 'server'), 'run_id:(%w+)')
+    if isStale() then refresh() end
+    local reply = applyTxn(txn, pageBytesMax)
+    if type(reply[1]) == 'string' then return reply end
+    if reply[2] == 0 then return { 'compare' } end
+  end
+end
+
+local function applyCommand(command)
+  if not commands[command.type] then
+    if command.type == 'claim' then defineClaim() else defineUpkeep() end
+  end
+  return commands[command.type](queueOf(command.queue), command)
 end
 
 -- A script is not undone, so every refusal comes before the first change.
@@ -42,7 +58,9 @@ local function applyStep()
   local isJson, step = pcall(cjson.decode, take())
   local share, flags = string.match(take(), '([^ ]*) (.*)')
   local range = string.find(flags, 'k') and { take(), take() }
-  local txn = string.find(flags, 't') and takeTxn()
+  local hasTxn = string.find(flags, 't')
+  if hasTxn and not readTxn then defineTxn() end
+  local txn = hasTxn and readTxn()
   if not isJson then return { 'malformed' } end
   if range and call('ZLEXCOUNT', INDEX, range[1], range[2]) > 0 then return { 'keys' } end
   if (txn or string.find(flags, 'a')) and not jobsAreAsExpected(step) then return { 'job' } end
@@ -50,7 +68,7 @@ local function applyStep()
   local refusal = txn and refusalOfTxn(txn)
   if refusal then return refusal end
   local replies = { 0 }
-  for i, command in ipairs(step) do replies[i + 1] = commands[command.type](queueOf(command.queue), command) end
+  for i, command in ipairs(step) do replies[i + 1] = applyCommand(command) end
   return replies
 end
 
@@ -78,7 +96,7 @@ local function storeQueue(q)
   return true
 end
 
-enter()
+enter(true)
 local channel, sequence, mustRemember = take(), takeNumber(), take() == '1'
 local last = tonumber(call('HGET', SESSION, 'sequence') or '0')
 if last == sequence then return cmsgpack.unpack(call('HGET', SESSION, 'answer')) end
@@ -88,11 +106,13 @@ readClock()
 isFull = isOutOfMemory(redis.pcall('SET', QUEUES .. '/', '', 'XX'))
 if isFull then call('DEL', QUEUES .. '/') end
 local before, answer = revision, {}
-while at < #ARGV and work < workMax do
-  answer[#answer + 1] = takeList(function()
+while at < #ARGV and jobsSeen < jobsMax do
+  local replies = {}
+  for i = 1, takeNumber() do
     for _, q in pairs(queues) do q.promised = nil end
-    return applyStep()
-  end)
+    replies[i] = applyStep()
+  end
+  answer[#answer + 1] = replies
 end
 for _, q in pairs(queues) do mustRemember = storeQueue(q) or mustRemember end
 if revision > before then
@@ -112,8 +132,4 @@ return answer
  * KEYS[11]: the session. ARGV: store, channel, batch, whether to remember a batch that changes nothing, and for each call the number of steps and the steps of `steps.ts`.
  * -> for each step of each call { 0, replies... } or a refusal
  */
-export const runScript = script(
-  'runJobs',
-  ...[prelude, timekeeping, scanning, reading, writing, room],
-  ...[layout, rates, turns, commands, main],
-)
+export const runScript = script('runJobs', prelude, timekeeping, room, layout, rates, turns, commands, main)

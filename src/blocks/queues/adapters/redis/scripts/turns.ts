@@ -94,15 +94,4 @@ local function settleKeys(q)
   end
   q.touched, q.isChanged, q.head.hasKeys = {}, true, true
 end
-
-local function wakeKeys(q, most)
-  for _, member in ipairs(members(q, 'parked', '-', '(' .. pack('>dd', q.head.limitsVersion, now + 1), most)) do touch(q, idOfMember(member)) end
-end
-
-local function nextWake(q)
-  local member = members(q, 'parked', '-', '+', '1')[1]
-  if not member then return never end
-  local version, time = unpackStruct('>dd', member)
-  return version < q.head.limitsVersion and now or time
-end
 `
