@@ -32,10 +32,12 @@ const sweepMax = 100
 /** Unblocks or fails each job with `after`, once. A dependency that the queue does not know counts as completed. */
 export class JobDependencies {
   readonly #link: QueueLink
+  readonly #wallAheadMs: number
   #sweptTo: string | undefined
 
   constructor(link: QueueLink) {
     this.#link = link
+    this.#wallAheadMs = link.world.clock.wallMs() - link.world.clock.monotonicMs()
   }
 
   /** Does all that is due. Rejects with `conflict` while others keep changing the same jobs. */
@@ -155,7 +157,10 @@ export class JobDependencies {
         message: 'a job that had to come before it failed',
       })
     const isFree = wait.open === 0 && wait.linked === new Set(header.after).size
-    const start = isFree ? startOf(header, this.#link.world.clock.wallMs(), false) : {}
+    const { clock } = this.#link.world
+    // A clock that was set forward must not end the job's delay.
+    const nowMs = Math.min(clock.wallMs(), clock.monotonicMs() + this.#wallAheadMs)
+    const start = isFree ? startOf(header, nowMs, false) : {}
     const note = noteText({ ...noteOf(job), wait: isFree ? undefined : wait })
     return { change: { id: job.id, ifVersion: job.version, note, ...start } }
   }
