@@ -74,9 +74,10 @@ const examinedMax = 10_000
 /** Finds jobs for people to look at. A cursor is a stored state and the engine's cursor. */
 export async function findJobs(
   link: QueueLink,
-  { state, contains = '', limit, cursor }: JobFilter,
+  { state, contains = '', limit: given, cursor }: JobFilter,
   call: CallOptions,
 ): Promise<JobPage> {
+  const limit = given > 0 ? Math.ceil(given) : Infinity
   const { nowMs, counts, retrying } = await link.status(call)
   const sizes = state === 'retrying' ? { ...counts, waiting: retrying.waiting } : counts
   const all: readonly StoredState[] = state === undefined ? openStates : kinds[state]

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
-import { type App, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { reject } from '../../queues/job-errors.ts'
 import { QueueOverview } from '../../queues/queue-overview.ts'
 import { TransactionService } from '../transaction-service.ts'
