@@ -110,7 +110,7 @@ describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
 
   test('work as the documented example shows', async () => {
     await pool.query('create table orders (id text); create table invoices (id text)')
-    await (await openShop(althing as never, kysely())('first')).result()
+    await (await openShop(althing, kysely())('first')).result()
     expect((await pool.query('table invoices')).rows).toEqual([{ id: 'first' }])
   })
 

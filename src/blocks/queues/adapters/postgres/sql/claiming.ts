@@ -1,5 +1,5 @@
 import { movesOf } from './bookkeeping.ts'
-import { is, jobJson, never, replyBytesMax } from './tables.ts'
+import { is, jobTexts, never, replyBytesMax } from './tables.ts'
 
 /** Bounds the time for which one claim holds its queue. Where more is left, the worker is told to ask again. */
 const workMax = 1_000
@@ -58,18 +58,21 @@ create type job_pick as (q job_queues, addresses tid[], retry_ms bigint);
 
 create function pick_in_line(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
 declare
-  v_picked tid[] := '{}';
-  v_bytes bigint := 0;
-  j record;
+  v_wanted bigint := least(p_most, q.counts[${is.waiting}]);
+  v_count bigint := least(v_wanted, ${workMax});
+  v_picked tid[];
+  v_last bigint[];
+  v_fits boolean;
 begin
-  for j in select ctid, rank, seq, ${bytes} ${fromHead(is.waiting)} order by rank, seq limit least(p_most, q.counts[${is.waiting}], ${workMax}) loop
-    v_picked := array_append(v_picked, j.ctid);
-    v_bytes := v_bytes + j.bytes;
-    exit when v_bytes > ${replyBytesMax};
+  loop
+    select array_agg(ctid), max(array[rank, seq]), sum(bytes) <= ${replyBytesMax} or v_count = 1 into v_picked, v_last, v_fits
+    from (select ctid, rank, seq, ${bytes} ${fromHead(is.waiting)} order by rank, seq limit v_count) first;
+    exit when v_fits is not false;
+    v_count := v_count / 2;
   end loop;
-  q.head_rank[${is.waiting}] := j.rank;
-  q.head_seq[${is.waiting}] := j.seq + 1;
-  return (q, v_picked, case when cardinality(v_picked) < least(p_most, q.counts[${is.waiting}]) then p_now end);
+  q.head_rank[${is.waiting}] := v_last[1];
+  q.head_seq[${is.waiting}] := v_last[2] + 1;
+  return (q, v_picked, case when v_count < v_wanted then p_now end);
 end $$;
 
 create function pick_in_turns(q job_queues, p_most bigint, p_now bigint) returns job_pick language plpgsql as $$
@@ -129,11 +132,11 @@ begin
     update jobs j set line = line_of(q.number, ${is.active}), state = ${is.active}, rank = 0, version = q.tick + n, at_ms = p_now,
       delivery = q.token, attempts = attempts + 1, is_starting = p_is_rated, worker = p_worker
     from unnest(p_addresses) with ordinality picked(address, n) where j.ctid = address
-    returning ${jobJson} as job, name, attempts, priority, lane, rank, seq, lane is null and priority = 0 and attempts = 1 as is_plain,
+    returning ${jobTexts} as job, name, attempts, priority, lane, rank, seq, lane is null and priority = 0 and attempts = 1 as is_plain,
       state_of('waiting', lane is not null) as was
   )
   select ${movesOf('is_plain', is.waiting, is.active, `was, ${is.active}, lane, priority <> 0, false, attempts > 1, false, false, false`)},
-    array_agg(concat_ws('/', split_part(name, '/', 2), was, ${is.active}, attempts, p_worker)), string_agg(job, ',')
+    array_agg(concat_ws('/', split_part(name, '/', 2), case when is_plain then '${is.waiting}/${is.active}/1' else concat_ws('/', was, ${is.active}, attempts) end, p_worker)), to_json(array_agg(job))
   into v_moves, v_events, v_jobs from moved;
   q.tick := q.tick + cardinality(p_addresses);
   if p_is_rated then q.starting := q.starting + cardinality(p_addresses); end if;

@@ -93,7 +93,7 @@ begin
         v_claim := claim_jobs(q, v_command, p_now);
         v_done := (v_claim.q, v_claim.reply);
         if v_claim.claimed is not null then
-          claimed := concat_ws(',', claimed, concat(to_json(q.name || '/' || (v_done.q).token), ':[', v_claim.claimed, ']'));
+          claimed := concat_ws(',', claimed, concat(to_json(q.name || '/' || (v_done.q).token), ':', v_claim.claimed));
           claims := claims || array[[v_at, q.number, (v_done.q).token]];
         end if;
       elsif v_type = 'removed' then v_done := remove_held(q, v_command->'changes', p_now);

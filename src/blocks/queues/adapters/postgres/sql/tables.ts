@@ -71,10 +71,12 @@ create table jobs (
   -- Of an active job: claimed under a rate, and unchanged since.
   is_starting boolean not null,
   -- NUMBER/ID and NUMBER/KEY, with the number of the queue.
-  name text collate "C" primary key, lane text collate "C",
-  worker text not null, note text not null, body text not null
+  name text collate "C", lane text collate "C",
+  worker text not null, note text not null, body text not null,
+  -- A claim adds a second entry for each job. With room for it, no page splits.
+  primary key (name) with (fillfactor = 48, deduplicate_items = off)
 ) with (${oftenVacuumed});
-create index jobs_in_line on jobs (line, rank, seq);
+create index jobs_in_line on jobs (line, rank, seq) with (deduplicate_items = off);
 create index jobs_in_lane on jobs (lane, state, priority, place)
   where lane is not null and (state in (${is.keyed}, ${is.active}) or state = ${is.delayed} and attempts > 0);
 
@@ -168,9 +170,10 @@ begin
 end $$;
 `
 
-/** The row `j` as JSON, for `jobOf`. */
-export const jobJson = `to_json(array[concat_ws('/', j.name, coalesce(j.lane, '/'), j.worker, j.state, j.version, j.place, j.priority, j.attempts,
-  j.at_ms, j.delivery, j.unique_until_ms), j.body, j.note])::text`
+/** The row `j` as three texts, for `jobOf`. */
+export const jobTexts = `array[concat_ws('/', j.name, coalesce(j.lane, '/'), j.worker, j.state, j.version, j.place, j.priority, j.attempts,
+  j.at_ms, j.delivery, j.unique_until_ms), j.body, j.note]`
+export const jobJson = `to_json(${jobTexts})::text`
 
-/** A claim or a page ends with the job that passes this size. */
+/** A claim or a page holds about this many bytes at most. */
 export const replyBytesMax = 4 * 1024 * 1024
