@@ -65,6 +65,20 @@ describe.skipIf(redisUnavailable() !== undefined)('althing queue import', () => 
     expect(done.toSorted((a, b) => a - b)).toEqual(jobs.map(({ data }) => data))
   })
 
+  test('moves a job whose number the queue here has given too', async () => {
+    const url = `file:${scratchFolder('numbers')}`
+    for (const queue of [
+      new Queue('numbers', { connection }),
+      new HereQueue('numbers', { connection: url }),
+    ]) {
+      await queue.add('n', {})
+      await queue.close()
+    }
+    await report(importInto(url, 'numbers'))
+    await using here = new HereQueue('numbers', { connection: url })
+    expect(await here.count()).toBe(2)
+  })
+
   test('keeps what is known of each job, and names those that stay', async () => {
     const queue = new Queue('mixed', { connection })
     const flows = new FlowProducer({ connection })

@@ -1,6 +1,6 @@
-import type { DependenciesOpts, DependencyKind } from './data/job-dependencies.ts'
-import { partsOf, placeOf, queueOf } from './data/job-place.ts'
-import { QueueData } from './data/queue-data.ts'
+import type { DependenciesOpts, DependencyKind } from './storage/job-dependencies.ts'
+import { partsOf, placeOf, queueOf } from './storage/job-place.ts'
+import { QueueData } from './storage/queue-data.ts'
 import { Job, type JobHome } from './job.ts'
 
 export interface JobNode {

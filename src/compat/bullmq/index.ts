@@ -1,10 +1,10 @@
 /** BullMQ's classes on Althing's queues: most programs change an import, and say where the jobs are. */
 export type { ConnectionOptions, RedisAddress } from './connection.ts'
-export type { JobState } from './data/entry.ts'
-export type { DependenciesOpts } from './data/job-dependencies.ts'
-export type { JobType } from './data/job-lists.ts'
-export type { JobSchedulerJson, JobTemplate } from './data/job-schedulers.ts'
-export { type Metrics, MetricsTime } from './data/queue-metrics.ts'
+export type { JobState } from './storage/entry.ts'
+export type { DependenciesOpts } from './storage/job-dependencies.ts'
+export type { JobType } from './storage/job-lists.ts'
+export type { JobSchedulerJson, JobTemplate } from './storage/job-schedulers.ts'
+export { type Metrics, MetricsTime } from './storage/queue-metrics.ts'
 export {
   DelayedError,
   RateLimitError,

@@ -2,8 +2,8 @@ import { exactJson } from '../../core/base/exact-json.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { valueIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
-import type { Entry } from './data/entry.ts'
-import { partsOf, qualified } from './data/job-place.ts'
+import type { Entry } from './storage/entry.ts'
+import { partsOf, qualified } from './storage/job-place.ts'
 import { backoffOf, failurePolicies, type JobsOptions } from './job-options.ts'
 
 export type JobProgress = string | boolean | number | object

@@ -1,19 +1,20 @@
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
+import { isStoreFull } from '../../core/contracts/store-reserve.ts'
 import { type Claim, isSameDelivery } from '../../blocks/queues/claims/claim.ts'
 import { ClaimLoop } from '../../blocks/queues/claims/claim-loop.ts'
 import type { Membership } from '../../blocks/queues/claims/membership.ts'
 import { queueSettings } from '../../blocks/queues/queue-settings.ts'
 import { startUpkeep } from '../../blocks/queues/queue-upkeep.ts'
-import { Entry } from './data/entry.ts'
-import { Hold, tokenOf } from './data/hold.ts'
-import { sweepIds } from './data/job-duplicates.ts'
-import { stall } from './data/job-moves.ts'
-import { advanceScheduler, sweepSchedulers } from './data/job-schedulers.ts'
-import { sweepOldLayout } from './data/old-layout.ts'
-import type { QueueData } from './data/queue-data.ts'
-import { changeLimits } from './data/queue-limits.ts'
+import { Entry } from './storage/entry.ts'
+import { Hold, tokenOf } from './storage/hold.ts'
+import { sweepIds } from './storage/job-duplicates.ts'
+import { stall } from './storage/job-moves.ts'
+import { advanceScheduler, sweepSchedulers } from './storage/job-schedulers.ts'
+import { sweepOldLayout } from './storage/old-layout.ts'
+import type { QueueData } from './storage/queue-data.ts'
+import { changeLimits } from './storage/queue-limits.ts'
 import { Job } from './job.ts'
 import type { QueueBase } from './queue-base.ts'
 import { workerNameMark, type WorkerOptions } from './worker-options.ts'
@@ -86,7 +87,10 @@ export class JobSource {
   async #join(member: Membership): Promise<void> {
     const data = this.#data
     const { limiter, settings } = this.#worker.opts
-    await changeLimits(data, { limiter })
+    await changeLimits(data, { limiter }).catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error
+      return changeLimits(data, { limiter }, false)
+    })
     const sweeping = member.chore(async () => {
       await sweepIds(data)
       await sweepSchedulers(data, settings?.repeatStrategy)

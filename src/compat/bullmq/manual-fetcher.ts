@@ -1,6 +1,6 @@
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
-import type { Hold } from './data/hold.ts'
-import type { QueueData } from './data/queue-data.ts'
+import type { Hold } from './storage/hold.ts'
+import type { QueueData } from './storage/queue-data.ts'
 import type { Job } from './job.ts'
 import { type JobSink, JobSource } from './job-source.ts'
 import type { QueueBase } from './queue-base.ts'

@@ -1,20 +1,20 @@
 import { recordIn } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import type { MemberRecord } from '../../blocks/queues/claims/membership.ts'
-import { lastName } from './data/bull-keys.ts'
-import type { Entry, JobState } from './data/entry.ts'
-import { dependencyRows } from './data/job-dependencies.ts'
-import { ownerOf } from './data/job-duplicates.ts'
-import { countOf, jobStates, type JobType, listJobs, sliceOf } from './data/job-lists.ts'
-import { logsOf } from './data/job-logs.ts'
+import { lastName } from './storage/bull-keys.ts'
+import type { Entry, JobState } from './storage/entry.ts'
+import { dependencyRows } from './storage/job-dependencies.ts'
+import { ownerOf } from './storage/job-duplicates.ts'
+import { countOf, jobStates, type JobType, listJobs, sliceOf } from './storage/job-lists.ts'
+import { logsOf } from './storage/job-logs.ts'
 import {
   type JobSchedulerJson,
   listSchedulers,
   type Scheduler,
   schedulerJson,
-} from './data/job-schedulers.ts'
-import { type RateLimit, readLimits } from './data/queue-limits.ts'
-import { type Metrics, readMetrics } from './data/queue-metrics.ts'
+} from './storage/job-schedulers.ts'
+import { type RateLimit, readLimits } from './storage/queue-limits.ts'
+import { type Metrics, readMetrics } from './storage/queue-metrics.ts'
 import { nodeOf, readFlow } from './flow-reader.ts'
 import { Job } from './job.ts'
 import type { JobJson } from './job-fields.ts'

@@ -2,11 +2,11 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { Althing } from '../../blocks/althing.ts'
-import { lastName } from './data/bull-keys.ts'
+import { lastName } from './storage/bull-keys.ts'
 import type { JobsOptions } from './job-options.ts'
-import type { Entry } from './data/entry.ts'
-import { newEntry } from './data/new-job.ts'
-import { QueueData } from './data/queue-data.ts'
+import type { Entry } from './storage/entry.ts'
+import { newEntry } from './storage/new-job.ts'
+import { QueueData } from './storage/queue-data.ts'
 import { type RedisJob, RedisQueue, type Source, sources } from './redis-queue.ts'
 
 export interface QueueImportOptions {
@@ -127,23 +127,26 @@ class ImportTarget {
 
   /** Adds those that are not here yet. */
   async add(jobs: readonly RedisJob[]): Promise<void> {
-    const { editor, link, name } = await this.#data.ready()
+    const { editor, name } = await this.#data.ready()
     const known = await this.#marked()
     const fresh = jobs.filter(({ id }) => !known.has(id))
+    // New jobs must not get the numbers of imported ones.
+    const lastNumber = Math.max(0, ...fresh.map(({ id }) => (isNumber(id) ? Number(id) : 0)))
+    if (lastNumber > 0) await this.#data.configure({ lastNumber })
     await editor.runAll(fresh, async (edit, part) => {
-      const entries = part.map((job) => entryOf(name, job))
-      await edit.load(entries)
-      for (const entry of entries) {
-        if (edit.include(entry) !== entry)
+      await edit.load(part.map(({ id }) => ({ queue: name, id })))
+      for (const job of part) {
+        const entry = entryOf(name, job)
+        edit.write(this.#markOf(job.id), true)
+        if (edit.include(entry) === entry) continue
+        if (!isNumber(job.id))
           throw refusal(
             'conflict',
-            `queue ${name} has another job ${entry.id} already: import into another one`,
+            `queue ${name} has another job ${job.id} already: import into another one`,
           )
-        edit.write(this.#markOf(entry.id), true)
+        // Both queues count from 1, so an equal number is no duplicate.
+        edit.include(entryOf(name, { ...job, id: this.#data.ids.v7() }))
       }
-      // New jobs must not get the numbers of imported ones.
-      const lastNumber = Math.max(0, ...part.map(({ id }) => (/^[1-9]\d{0,14}$/.test(id) ? Number(id) : 0)))
-      if (lastNumber > 0) edit.command({ queue: link.queue, type: 'configure', lastNumber })
       return []
     })
   }
@@ -184,4 +187,8 @@ function entryOf(queue: string, { id, fields }: RedisJob): Entry {
   entry.set({ attempts: Number(atm) }).setBody({ opts })
   if (failedReason !== undefined) entry.note.failure = { reason: 'failed', message: failedReason }
   return entry
+}
+
+function isNumber(id: string): boolean {
+  return /^[1-9]\d{0,14}$/.test(id)
 }

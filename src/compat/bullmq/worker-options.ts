@@ -1,5 +1,5 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import { checkedRate, type RateLimit } from './data/queue-limits.ts'
+import { checkedRate, type RateLimit } from './storage/queue-limits.ts'
 import { badOption } from './errors.ts'
 import type { BackoffStrategy } from './job-failure.ts'
 import type { KeepJobs } from './job-options.ts'

@@ -28,7 +28,7 @@ const served: Readonly<Record<string, (...args: Any[]) => unknown>> = {
 }
 
 const calls = new Calls(
-  (envelope) => (parentPort === null ? process.send?.(envelope) : parentPort.postMessage(envelope)),
+  (envelope) => (parentPort === null ? process.send?.(envelope) : parentPort.postMessage(envelope, [])),
   (method, args) => served[method]?.(...(args as unknown[])),
 )
 

@@ -106,7 +106,7 @@ function start({ useWorkerThreads, workerForkOptions, workerThreadsOptions }: Sa
     const thread = new (process.getBuiltinModule('node:worker_threads').Worker)(main, workerThreadsOptions)
     return {
       events: thread,
-      post: (envelope) => thread.postMessage(envelope),
+      post: (envelope) => thread.postMessage(envelope, []),
       kill: () => thread.terminate(),
     }
   }

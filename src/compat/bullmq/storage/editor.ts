@@ -1,0 +1,126 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { backoffMs } from '../../../core/base/backoff.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { Claim } from '../../../blocks/queues/claims/claim.ts'
+import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
+import { Edit } from './edit.ts'
+import { Entry } from './entry.ts'
+
+/** May run more than once, and so changes nothing but the edit. */
+export type Work<T> = (edit: Edit) => T | Promise<T>
+
+export interface EditOptions {
+  /** Edits of one lane take turns and share commits, so they do not race for the same job or key. */
+  readonly lane?: string | undefined
+  /** The job that it changes. Two edits of one job never share a commit. */
+  readonly id?: string
+  /** Spares the read of this job, and is kept up to date. */
+  readonly claim?: Claim | undefined
+  readonly beforeCommit?: (() => void) | undefined
+}
+
+interface Caller {
+  readonly work: Work<unknown>
+  readonly options: EditOptions
+  resolve(result: unknown): void
+  reject(error: unknown): void
+}
+
+const raceBackoff = { minMs: 2, maxMs: 100 }
+const instantRetries = 3
+
+/** Runs the edits of one queue until they commit. */
+export class Editor {
+  readonly #link: QueueLink
+  readonly #lanes = new Map<string, Caller[]>()
+
+  constructor(link: QueueLink) {
+    this.#link = link
+  }
+
+  run<T>(work: Work<T>, options: EditOptions = {}): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const caller = { work, options, resolve, reject }
+      const { lane } = options
+      if (lane === undefined) void this.#settle([caller])
+      else if (this.#lanes.has(lane)) this.#lanes.get(lane)?.push(caller)
+      else void detached(() => this.#serve(lane, [caller]))
+    })
+  }
+
+  /** One edit for all items if the engine allows it, and otherwise several, in order. */
+  async runAll<Item, T>(
+    items: readonly Item[],
+    work: (edit: Edit, part: readonly Item[]) => Promise<T[]>,
+    options?: EditOptions,
+  ): Promise<T[]> {
+    try {
+      if (items.length <= this.#link.jobs.atomicJobsMax)
+        return await this.run((edit) => work(edit, items), options)
+    } catch (error) {
+      if (!isAlthingError(error, 'too-large') || items.length < 2) throw error
+    }
+    const half = items.length >> 1
+    const first = await this.runAll(items.slice(0, half), work, options)
+    return first.concat(await this.runAll(items.slice(half), work, options))
+  }
+
+  async #serve(lane: string, waiting: Caller[]): Promise<void> {
+    this.#lanes.set(lane, waiting)
+    while (waiting.length > 0) {
+      const ids = waiting.slice(0, this.#link.stepJobsMax).map(({ options }) => options.id)
+      const repeated = ids.findIndex((id, i) => id !== undefined && ids.indexOf(id) < i)
+      await this.#settle(waiting.splice(0, repeated < 0 ? ids.length : repeated))
+    }
+    this.#lanes.delete(lane)
+  }
+
+  async #settle(callers: readonly Caller[]): Promise<void> {
+    const { world } = this.#link
+    try {
+      for (let tries = 0; !(await this.#attempt(callers, tries === 0)); tries++)
+        if (tries >= instantRetries)
+          await pause(world, backoffMs(world.random, raceBackoff, tries - instantRetries), undefined, true)
+    } catch (error) {
+      const isOfAll = isAlthingError(error) && (error.retryable || error.outcome === 'unknown')
+      for (const caller of callers) {
+        if (isOfAll || callers.length === 1) caller.reject(error)
+        else await this.#settle([caller])
+      }
+    }
+  }
+
+  async #attempt(callers: readonly Caller[], trustsClaims: boolean): Promise<boolean> {
+    const edit = new Edit(this.#link)
+    const claims: Claim[] = []
+    for (const { options } of callers) if (options.claim?.isOver === false) claims.push(options.claim)
+    const mayBeStale = trustsClaims && claims.length > 0
+    // Only a commit proves that a claim is up to date.
+    if (mayBeStale) for (const { job } of claims) edit.include(Entry.of(this.#link.keys.name, job)).set()
+    const results: unknown[] = []
+    try {
+      for (const { work } of callers) results.push(await work(edit))
+    } catch (error) {
+      if (mayBeStale) return false
+      throw error
+    }
+    for (const { options } of callers) options.beforeCommit?.()
+    if (!(await edit.commit())) return false
+    for (const claim of claims) this.#refresh(claim, edit)
+    for (const [i, caller] of callers.entries()) caller.resolve(results[i])
+    return true
+  }
+
+  #refresh(claim: Claim, { versions }: Edit): void {
+    for (const [entry, version] of versions) {
+      const { stored, queue } = entry
+      if (queue !== this.#link.keys.name || stored?.id !== claim.job.id) continue
+      if (entry.state !== 'active' || stored.delivery !== claim.job.delivery) claim.isOver = true
+      else {
+        const { note = '', body = stored.body, priority = stored.priority } = entry.asChange(stored)
+        claim.job = { ...claim.job, version, note, body, priority }
+      }
+    }
+  }
+}

@@ -1,0 +1,79 @@
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { LazySignal } from '../../../core/base/lazy-signal.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { StoredJob } from '../../../core/contracts/job-store.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import { type Claim, type ClaimOwner, isSameDelivery } from '../../../blocks/queues/claims/claim.ts'
+import { jobErrors } from '../errors.ts'
+import type { Entry } from './entry.ts'
+
+/** A worker's hold on an active job: BullMQ's lock. */
+export class Hold {
+  readonly claim: Claim
+  /** The processor's signal. */
+  readonly cancelling = new LazySignal()
+  /** Resolves when the job has left this worker. */
+  readonly over = createDeferred<void>()
+  /** Its processor has returned, so the next claim may share the call that ends the job. */
+  hasReturned = false
+  /** This process has taken the job out of the state `active`. */
+  hasMoved = false
+  /** Set where nothing renews the lock by itself. */
+  onExpiry: (() => void) | undefined
+  readonly #owner: ClaimOwner
+  #expiry: Timer | undefined
+
+  constructor(owner: ClaimOwner, claim: Claim) {
+    this.#owner = owner
+    this.claim = claim
+  }
+
+  readonly beforeEnd = (): void => {
+    if (this.hasReturned) this.#owner.free(this.claim)
+  }
+
+  extend(durationMs: number): void {
+    this.#expiry?.cancel()
+    if (this.onExpiry !== undefined)
+      this.#expiry = this.#owner.link.world.timers.after(durationMs, this.onExpiry)
+  }
+
+  release(): void {
+    this.#expiry?.cancel()
+    this.over.resolve()
+  }
+
+  /** Repeats the write through outages and a full store, since the work must not run again. */
+  async store(write: () => Promise<boolean>): Promise<boolean> {
+    const hasMoved = await write().catch(async (error: unknown) => {
+      const again = (): Promise<boolean> => insist(this.#owner.link.world, this.#owner.closing, write)
+      if (isStoreFull(error)) return await this.#owner.untilRoom(this.claim, again)
+      if (isAlthingError(error) && (error.retryable || error.outcome === 'unknown')) return await again()
+      throw error
+    })
+    this.hasMoved ||= hasMoved
+    if (hasMoved) this.release()
+    return hasMoved
+  }
+}
+
+export function tokenOf({ worker, delivery }: StoredJob): string {
+  return `${worker}:${delivery}`
+}
+
+/** Why the caller may not end this job. A job object from a worker is bound to its delivery. Others need its token, or `0`. */
+export function lockError(
+  { id, stored, state, note }: Entry,
+  call: string,
+  token: string,
+  own?: Hold,
+): Error | undefined {
+  if (state !== 'active' || stored === undefined)
+    return token === '0' ? jobErrors.notIn('active', id, call) : jobErrors.notHeld(id, call)
+  const tokens = [tokenOf(stored), note.lock?.[0] === stored.delivery ? note.lock[1] : undefined]
+  const isHolder =
+    own === undefined ? token === '0' || tokens.includes(token) : isSameDelivery(own.claim.job, stored)
+  return isHolder ? undefined : jobErrors.heldByAnother(id, call)
+}

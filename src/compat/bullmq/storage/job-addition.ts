@@ -1,0 +1,67 @@
+import { jobErrors } from '../errors.ts'
+import type { Edit } from './edit.ts'
+import type { Entry } from './entry.ts'
+import { deduplicate } from './job-duplicates.ts'
+import { adopt, familyOf, parentOf, releaseIfReady, settleAndRelease } from './job-family.ts'
+import { jobKey, type JobPlace, queueOf } from './job-place.ts'
+import { newEntry, type NewJob } from './new-job.ts'
+import type { QueueData } from './queue-data.ts'
+
+/** Adds the jobs in order, parents before their children. Returns their ids: for a duplicate, that of the earlier job. */
+export async function addJobs(
+  data: QueueData,
+  jobs: readonly NewJob[],
+  nowMs: number,
+): Promise<readonly string[]> {
+  const [first] = jobs
+  if (first === undefined) return []
+  const lane = sharedLane(first.opts)
+  if (jobs.length === 1 && lane === undefined) {
+    const id = await data.link.batcher.add(newEntry(first, nowMs).asAddition())
+    if (id !== undefined) return [first.id || id]
+  }
+  const addAll = async (edit: Edit, part: readonly NewJob[]): Promise<JobPlace[]> => {
+    await edit.load(part.filter(({ id }) => id !== ''))
+    const places: JobPlace[] = []
+    for (const job of part) places.push(await add(edit, job, nowMs))
+    return places
+  }
+  return (await data.editor.runAll(jobs, addAll, { lane })).map(({ id }) => id)
+}
+
+/** Siblings race for their parent, and duplicates for their key. */
+export function sharedLane({ parent, deduplication }: NewJob['opts']): string | undefined {
+  if (parent) return `${parent.queue}:${parent.id}`
+  return deduplication ? `duplicates ${deduplication.id}` : undefined
+}
+
+async function add(edit: Edit, job: NewJob, nowMs: number): Promise<JobPlace> {
+  const { parent: named, deduplication } = job.opts
+  const parent = named ? await edit.job({ queue: queueOf(named.queue), id: named.id }) : undefined
+  if (named && parent === undefined) throw jobErrors.missingParent(`${named.queue}:${named.id}`, 'addJob')
+  const known = job.id === '' ? undefined : await edit.job(job)
+  if (known?.isBare === false) {
+    if (parent !== undefined) await adoptKnown(edit, parent, known)
+    edit.tell(job.queue, 'duplicated', { jobId: job.id })
+    return known
+  }
+  const owner = deduplication ? await deduplicate(edit, job, deduplication) : undefined
+  if (owner !== undefined) return { queue: job.queue, id: owner }
+  const entry = edit.include(newEntry(job, nowMs))
+  if (job.children) familyOf(edit, entry).expected = job.children
+  if (parent !== undefined) adopt(edit, parent, entry)
+  return entry
+}
+
+async function adoptKnown(edit: Edit, parent: Entry, child: Entry): Promise<void> {
+  const present = await parentOf(edit, child)
+  if (present === parent) return
+  if (present === undefined && child !== parent) {
+    adopt(edit, parent, child)
+    if (child.state === 'completed') await settleAndRelease(edit, child, 'processed')
+  } else if (parent.note.family?.expected) {
+    // A flow goes on without a child that belongs to another.
+    familyOf(edit, parent).expected -= 1
+    await releaseIfReady(edit, parent)
+  } else throw jobErrors.otherParent(jobKey(parent))
+}

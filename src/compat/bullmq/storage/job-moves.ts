@@ -1,0 +1,105 @@
+// How a job leaves the state `active`, and how an ended one comes back.
+import { resultInNote } from '../../../blocks/queues/job-end.ts'
+import { type JobFailure, valueIn } from '../../../blocks/queues/job-record.ts'
+import { jobErrors } from '../errors.ts'
+import type { Edit } from './edit.ts'
+import type { Entry } from './entry.ts'
+import { erase } from './erase.ts'
+import { passOnId } from './job-duplicates.ts'
+import { childFailed, parentOf, pendingCount, reopen, settleAndRelease } from './job-family.ts'
+import type { JobPlace } from './job-place.ts'
+
+export interface Failure {
+  readonly failure: JobFailure
+  readonly stacktrace: string[]
+  /** Before the next attempt. Negative: there is none. */
+  readonly delayMs: number
+}
+
+export interface RetryOpts {
+  readonly resetAttemptsMade?: boolean
+  readonly resetAttemptsStarted?: boolean
+}
+
+/** Readers of events get a longer result from the job. */
+const eventResultCharsMax = 16 * 1024
+/** Beside a longer result, stack traces may not fit the note. */
+const tracedResultCharsMax = 512 * 1024
+
+/** `result` is JSON. */
+export async function complete(edit: Edit, entry: Entry, result: string, isKept: boolean): Promise<void> {
+  const { note, bull, id } = entry
+  if (note.family !== undefined || bull.hasChildren === true) {
+    if ((await pendingCount(edit, entry)) > 0) throw jobErrors.pendingChildren(id, 'moveToFinished')
+    if (note.family?.failed) throw jobErrors.failedChild(id, 'moveToFinished')
+  }
+  note.result = valueIn(result)
+  if (result.length > tracedResultCharsMax) Object.assign(note, { stacktrace: undefined, failure: undefined })
+  entry.set({
+    state: 'completed',
+    event: isKept && result.length > eventResultCharsMax ? resultInNote : result || 'null',
+  })
+  if (bull.parent !== undefined) await settleAndRelease(edit, entry, 'processed')
+  if (bull.opts.deduplication) await passOnId(edit, entry, bull.opts.deduplication.id)
+  if (!isKept) erase(edit, entry)
+}
+
+export async function fail(
+  edit: Edit,
+  entry: Entry,
+  { failure, stacktrace, delayMs }: Failure,
+  isKept: boolean,
+): Promise<void> {
+  const { note, bull, attempts } = entry
+  Object.assign(note, { failure, stacktrace })
+  if (delayMs > 0) return void entry.toDelayed(edit.nowMs + delayMs, delayMs)
+  if (delayMs === 0) return void entry.toWaiting()
+  note.deferredFailure = undefined
+  entry.set({ state: 'dead' }).tell('failed', { failedReason: failure.message, prev: 'active' })
+  if (attempts >= (bull.opts.attempts ?? 0))
+    entry.tell('retries-exhausted', { attemptsMade: String(attempts) })
+  await childFailed(edit, entry)
+  if (bull.opts.deduplication) await passOnId(edit, entry, bull.opts.deduplication.id)
+  if (isKept) return
+  await settleAndRelease(edit, entry, 'dropped')
+  // A removal under `ifDelivery` would count as a completion.
+  erase(edit, entry.set({ ifDelivery: undefined }))
+}
+
+/** This start uses no attempt. */
+export function refund(entry: Entry): Entry {
+  entry.note.extraStarts = (entry.note.extraStarts ?? 0) + 1
+  return entry.set({ attempts: entry.attempts - 1 })
+}
+
+/** False: no child, or not this child, is pending. */
+export async function awaitChildren(edit: Edit, entry: Entry, only?: JobPlace): Promise<boolean> {
+  if (entry.note.family?.failed) throw jobErrors.failedChild(entry.id, 'moveToWaitingChildren')
+  if ((await pendingCount(edit, entry)) === 0) return false
+  if (only !== undefined) {
+    const child = await edit.job(only)
+    if (child === undefined || child.note.outcome || (await parentOf(edit, child)) !== entry) return false
+  }
+  refund(entry).set({ state: 'blocked', place: 'back' }).tell('waiting-children', { prev: 'active' })
+  return true
+}
+
+/** Its worker is gone. A scheduler's job may stall any number of times. */
+export async function stall(edit: Edit, entry: Entry, stallsMax: number): Promise<void> {
+  const { note, bull } = entry
+  const isScheduled =
+    bull.scheduler !== undefined && (await edit.read(entry.keys.of('schedulers', bull.scheduler)))
+  note.stalls = (note.stalls ?? 0) + 1
+  if (note.stalls > stallsMax && !isScheduled) note.deferredFailure = 'job stalled more than allowable limit'
+  refund(entry).toWaiting(true).tell('stalled')
+}
+
+export async function retry(edit: Edit, entry: Entry, options: RetryOpts = {}): Promise<void> {
+  const { note } = entry
+  const started = options.resetAttemptsStarted ? 0 : entry.attempts + (note.extraStarts ?? 0)
+  const attempts = options.resetAttemptsMade ? 0 : entry.attempts
+  Object.assign(note, { failure: undefined, result: undefined, processedOn: undefined })
+  note.extraStarts = started - attempts
+  if (entry.bull.failure !== undefined) entry.setBody({ failure: undefined })
+  await reopen(edit, entry.set({ attempts }).toWaiting())
+}

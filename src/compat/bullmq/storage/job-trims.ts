@@ -1,0 +1,80 @@
+import type { StoredJob } from '../../../core/contracts/job-store.ts'
+import type { KeepJobs } from '../job-options.ts'
+import type { Edit } from './edit.ts'
+import { Entry } from './entry.ts'
+import { erase } from './erase.ts'
+import { settleAndRelease } from './job-family.ts'
+import type { QueueData } from './queue-data.ts'
+
+interface Round {
+  /** How many ends wait for it. About as many jobs will go. */
+  ends: number
+  count: number
+  age: number
+  limit: number
+}
+
+const pageMax = 1_000
+
+/**
+ * Removes ended jobs that are too many or too old. The contract's `trim` would leave their logs behind, and their parents waiting.
+ * Callers share rounds, and each waits only for the first round that starts after it.
+ */
+export class JobTrims {
+  readonly #data: QueueData
+  readonly #state: 'completed' | 'dead'
+  #next: Round | undefined
+  #last: Promise<void> = Promise.resolve()
+
+  constructor(data: QueueData, state: 'completed' | 'dead') {
+    this.#data = data
+    this.#state = state
+  }
+
+  keep({ count = Infinity, age = Infinity, limit = pageMax }: KeepJobs): Promise<void> {
+    const round = this.#next ?? { ends: 0, count, age, limit: 0 }
+    round.ends += 1
+    round.limit += limit
+    round.count = Math.min(round.count, count)
+    round.age = Math.min(round.age, age)
+    const run = (): Promise<void> => this.#run(round)
+    if (this.#next === undefined) this.#last = this.#last.then(run, run)
+    this.#next = round
+    return this.#last
+  }
+
+  async #run({ ends, count, age, limit: agedMax }: Round): Promise<void> {
+    const { link } = this.#data
+    const state = this.#state
+    this.#next = undefined
+    for (let [limit, removed] = [Math.min(ends + 1, pageMax), 0]; ; limit = Math.min(limit * 4, pageMax)) {
+      // Counting after listing errs towards keeping when another process trims too.
+      const { jobs, cursor } = await link.jobs.list(link.queue, { state, limit })
+      const { counts, nowMs } = await link.status()
+      const old = jobs.filter(
+        ({ atMs }, i) => i < counts[state] - count || (removed + i < agedMax && atMs <= nowMs - age * 1_000),
+      )
+      await this.#remove(old)
+      removed += old.length
+      if (old.length < jobs.length || cursor === undefined || limit === pageMax) return
+    }
+  }
+
+  async #remove(jobs: readonly StoredJob[]): Promise<void> {
+    const { editor, name } = this.#data
+    let isFirstTry = true
+    await editor.runAll(jobs, async (edit: Edit, part) => {
+      const listed = part.map((job) => Entry.of(name, job))
+      if (isFirstTry) for (const entry of listed) edit.include(entry)
+      isFirstTry = false
+      await edit.load(listed)
+      for (const each of listed) {
+        const entry = await edit.job(each)
+        if (entry === undefined || entry.stored?.version !== each.stored?.version) continue
+        await settleAndRelease(edit, entry, 'dropped')
+        erase(edit, entry)
+      }
+      return []
+    })
+  }
+}

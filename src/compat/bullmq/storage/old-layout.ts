@@ -1,0 +1,144 @@
+/**
+ * Converts what version 0.1.0 stored, and what its processes still write during a rolling upgrade. Every step is atomic.
+ *
+ *     ended/ID, order/TIME/ID   become a completed job
+ *     parents/ID                becomes a blocked job, and `waits/ID` until it starts
+ *     pending/PARENT/CHILD      stays until the child ends, since old workers delete it too
+ *     a repeat of the queue     becomes a scheduler
+ */
+import { type KeySpan, textFromBytes } from '../../../core/base/bytes.ts'
+import { readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { keysIn } from '../../../core/block/range-pages.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { bodyOf, headerOf } from '../../../blocks/queues/job-record.ts'
+import { getNextMillis } from '../repeat-times.ts'
+import { lastName } from './bull-keys.ts'
+import type { Edit } from './edit.ts'
+import { type BullHeader, Entry } from './entry.ts'
+import { erase } from './erase.ts'
+import { childFailed, childrenOf, releaseIfReady } from './job-family.ts'
+import { editEach } from './job-lists.ts'
+import { schedule } from './job-schedulers.ts'
+import { newEntry } from './new-job.ts'
+import type { QueueData } from './queue-data.ts'
+
+interface OldEnded {
+  readonly header: BullHeader
+  readonly attemptsMade: number
+  readonly progress?: unknown
+  readonly returnvalue?: unknown
+  readonly processedOn?: number
+  readonly finishedOn: number
+}
+
+interface OldRepeat {
+  readonly cron?: string
+  readonly timeZone?: string
+  readonly everyMs?: number
+  readonly lastMs: number
+  readonly job: BullHeader
+}
+
+/** False: the key stays. */
+type Convert = (data: QueueData, edit: Edit, kv: KeyValue) => Promise<boolean>
+
+export async function convertOldLayout(data: QueueData): Promise<void> {
+  const { works, link, keys } = data
+  await works.links.jobs.upgrade(link.queue)
+  await Promise.all([
+    convertAll(data, link.keys.range('repeats'), convertRepeat),
+    convertAll(data, keys.range('parents'), convertParent),
+    convertAll(data, keys.range('ended'), convertEnded),
+  ])
+}
+
+/** A worker's part. */
+export async function sweepOldLayout(data: QueueData): Promise<void> {
+  await convertOldLayout(data)
+  for await (const { key } of keysIn(data.link.store, data.keys.range('waits')))
+    await data.editor.run(async (edit) => {
+      const parent = await edit.job({ queue: data.name, id: lastName(key) })
+      if (parent?.state !== 'blocked') return edit.write(key, undefined)
+      const dead = (await childrenOf(edit, parent)).filter(({ state }) => state === 'dead')
+      for (const child of dead) if (edit.isEmpty) await childFailed(edit, child)
+      await releaseIfReady(edit, parent)
+    })
+  await removeBareResults(data)
+}
+
+/** Jobs that had removed themselves left a native result, which would count as a completed job. */
+async function removeBareResults(data: QueueData): Promise<void> {
+  const { link, keys, editor } = data
+  const [isUpgraded, isDone] = await readKeys(link.store, [
+    `${link.keys.prefix}upgraded`,
+    keys.of('converted'),
+  ])
+  if (isUpgraded === undefined || isDone !== undefined) return
+  const spares = (_: Edit, { isBare, stored }: Entry): boolean => !isBare || stored?.uniqueUntilMs !== 0
+  await editEach(data, { state: 'completed' }, { change: erase, spares })
+  await editor.run((edit) => edit.write(keys.of('converted'), true))
+}
+
+async function convertAll(data: QueueData, range: KeySpan, convert: Convert): Promise<void> {
+  const { link, editor, name: queue } = data
+  const page: string[] = []
+  const convertPage = (): Promise<unknown> =>
+    editor.runAll(page.splice(0), async (edit, part) => {
+      const kvs = (await readKeys(link.store, part)).filter((kv) => kv !== undefined)
+      await edit.load(kvs.map(({ key }) => ({ queue, id: lastName(key) })))
+      for (const kv of kvs) {
+        edit.require(writtenAt(kv.key, kv.modRevision))
+        if (await convert(data, edit, kv)) edit.write(kv.key, undefined)
+      }
+      return []
+    })
+  for await (const { key } of keysIn(link.store, { ...range, keysOnly: true }))
+    if (page.push(key) >= link.stepJobsMax) await convertPage()
+  if (page.length > 0) await convertPage()
+}
+
+const convertEnded: Convert = async ({ name: queue, keys }, edit, { key, value }) => {
+  const { header, attemptsMade, progress, returnvalue, processedOn, finishedOn } = headerOf<OldEnded>(value)
+  const entry = new Entry({ queue, id: lastName(key) }, header, textFromBytes(bodyOf(value)))
+  // The end of an old worker's last job may not have been moved yet.
+  if ((await edit.job(entry))?.hasEnded === false) return false
+  Object.assign(entry.note, { progress, result: returnvalue, processedOn })
+  edit.include(
+    entry.set({
+      state: 'completed',
+      atMs: Math.floor(finishedOn),
+      attempts: attemptsMade,
+      priority: header.priority,
+    }),
+  )
+  edit.write(keys.of('order', String(finishedOn).padStart(15, '0'), entry.id), undefined)
+  return true
+}
+
+const convertParent: Convert = async ({ name: queue, keys }, edit, { key, value }) => {
+  const entry = new Entry({ queue, id: lastName(key) }, headerOf(value), textFromBytes(bodyOf(value)))
+  if ((await edit.job(entry))?.isBare === false) return true
+  edit.include(entry.set({ state: 'blocked', priority: entry.header.priority }))
+  edit.write(keys.of('waits', entry.id), true)
+  return true
+}
+
+const convertRepeat: Convert = async ({ name: queue, keys }, edit, { key, value }) => {
+  const { cron: pattern, timeZone = 'UTC', everyMs: every, lastMs, job } = headerOf<OldRepeat>(value)
+  const id = job.bullmq?.scheduler
+  if (id === undefined) return false
+  const repeat = { pattern, every, tz: pattern && timeZone }
+  const nextMs = getNextMillis(lastMs, repeat)
+  if (nextMs === undefined || (await edit.read(keys.of('schedulers', lastName(key)))) !== undefined)
+    return true
+  const template = {
+    queue,
+    id,
+    name: job.type ?? id,
+    data: textFromBytes(bodyOf(value)),
+    opts: job.bullmq?.opts ?? {},
+  }
+  const next = schedule(edit, { ...template, repeat, nextMs, iterations: 1 })
+  if ((await edit.job(next)) === undefined) edit.include(newEntry(next, edit.nowMs))
+  return true
+}

@@ -1,0 +1,57 @@
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { checkMs } from '../job-options.ts'
+import type { QueueData } from './queue-data.ts'
+
+export interface RateLimit {
+  readonly max: number
+  /** In milliseconds. */
+  readonly duration: number
+}
+
+/** In `limits/`. The queue's limits follow from it. */
+export interface Limits {
+  readonly concurrency?: number | undefined
+  readonly rate?: RateLimit | undefined
+  /** Of the newest worker. `rate` overrides it. */
+  readonly limiter?: RateLimit | undefined
+}
+
+export function checkedRate({ max, duration }: RateLimit): RateLimit {
+  return {
+    max: wholeNumber('max', max, 1),
+    duration: wholeNumber('duration', Math.ceil(Math.abs(duration)), 1),
+  }
+}
+
+export async function readLimits({ editor, keys }: QueueData): Promise<Limits> {
+  return (await editor.run((edit) => edit.read<Limits>(keys.of('limits')))) ?? {}
+}
+
+/** Replaces the rest of the rate's window. */
+export async function holdQueue({ link }: QueueData, expireTimeMs: number): Promise<void> {
+  const holds = [0, checkMs('expireTimeMs', expireTimeMs)]
+  await link.run({
+    commands: holds.map((holdMs) => ({ queue: link.queue, type: 'configure', holdMs })),
+    isAtomic: true,
+  })
+}
+
+/** Without `isRecorded` it writes no key, and so works in a full store. */
+export function changeLimits(
+  { editor, keys, link }: QueueData,
+  change: Limits,
+  isRecorded = true,
+): Promise<void> {
+  return editor.run(async (edit) => {
+    const before = (await edit.read<Limits>(keys.of('limits'))) ?? {}
+    const after = { ...before, ...change }
+    const isNone = exactJson(after) === '{}'
+    if (isNone && exactJson(before) === '{}') return
+    const { concurrency, rate = after.limiter } = after
+    const { perKey } = (await link.status()).limits
+    const limits = { concurrency, perKey, rate: rate && { max: rate.max, perMs: rate.duration } }
+    if (isRecorded) edit.write(keys.of('limits'), isNone ? undefined : after)
+    edit.command({ queue: link.queue, type: 'configure', limits })
+  })
+}

@@ -1,0 +1,62 @@
+// Ended jobs a minute, for workers with the option `metrics`.
+import { sliceOf } from './job-lists.ts'
+import type { QueueData } from './queue-data.ts'
+
+export interface Metrics {
+  /** `prevCount` jobs had ended at `prevTS`, when the last point was added. */
+  readonly meta: { readonly count: number; readonly prevTS: number; readonly prevCount: number }
+  /** The newest minute first. */
+  readonly data: number[]
+  readonly count: number
+}
+
+/** Values for `maxDataPoints`. */
+export const MetricsTime = {
+  ONE_MINUTE: 1,
+  FIVE_MINUTES: 5,
+  FIFTEEN_MINUTES: 15,
+  THIRTY_MINUTES: 30,
+  ONE_HOUR: 60,
+  ONE_WEEK: 10_080,
+  TWO_WEEKS: 20_160,
+  ONE_MONTH: 80_640,
+} as const
+
+const minuteOf = (ms: number): number => Math.floor(ms / 60_000)
+
+export function countEnd(
+  { editor, keys }: QueueData,
+  type: string,
+  atMs: number,
+  pointsMax: number,
+): Promise<void> {
+  const [metaKey, pointsKey] = [keys.of('metrics', type, 'meta'), keys.of('metrics', type, 'points')]
+  return editor.run(
+    async (edit) => {
+      const { count = 0, prevTS = atMs, prevCount = 0 } = (await edit.read<Metrics['meta']>(metaKey)) ?? {}
+      const length = Math.min(minuteOf(atMs) - minuteOf(prevTS), pointsMax)
+      if (length <= 0) return edit.write(metaKey, { count: count + 1, prevTS, prevCount })
+      const newer = Array.from({ length }, (_, i) => (i === length - 1 ? count - prevCount : 0))
+      edit.write(pointsKey, newer.concat((await edit.read<number[]>(pointsKey)) ?? []).slice(0, pointsMax))
+      edit.write(metaKey, { count: count + 1, prevTS: atMs, prevCount: count })
+    },
+    { lane: metaKey },
+  )
+}
+
+export function readMetrics(
+  { editor, keys }: QueueData,
+  type: string,
+  start: number,
+  end: number,
+): Promise<Metrics> {
+  return editor.run(async (edit) => {
+    const meta = await edit.read<Metrics['meta']>(keys.of('metrics', type, 'meta'))
+    const points = (await edit.read<number[]>(keys.of('metrics', type, 'points'))) ?? []
+    return {
+      meta: meta ?? { count: 0, prevTS: 0, prevCount: 0 },
+      data: sliceOf(points, start, end),
+      count: points.length,
+    }
+  })
+}
