@@ -292,7 +292,7 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'duplicate-job-is-added',
-    file: 'compat/bullmq/data/job-addition.ts',
+    file: 'compat/bullmq/storage/job-addition.ts',
     find: 'if (owner !== undefined) return { queue: job.queue, id: owner }',
     replace: '',
     source: "BullMQ's deduplication",
