@@ -38,7 +38,7 @@ export class PostgresServer {
     env: NodeJS.ProcessEnv = {},
   ): Promise<PostgresServer> {
     const form = ['-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--locale=C.UTF-8']
-    return PostgresServer.#startOn('initdb', [...form, '--no-sync', '--no-instructions'], settings, env)
+    return PostgresServer.#startOn('initdb', [...form, '--no-sync'], settings, env)
   }
 
   /** One that says everything in German. `undefined` where the system has no means for it. */
