@@ -59,15 +59,14 @@ class Unpacker {
   }
 }
 
-/** Of `shown` in `scripts/layout.ts`. */
-function claimedJobsOf(queue: string, bytes: Buffer): ClaimedJob[] {
-  const jobs: ClaimedJob[] = []
+/** Of `shown` in `scripts/layout.ts`. With the name of their queue, the jobs have fences. */
+export function jobsOf(bytes: Buffer, queue?: string): StoredJob[] {
+  const jobs: StoredJob[] = []
   for (const from = new Unpacker(bytes); from.hasMore; ) {
     const [id, token, worker] = [from.terminated(), from.double(), from.terminated()]
     const job = {
       id,
       worker,
-      fence: { key: jobFenceKey(queue, worker, id), token },
       key: from.terminated(),
       state: from.state(),
       priority: from.integer(),
@@ -85,13 +84,10 @@ function claimedJobsOf(queue: string, bytes: Buffer): ClaimedJob[] {
     job.body = from.text(bodyBytes)
     job.note = from.text(noteBytes)
     if (job.state !== 'active') job.delivery = 0
+    if (queue !== undefined) Object.assign(job, { fence: { key: jobFenceKey(queue, worker, id), token } })
     jobs.push(job)
   }
   return jobs
-}
-
-export function jobsOf(bytes: Buffer): StoredJob[] {
-  return claimedJobsOf('', bytes).map(({ fence: _, ...job }) => job)
 }
 
 /** A position names an entry, and how many of its events are behind. That of its last event is the start of the next number. */
@@ -133,7 +129,7 @@ function replyOf(command: JobCommand, raw: unknown): JobReply {
   if (type === 'trim') return { type, ids: (raw as Buffer[]).map(String) }
   if (type !== 'claim') return { type }
   const [bytes, afterMs, isRated] = raw as [Buffer, number, number]
-  const jobs = claimedJobsOf(command.queue, bytes)
+  const jobs = jobsOf(bytes, command.queue) as ClaimedJob[]
   return { type, jobs, retryAfterMs: unlessNegative(afterMs), isRated: isRated === 1 }
 }
 
