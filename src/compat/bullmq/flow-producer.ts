@@ -37,9 +37,13 @@ export class FlowProducer extends QueueBase {
     super('flows', options)
   }
 
-  async add(flow: FlowJob, options?: FlowOpts): Promise<JobNode> {
+  add(flow: FlowJob, options?: FlowOpts): Promise<JobNode>
+  add(flow: FlowJob, ...rest: unknown[]): Promise<JobNode>
+  async add(flow: FlowJob, options?: unknown): Promise<JobNode> {
     const start = { operation: 'addFlow', attributes: { 'flow.name': flow.name } }
-    const [root] = await traced(otherQueue(this, flow.queueName), start, () => this.#add([flow], options))
+    const [root] = await traced(otherQueue(this, flow.queueName), start, () =>
+      this.#add([flow], options as FlowOpts),
+    )
     return root as JobNode
   }
 

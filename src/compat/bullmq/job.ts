@@ -46,6 +46,16 @@ export interface JobHome {
   emit(event: 'progress' | 'removed' | 'error', ...values: unknown[]): boolean
 }
 
+/** Version 0.1.0 asked for no more than this, and made a job from its record. */
+type BareHome = Pick<JobHome, 'name' | 'data'> & {
+  emit(event: 'progress' | 'removed', ...values: unknown[]): boolean
+}
+type OldRecord<Data> = Pick<Entry, 'id' | 'header'> & { readonly data: Data }
+
+function homeOf(queue: BareHome): JobHome {
+  return ('opts' in queue ? queue : { ...queue, qualifiedName: `bull:${queue.name}`, opts: {} }) as JobHome
+}
+
 export interface BulkJob<DataType = Any, NameType extends string = string> {
   readonly name: NameType
   readonly data: DataType
@@ -67,9 +77,26 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   /** Stores nothing: use `queue.add`. */
-  constructor(queue: JobHome, name: NameType, data: DataType, opts: JobsOptions = {}, id = '') {
-    super(queue, name, data, opts, id)
-    this.#home = queue
+  constructor(queue: JobHome, name: NameType, data: DataType, opts?: JobsOptions, id?: string)
+  /** @deprecated Use `Job.fromId`. */
+  constructor(queue: BareHome, stored: Any, atWork?: Any)
+  constructor(
+    queue: BareHome,
+    name: NameType | OldRecord<DataType>,
+    data: DataType,
+    opts: JobsOptions = {},
+    id = '',
+  ) {
+    const home = homeOf(queue)
+    const old = typeof name === 'object' ? name : undefined
+    super(
+      home,
+      (old?.header?.type ?? name) as NameType,
+      old?.data ?? data,
+      old?.header?.bullmq?.opts ?? opts,
+      old?.id ?? id,
+    )
+    this.#home = home
   }
 
   static async create<T = Any, R = Any, N extends string = string>(
@@ -97,11 +124,11 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   static async fromId<T = Any, R = Any, N extends string = string>(
-    queue: JobHome,
+    queue: BareHome,
     id: string,
   ): Promise<Job<T, R, N> | undefined> {
     const entry = id ? await (await queue.data()).find(id) : undefined
-    return entry && this.fromEntry<T, R, N>(queue, entry)
+    return entry && this.fromEntry<T, R, N>(homeOf(queue), entry)
   }
 
   static fromJSON<T = Any, R = Any, N extends string = string>(

@@ -110,9 +110,11 @@ function start({ useWorkerThreads, workerForkOptions, workerThreadsOptions }: Sa
       kill: () => thread.terminate(),
     }
   }
-  const child = process.getBuiltinModule('node:child_process').fork(main, [], workerForkOptions)
-  child.stdout?.pipe(process.stdout)
-  child.stderr?.pipe(process.stderr)
+  const child = process
+    .getBuiltinModule('node:child_process')
+    .fork(main, [], { stdio: 'pipe', ...workerForkOptions })
+  for (const name of ['stdout', 'stderr'] as const)
+    child[name]?.on('data', (chunk: Buffer) => process[name].write(chunk))
   return {
     events: child,
     post: (envelope) => child.send(envelope, () => {}),
