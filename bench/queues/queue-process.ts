@@ -1,4 +1,5 @@
 // One producer or worker of the queue benchmarks. It loads only the library that it measures.
+import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { answerParent } from '../scale/bench-process.ts'
 import type { JobData, QueueDriver, QueueTarget } from './queue-driver.ts'
@@ -22,6 +23,12 @@ const noProgress = () => ({ done: 0, startMs: nowMs(), firstMs: 0, lastMs: 0, de
 let queue: QueueDriver
 let worker: { close(): Promise<unknown> } | undefined
 let progress = noProgress()
+
+/** On Linux, `maxRSS` starts at the size of the parent process. */
+function peakKibibytes(): number {
+  if (process.platform !== 'linux') return process.resourceUsage().maxRSS
+  return Number(/VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))?.[1])
+}
 
 function handle({ addedMs }: JobData): void {
   progress.lastMs = nowMs()
@@ -59,7 +66,7 @@ const calls = {
   done: async () => progress.done,
   async stop() {
     await worker?.close()
-    return { ...progress, peakMebibytes: process.resourceUsage().maxRSS / 1024 }
+    return { ...progress, peakMebibytes: peakKibibytes() / 1024 }
   },
   async inspect() {
     await queue.inspect?.()
