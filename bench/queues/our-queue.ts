@@ -12,7 +12,7 @@ export async function openOurQueue({ url, name, prefetch }: QueueTarget): Promis
       const worker = queue.process(({ data }) => handler(data), { concurrency, prefetch })
       return { close: () => worker.drain() }
     },
-    inspect: () => Promise.all([overview.list(), overview.jobs(name, { state: 'waiting' })]),
+    inspect: () => Promise.all([overview.list(), overview.jobs(name, { state: 'waiting', limit: 50 })]),
     close: () => althing.close(),
   }
 }
