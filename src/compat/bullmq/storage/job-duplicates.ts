@@ -49,7 +49,8 @@ export async function deduplicate(
     return void tell(job.id, owner.job)
   }
   if (keepLastIfActive && earlier?.state === 'active') edit.write(key, { job: earlier.set().id, next: job })
-  else if (extend && !replace && ttl > 0) edit.write(key, { ...owner, untilMs })
+  else if (replace) return owner.job
+  else if (extend && ttl > 0) edit.write(key, { ...owner, untilMs })
   tell(owner.job, job.id)
   return owner.job
 }
