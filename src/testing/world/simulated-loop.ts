@@ -84,6 +84,12 @@ export class SimulatedLoop {
     if (this.#costs !== undefined) this.#charge(this.#costs.frameUs + this.#costs.byteUs * byteCount)
   }
 
+  /** The input that is being handled takes this much longer. Returns when the loop is free again. */
+  compute(us: number): number {
+    this.#charge(us)
+    return Math.floor(this.#busyUntilUs)
+  }
+
   /** Dispatches at a later point of virtual time. */
   dispatchAfter(delayUs: number, kind: string, lane: Lane, action: () => void): void {
     this.simulation.schedule(delayUs, () => this.dispatch(kind, lane, 0, action))

@@ -57,6 +57,21 @@ describe('a simulated process', () => {
     expect(arrivalsUs.map((us) => us - (arrivalsUs[0] as number))).toEqual([0, 1_205, 2_410])
   })
 
+  test('CPU time passes inside a handler, and delays the next input', async () => {
+    const simulation = new Simulation({ seed: 1 })
+    const seenMs: number[] = []
+    const process = simulation.process('p', ({ clock, timers }) => {
+      const startMs = clock.monotonicMs()
+      timers.after(1, () => seenMs.push(simulation.nowMs))
+      process.compute(4)
+      process.compute(4)
+      seenMs.push(clock.monotonicMs() - startMs)
+      timers.after(3, () => seenMs.push(simulation.nowMs))
+    })
+    await simulation.runUntil(20)
+    expect(seenMs).toEqual([8, 8, 11])
+  })
+
   test('a crash ends timers and promises for good; a restart runs main again', async () => {
     const simulation = new Simulation({ seed: 1 })
     const log: string[] = []

@@ -65,6 +65,7 @@ export class SimulatedProcess {
   #incarnation: Incarnation | undefined
   #isPaused = false
   #startCount = 0
+  #computedUntilUs = 0
   #exited: Promise<ProcessExit>
 
   constructor(
@@ -83,7 +84,7 @@ export class SimulatedProcess {
     this.disk = options.disk ?? new SimulatedDisk(simulation, name)
     const originMs = simulation.random(`clock/${name}`).integer(0, 100_000_000)
     const stuck = (message: string): void => simulation.fail(`process ${name}: ${message}`)
-    this.clock = new SimulatedClock(() => simulation.nowUs, originMs, stuck)
+    this.clock = new SimulatedClock(() => Math.max(simulation.nowUs, this.#computedUntilUs), originMs, stuck)
     this.#exited = new Promise(() => {})
   }
 
@@ -169,6 +170,12 @@ export class SimulatedProcess {
     }
     this.#simulation.schedule(Math.ceil(durationMs * 1000), unblock)
     return unblock
+  }
+
+  /** Charges CPU time to the handler that calls it. The process's clock advances at once, and its other inputs wait. */
+  compute(durationMs: number): void {
+    const untilUs = this.#incarnation?.main.compute(durationMs * 1000) ?? 0
+    this.#computedUntilUs = Math.max(this.#computedUntilUs, untilUs)
   }
 
   async #runMain(incarnation: Incarnation, world: World): Promise<void> {
