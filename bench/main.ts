@@ -26,6 +26,7 @@ import { benchLeases } from './areas/leases.ts'
 import { benchMapReduce } from './areas/map-reduce.ts'
 import { benchMembership } from './areas/membership.ts'
 import { benchMemory } from './areas/memory.ts'
+import { benchOverload } from './areas/overload.ts'
 import { benchProtocols } from './areas/protocols.ts'
 import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
@@ -90,6 +91,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'ids') return benchIds(options, print)
   if (area === 'resilience') return benchResilience(options, print)
   if (area === 'retry-storm') return benchRetryStorm(print)
+  if (area === 'overload') return benchOverload(options, print)
   if (area === 'start-up') return benchStartUp(options, print)
   if (area === 'ring') return benchRing(options, print)
   return peerAreas[area](ourCluster, peers[peer], options, print)

@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util'
 import { type EngineName, engineNames } from './engines/engine.ts'
+import { entryNames } from './overload/entry.ts'
 
 export const areas = [
   'store',
@@ -25,6 +26,7 @@ export const areas = [
   'cache-size',
   'resilience',
   'retry-storm',
+  'overload',
   'elections',
   'ids',
   'ring',
@@ -102,6 +104,8 @@ export interface BenchOptions {
   readonly doors?: readonly DoorWork[]
   /** Of areas `agora` and `agora-size`. */
   readonly agora?: AgoraOptions
+  /** Of area `overload`; absent: all. */
+  readonly entries?: readonly string[]
   readonly json: boolean
   /** Measure only one side. Without it, both in turn. */
   readonly only: 'ours' | 'peer' | undefined
@@ -140,6 +144,7 @@ Areas
   cache-size          memory and time of an entry in a cache of 1,000, 100,000 and 1,000,000, beside lru-cache
   resilience          what a policy adds to a call that succeeds, beside cockatiel
   retry-storm         three layers retry on a dependency at its limit, with and without budgets, in the simulator
+  overload            goodput and p99 of each entry point at 0.5, 1, 3 and 10 times its capacity, and its recovery
   elections           messages and time of elections by bully, ring, raft and lock, in the simulator
   ids                 snowflakes at their ceiling, segments, UUIDs: speed, and who repeats ids in a tight loop
   discovery           10,000 instances: clients that watch beside clients that read the whole list each second
@@ -171,11 +176,11 @@ Options
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
                      and of get in area engines and of lock (default 1,16,64), and of shards (one number, default 256);
                      all else is measured with 64
-  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2)
+  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2; area overload: a spike, 8)
   --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area start-up 15; area failover: kills, default 5)
   --minutes N        length of election-stability (default 2)
   --busy-loops N     of election-stability (default one for each core; 0 where other work keeps the cores busy)
-  --only SIDE        ours or peer
+  --only SIDE        ours or peer; of area overload, a list of: ${entryNames().join(', ')}
   --json             one JSON object on the last line: { area, ours, peer, ratio, unit, setup }; a ratio over 1 means that
                      ours is better
 `
@@ -218,6 +223,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
+  if (area === 'overload') return { clients: '64', seconds: '8', rounds: '1' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'
@@ -254,10 +260,16 @@ export function parseOptions(args: readonly string[]): BenchOptions {
       values.engine === undefined
         ? undefined
         : values.engine.split(',').map((each) => oneOf('--engine', each, engineNames)),
-    only: values.only === undefined ? undefined : oneOf('--only', values.only, ['ours', 'peer'] as const),
+    ...onlyOf(area, values.only),
     ...agoraOf(area, values),
     json: values.json,
   }
+}
+
+function onlyOf(area: Area, given: string | undefined): Pick<BenchOptions, 'only' | 'entries'> {
+  if (given === undefined) return { only: undefined }
+  if (area !== 'overload') return { only: oneOf('--only', given, ['ours', 'peer'] as const) }
+  return { only: undefined, entries: given.split(',').map((each) => oneOf('--only', each, entryNames())) }
 }
 
 function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {

@@ -1,0 +1,57 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import type { BenchOptions } from '../options.ts'
+import { entryNames } from '../overload/entry.ts'
+import { plot } from '../overload/plot.ts'
+import { type EntryResult, runEntry } from '../overload/run-entry.ts'
+import { total, type Verdict, verdictsOf } from '../overload/verdicts.ts'
+import { type AreaResult, formatNumber, formatTable } from '../report.ts'
+import { ownResult } from './ours-only.ts'
+
+const plotFile = '.cache/overload.svg'
+
+/** Open-loop load at multiples of the measured capacity, on each entry point with its default settings. */
+export async function benchOverload(
+  options: BenchOptions,
+  print: (text: string) => void,
+): Promise<AreaResult> {
+  const results: (EntryResult & { readonly verdicts: readonly Verdict[] })[] = []
+  for (const name of options.entries ?? entryNames()) {
+    const result = await runEntry(name, options.seconds * 1_000)
+    const verdicts = verdictsOf(result)
+    results.push({ ...result, verdicts })
+    print(`${name}: ${result.description}`)
+    print(
+      `capacity ${formatNumber(result.capacity)}/s, ${formatNumber(result.callUs)} us of server CPU a call`,
+    )
+    print(phaseTable(result))
+    const rows = verdicts.map(({ figure, value, goal, state }) => [figure, value.toFixed(1), goal, state])
+    print(`${formatTable(['', 'measured', 'goal', ''], rows)}\n`)
+  }
+  mkdirSync('.cache', { recursive: true })
+  writeFileSync(plotFile, plot(results))
+  const all = results.flatMap(({ verdicts }) => verdicts)
+  const met = all.filter(({ state }) => state === 'met').length
+  return ownResult('overload', {
+    headline: met / all.length,
+    unit: 'share of goals met',
+    setup: { ours: `${met} of ${all.length} goals met; the plot is ${plotFile}`, results },
+  })
+}
+
+function phaseTable({ phases, capacity }: EntryResult): string {
+  return formatTable(
+    ['load', 'offered', 'goodput/s', 'p99 ms', 'modest', 'cores', 'MiB', 'failures'],
+    phases.map((phase) => [
+      `${phase.times}x ${phase.kind}`,
+      `${(total(phase, 'offered') / capacity).toFixed(1)}x`,
+      formatNumber(total(phase, 'goodput')),
+      formatNumber(phase.greedy.p99Ms),
+      `${phase.modest.succeeded}/${phase.modest.sent}`,
+      formatNumber(phase.cores),
+      formatNumber(phase.mebibytes),
+      Object.entries(phase.greedy.failures)
+        .map(([code, count]) => `${code}: ${count}`)
+        .join(', '),
+    ]),
+  )
+}
