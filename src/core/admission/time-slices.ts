@@ -1,0 +1,83 @@
+import { detached } from '../base/async-context.ts'
+import type { World } from '../contracts/world.ts'
+
+/** Microtasks run between the steps of a slice, so the clock also shows what `async` handlers cost. */
+const steps = 8
+
+interface Work {
+  canStart(): boolean
+  startNext(nowMs: number): void
+}
+
+/** Yields to the event loop between handlers. Sockets are then read in time, and requests wait where they can be counted. */
+export class TimeSlices {
+  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #sliceMs: number
+  readonly #work: Work
+  #endMs = 0
+  #yieldedMs = 0
+  #stepsLeft = 0
+  #isWatching = false
+  #startsPerStep = 1
+  #starts = 0
+
+  constructor(world: Pick<World, 'clock' | 'timers'>, sliceMs: number, work: Work) {
+    this.#world = world
+    this.#sliceMs = sliceMs
+    this.#work = work
+  }
+
+  /** Whether another handler may run in this turn of the loop. */
+  hasTime(): boolean {
+    if (this.#sliceMs === Infinity) return true
+    const nowMs = this.#world.clock.monotonicMs()
+    if (this.#isWatching || this.#stepsLeft > 0) return nowMs < this.#endMs
+    this.#endMs = nowMs + this.#sliceMs
+    this.#startsPerStep = 1
+    this.#isWatching = true
+    this.#world.timers.immediate(this.#turnEnded)
+    return true
+  }
+
+  /** Schedules a slice if work can start. */
+  wake(): void {
+    if (this.#stepsLeft === 0 && this.#work.canStart()) this.#schedule()
+  }
+
+  /** After a slice that overran, the next turn reads all its input before any handler runs. */
+  readonly #turnEnded = (): void => {
+    this.#isWatching = false
+    if (this.#stepsLeft === 0 && this.#world.clock.monotonicMs() >= this.#endMs) this.#schedule()
+  }
+
+  #schedule(): void {
+    this.#stepsLeft = steps
+    this.#yieldedMs = this.#world.clock.monotonicMs()
+    detached(() => {
+      for (let step = 0; step < steps; step++) this.#world.timers.immediate(this.#step)
+    })
+  }
+
+  readonly #step = (): void => {
+    const { clock } = this.#world
+    let nowMs = clock.monotonicMs()
+    if (this.#stepsLeft === steps) {
+      // Reading and refusing must not crowd out the work: the longer they took, the longer the slice.
+      this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, 4 * (nowMs - this.#yieldedMs)))
+      this.#starts = 0
+    }
+    try {
+      let left = this.#sliceMs === Infinity ? Infinity : this.#startsPerStep
+      for (; left > 0 && nowMs < this.#endMs && this.#work.canStart(); left--) {
+        this.#starts++
+        this.#work.startNext(nowMs)
+        nowMs = clock.monotonicMs()
+      }
+    } finally {
+      if (--this.#stepsLeft === 0) {
+        this.#startsPerStep = 1 + Math.min(255, this.#starts >> 2)
+        if (this.#work.canStart() || (this.#starts > 0 && nowMs >= this.#endMs)) this.#schedule()
+      }
+    }
+  }
+}
