@@ -62,8 +62,7 @@ const finishing = Symbol('finishing')
 
 export class AdmissionQueue {
   readonly place: Place
-  /** May be changed. A higher value takes effect at the next `leave` or `wait`. */
-  concurrency: number
+  #concurrency: number
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #settings: AdmissionSettings
   readonly #detector: OverloadDetector
@@ -79,14 +78,23 @@ export class AdmissionQueue {
 
   constructor(world: Pick<World, 'clock' | 'timers'>, settings: AdmissionSettings) {
     this.place = placeOf(world.clock, settings.place)
-    this.concurrency = settings.concurrency ?? Infinity
+    this.#concurrency = settings.concurrency ?? Infinity
     this.#world = world
     this.#settings = settings
     this.#detector = new OverloadDetector(settings.maxWaitMs)
     this.#slices = new TimeSlices(world, settings.sliceMs ?? 5, {
-      canStart: () => this.#waiting > 0 && this.#running < this.concurrency,
+      canStart: () => this.#waiting > 0 && this.#running < this.#concurrency,
       startNext: (nowMs) => this.#startNext(nowMs),
     })
+  }
+
+  get concurrency(): number {
+    return this.#concurrency
+  }
+
+  set concurrency(value: number) {
+    this.#concurrency = value
+    this.#slices.wake()
   }
 
   get waiting(): number {
@@ -103,7 +111,7 @@ export class AdmissionQueue {
 
   /** True: start the request now. False: call `wait`. */
   tryEnter(): boolean {
-    if (this.#waiting > 0 || this.#running >= this.concurrency || !this.#slices.hasTime()) return false
+    if (this.#waiting > 0 || this.#running >= this.#concurrency || !this.#slices.hasTime()) return false
     this.#running++
     this.place.admitted++
     return true

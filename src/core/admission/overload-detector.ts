@@ -10,6 +10,8 @@ const holdMs = 1_000
  * keep reaching new highs while work gets done. A burst, a stall and a fixed number of callers each reach their high once.
  */
 export class OverloadDetector {
+  /** So many requests may always wait. Where they start in batches, it must fill one. */
+  minRoom = 2
   readonly #maxWaitMs: number
   #untilMs = -Infinity
   /** Arrivals less starts since the queue began to stand, and its highest value at the end of an interval. */
@@ -31,7 +33,7 @@ export class OverloadDetector {
 
   /** How many requests may wait during overload. */
   get room(): number {
-    return Math.max(2, this.#startsPerMs * targetMs)
+    return Math.max(this.minRoom, this.#startsPerMs * targetMs)
   }
 
   isOverloaded(nowMs: number): boolean {
@@ -61,9 +63,9 @@ export class OverloadDetector {
   }
 
   /** Call when a request that has waited starts. Only this ends an interval, so a stall of any length is one. */
-  started(nowMs: number): void {
-    this.#backlog--
-    this.#starts++
+  started(nowMs: number, count = 1): void {
+    this.#backlog -= count
+    this.#starts += count
     if (nowMs - this.#sinceMs < targetMs) return
     const rate = this.#starts / (nowMs - this.#sinceMs)
     // The estimate rises faster than it falls: too low a rate would refuse good calls.

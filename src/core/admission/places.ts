@@ -48,9 +48,10 @@ export function placesOf(clock: Clock): Places {
   return places
 }
 
-/** `name` becomes a metric label and is never forgotten, so take it from a small set. */
-export function placeOf(clock: Clock, name: string): Place {
+/** The name becomes a metric label and is never forgotten. Beyond 200 names, only its first word counts. */
+export function placeOf(clock: Clock, wanted: string): Place {
   const places = placesOf(clock)
+  const name = places.byName.size < 200 || places.byName.has(wanted) ? wanted : wanted.replace(/ .*/s, '')
   const place = places.byName.get(name) ?? new Place(name, places)
   places.byName.set(name, place)
   return place

@@ -3,6 +3,7 @@ import type { World } from '../contracts/world.ts'
 
 /** Microtasks run between the steps of a slice, so the clock also shows what `async` handlers cost. */
 const steps = 8
+const maxPostponedTurns = 64
 
 interface Work {
   canStart(): boolean
@@ -20,6 +21,8 @@ export class TimeSlices {
   #isWatching = false
   #startsPerStep = 1
   #starts = 0
+  #isPostponed = false
+  #postponedTurns = 0
 
   constructor(world: Pick<World, 'clock' | 'timers'>, sliceMs: number, work: Work) {
     this.#world = world
@@ -44,6 +47,13 @@ export class TimeSlices {
     if (this.#stepsLeft === 0 && this.#work.canStart()) this.#schedule()
   }
 
+  /** Node.js accepts one connection in each turn. After a new one, handlers wait a turn, so that the next gets in. */
+  postpone(): void {
+    this.#isPostponed = true
+    this.#endMs = 0
+    if (this.#stepsLeft === 0) this.#schedule()
+  }
+
   /** After a slice that overran, the next turn reads all its input before any handler runs. */
   readonly #turnEnded = (): void => {
     this.#isWatching = false
@@ -52,7 +62,7 @@ export class TimeSlices {
 
   #schedule(): void {
     this.#stepsLeft = steps
-    this.#yieldedMs = this.#world.clock.monotonicMs()
+    if (this.#postponedTurns === 0) this.#yieldedMs = this.#world.clock.monotonicMs()
     detached(() => {
       for (let step = 0; step < steps; step++) this.#world.timers.immediate(this.#step)
     })
@@ -65,6 +75,10 @@ export class TimeSlices {
       // Reading and refusing must not crowd out the work: the longer they took, the longer the slice.
       this.#endMs = nowMs + Math.max(this.#sliceMs, Math.min(50, 4 * (nowMs - this.#yieldedMs)))
       this.#starts = 0
+      const isSkipped = this.#isPostponed && this.#postponedTurns < maxPostponedTurns && this.#work.canStart()
+      this.#postponedTurns = isSkipped ? this.#postponedTurns + 1 : 0
+      this.#isPostponed = false
+      if (isSkipped) this.#endMs = 0
     }
     try {
       let left = this.#sliceMs === Infinity ? Infinity : this.#startsPerStep
