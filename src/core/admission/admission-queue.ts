@@ -112,9 +112,19 @@ export class AdmissionQueue {
   /** True: start the request now. False: call `wait`. */
   tryEnter(): boolean {
     if (this.#waiting > 0 || this.#running >= this.#concurrency || !this.#slices.hasTime()) return false
+    this.enter()
+    return true
+  }
+
+  /** Counts a request that starts without asking. */
+  enter(): void {
     this.#running++
     this.place.admitted++
-    return true
+  }
+
+  /** See {@link TimeSlices.postpone}. */
+  postpone(): void {
+    this.#slices.postpone()
   }
 
   /** Returns no ticket if the request was refused at once. */
@@ -142,7 +152,10 @@ export class AdmissionQueue {
 
   leave(): void {
     this.#running--
-    if (this.#waiting > 0) this.#slices.wake()
+    if (this.#waiting === 0) return
+    if (this.#running < this.#concurrency) this.#slices.wake()
+    // After the limit was lowered nothing starts for a while, but the backlog moves.
+    else this.#detector.started(this.#world.clock.monotonicMs())
   }
 
   /** For a caller that has gone. False if the request no longer waits. */
@@ -197,6 +210,7 @@ export class AdmissionQueue {
     this.#running++
     this.place.admitted++
     this.place.waitedMs += nowMs - ticket.sinceMs
+    this.#detector.waited(nowMs - ticket.sinceMs, (ticket.waiter.deadlineMs ?? Infinity) - nowMs)
     this.#detector.started(nowMs)
     this.#take(ticket).start()
   }

@@ -25,6 +25,7 @@ export class OverloadDetector {
   #starts = 0
   #isStanding = false
   #hasShed = false
+  #isLate = false
 
   /** `maxWaitMs`: the wait that a growing queue may reach, however long its callers would wait. */
   constructor(maxWaitMs = 1_000) {
@@ -46,7 +47,7 @@ export class OverloadDetector {
     const expectedMs = waiting === 0 ? 0 : waiting / this.#startsPerMs
     if (expectedMs < Math.min(targetMs, (deadlineMs - nowMs) / 2)) this.#isStanding = false
     else if (
-      (this.#growth >= growth.urgent && nowMs + expectedMs > deadlineMs) ||
+      (this.#growth >= growth.urgent && nowMs + expectedMs * (this.#isLate ? 2 : 1) > deadlineMs) ||
       (this.#growth >= growth.patient && expectedMs > this.#maxWaitMs)
     ) {
       this.#untilMs = nowMs + holdMs
@@ -62,6 +63,11 @@ export class OverloadDetector {
     return isFull
   }
 
+  /** Starts just before the deadline count as growth: the backlog is level only because callers give up. */
+  waited(waitedMs: number, leftMs: number): void {
+    this.#isLate ||= leftMs < waitedMs / 10
+  }
+
   /** Call when a request that has waited starts. Only this ends an interval, so a stall of any length is one. */
   started(nowMs: number, count = 1): void {
     this.#backlog -= count
@@ -73,10 +79,10 @@ export class OverloadDetector {
     const isOverloaded = this.isOverloaded(nowMs)
     if (this.#hasShed && this.#hadShed) this.#untilMs = nowMs + holdMs
     if (isOverloaded || !this.#isStanding) this.#growth = this.#backlog = this.#peak = 0
-    else this.#growth = Math.max(0, this.#growth + (this.#backlog > this.#peak ? 1 : -0.5))
+    else this.#growth = Math.max(0, this.#growth + (this.#backlog > this.#peak || this.#isLate ? 1 : -0.5))
     this.#peak = Math.max(this.#peak, this.#backlog)
     this.#hadShed = this.#hasShed
-    this.#hasShed = false
+    this.#hasShed = this.#isLate = false
     this.#isStanding = true
     this.#sinceMs = nowMs
     this.#starts = 0
