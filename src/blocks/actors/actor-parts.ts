@@ -17,6 +17,8 @@ export interface ActorParts {
 export interface Request {
   /** A caller in this process still waits, and gets what the method throws with its stack. */
   readonly isAwaitedHere?: boolean
+  /** Names the calling process. A tell has none. */
+  readonly caller?: string | undefined
   readonly id: string
   readonly method: string
   readonly input: unknown
@@ -30,6 +32,8 @@ export interface Request {
   readonly mailKey?: string
   /** Its span, if the caller is traced. */
   readonly operation?: Operation | undefined
+  /** Tells a local call that it has joined or left the scheduler's queue. */
+  waitIn?(scheduler: { readonly isPaused: boolean } | undefined): void
   /** Names the call among all calls of all processes. */
   serial(): string
   /** Starts the method, in the caller's trace if there is one. */

@@ -7,6 +7,7 @@
 //
 // Both proofs and the key of the connection come from the host's secret, which travels only through the store.
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { overloaded } from '../../core/admission/overloaded.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
@@ -148,6 +149,15 @@ export function errorJson(error: unknown): string {
   } catch {
     return JSON.stringify({ name, message } satisfies WireError)
   }
+}
+
+/** A shed call gets no stack trace, which would cost more than the call. */
+export function refusalOfWire(value: unknown): Error {
+  const { althing } = (value ?? {}) as WireError
+  const { place, retryAfterMs } = althing?.details ?? {}
+  const isShed =
+    althing?.code === 'overloaded' && typeof place === 'string' && typeof retryAfterMs === 'number'
+  return isShed ? overloaded(place, retryAfterMs) : errorOfWire(value)
 }
 
 export function errorOfWire(value: unknown): Error {

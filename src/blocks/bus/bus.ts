@@ -1,3 +1,4 @@
+import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
@@ -147,8 +148,11 @@ export class BusService extends Service {
   ): Promise<Subscription> {
     wordsOf('pattern', pattern, true)
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    const inbox = this.#inbox(pattern, options, (message) =>
-      this.#requests.answer(message, () => handler(shownMessage<Data>(message))),
+    const inbox = this.#inbox(
+      pattern,
+      options,
+      (message) => this.#requests.answer(message, () => handler(shownMessage<Data>(message))),
+      placeOf(this.world.clock, `bus ${pattern}`),
     )
     await this.#listen(options.signal)
     const { id, stop } = this.#requests.serve(inbox)
@@ -200,13 +204,19 @@ export class BusService extends Service {
     await this.#broadcast.send(encodeRecord(header, data), options)
   }
 
-  #inbox(pattern: string, options: SubscribeOptions, handle: (message: BusMessage) => unknown): Inbox {
+  #inbox(
+    pattern: string,
+    options: SubscribeOptions,
+    handle: (message: BusMessage) => unknown,
+    place?: Place,
+  ): Inbox {
     this.assertOpen()
     warnOfUnknownOptions(options, ['concurrency', 'messagesMax', 'signal'])
     const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
     return new Inbox({
       world: this.world,
       pattern,
+      place,
       handle: (message) => {
         const { header } = message
         return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message))

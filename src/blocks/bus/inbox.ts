@@ -1,6 +1,10 @@
+import { Backlog } from '../../core/admission/backlog.ts'
+import type { Place } from '../../core/admission/places.ts'
+import { TimeSlices } from '../../core/admission/time-slices.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { Heap } from '../../core/base/heap.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
@@ -14,6 +18,8 @@ export interface InboxOptions {
   readonly concurrency: number
   /** That may wait for it. */
   readonly messagesMax: number
+  /** Of a replier, whose requests are shed under overload. Published messages are not. */
+  readonly place: Place | undefined
   readonly handle: (message: BusMessage) => unknown
 }
 
@@ -21,7 +27,7 @@ interface Waiting {
   readonly message: BusMessage
   readonly order: number
   readonly atMs: number
-  readonly onDropped: (() => void) | undefined
+  readonly onDropped: ((error: AlthingError) => void) | undefined
 }
 
 const bytesMax = 64 * 1024 * 1024
@@ -33,11 +39,13 @@ export class Inbox {
   readonly #waiting = new Heap<Waiting>(isBefore)
   /** Messages beyond `messagesMax`, oldest first. A burst comes in one turn of the loop: the handler gets that turn to make room. */
   readonly #surplus = new Heap<Waiting>((a, b) => a.order < b.order)
+  readonly #backlog: Backlog | undefined
+  readonly #slices: TimeSlices
   #isTrimDue = false
   #order = 0
   #bytes = 0
   #active = 0
-  #idle = createDeferred<void>()
+  readonly #idle = createDeferred<void>()
   #isClosed = false
   #loggedMs = -Infinity
   dropped = 0
@@ -45,51 +53,87 @@ export class Inbox {
 
   constructor(options: InboxOptions) {
     this.#options = options
+    this.#backlog = options.place && new Backlog(options.place)
+    this.#slices = new TimeSlices(options.world, options.place === undefined ? Infinity : 10, {
+      canStart: () => this.#canStart,
+      startNext: (nowMs) => this.#startNext(nowMs),
+    })
   }
 
-  offer(message: BusMessage, onDropped?: () => void): void {
-    const { world, messagesMax } = this.#options
-    if (this.#isClosed) return onDropped?.()
-    if (this.#bytes + message.body.length > bytesMax) return this.#drop(onDropped)
-    this.#bytes += message.body.length
-    const waiting = { message, order: ++this.#order, atMs: world.clock.monotonicMs(), onDropped }
-    if (this.#waiting.size < messagesMax) {
-      this.#waiting.push(waiting)
-      return this.#next()
+  offer(message: BusMessage, onDropped?: Waiting['onDropped']): void {
+    const { world, place } = this.#options
+    const atMs = world.clock.monotonicMs()
+    const waiting = { message, order: ++this.#order, atMs, onDropped }
+    if (this.#isClosed) return this.#backlog && onDropped?.(this.#backlog.error)
+    const ahead = this.#waiting.size + this.#surplus.size
+    this.#count(waiting, 1)
+    if (this.#bytes > bytesMax) {
+      place?.countShed(atMs)
+      return this.#drop(waiting)
     }
-    this.#surplus.push(waiting)
-    if (!this.#isTrimDue) world.timers.immediate(() => this.#trim())
-    this.#isTrimDue = true
+    this.#add(waiting)
+    if (this.#backlog?.arrived(atMs, ahead, atMs + worthMs(message.header), message.header.from) === true) {
+      const all = [...emptied(this.#waiting), ...emptied(this.#surplus)]
+      const shed = this.#backlog.shed(atMs, all, (each) => each.message.header.from)
+      for (const each of all) if (!shed.has(each)) this.#add(each)
+      for (const each of shed) this.#drop(each)
+    }
+    this.#next()
   }
 
   /** Takes no more, and resolves when all that it has is handled. */
   async drain(): Promise<void> {
     this.#isClosed = true
-    if (this.#active > 0) await this.#idle.promise
+    if (this.#active + this.#waiting.size > 0) await this.#idle.promise
   }
 
   /** Hands over nothing more. */
   close(): void {
     this.#isClosed = true
-    this.#waiting.clear()
+    for (const each of emptied(this.#waiting)) this.#count(each, -1)
     this.#idle.resolve()
   }
 
+  get #canStart(): boolean {
+    return this.#waiting.size > 0 && this.#active < this.#options.concurrency
+  }
+
+  #add(waiting: Waiting): void {
+    if (this.#waiting.size < this.#options.messagesMax) return this.#waiting.push(waiting)
+    this.#surplus.push(waiting)
+    if (!this.#isTrimDue) this.#options.world.timers.immediate(() => this.#trim())
+    this.#isTrimDue = true
+  }
+
+  #count({ message }: Waiting, change: 1 | -1): void {
+    this.#bytes += change * message.body.length
+    if (this.#options.place !== undefined) this.#options.place.waiting += change
+  }
+
   #next(): void {
-    while (this.#active < this.#options.concurrency) {
-      const next = this.#waiting.pop()
-      if (next === undefined) break
-      const admitted = this.#surplus.pop()
-      if (admitted !== undefined) this.#waiting.push(admitted)
-      this.#bytes -= next.message.body.length
-      const { header } = next.message
-      if (this.#options.world.clock.monotonicMs() - next.atMs > worthMs(header)) continue
-      this.#active++
-      void detached(() => withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message)))
-    }
-    if (this.#active > 0) return
-    this.#idle.resolve()
-    this.#idle = createDeferred()
+    while (this.#canStart && this.#slices.hasTime()) this.#startNext(this.#options.world.clock.monotonicMs())
+    this.#slices.wake()
+    this.#settle()
+  }
+
+  #startNext(nowMs: number): void {
+    const { place } = this.#options
+    const next = this.#waiting.pop() as Waiting
+    const admitted = this.#surplus.pop()
+    if (admitted !== undefined) this.#waiting.push(admitted)
+    this.#count(next, -1)
+    const { header } = next.message
+    const isLate = nowMs - next.atMs > worthMs(header)
+    if (place !== undefined) place[isLate ? 'expired' : 'admitted']++
+    if (isLate) return this.#settle()
+    if (place !== undefined) place.waitedMs += nowMs - next.atMs
+    this.#backlog?.started(nowMs)
+    this.#active++
+    void detached(() => withinScope(scopeOf(header, next.atMs), () => this.#handle(next.message)))
+  }
+
+  #settle(): void {
+    if (this.#isClosed && this.#active + this.#waiting.size === 0) this.#idle.resolve()
   }
 
   async #handle(message: BusMessage): Promise<void> {
@@ -106,15 +150,19 @@ export class Inbox {
   }
 
   #trim(): void {
+    const { world, place } = this.#options
+    // The handler has only yielded to the event loop, and has not had its whole turn.
+    if (this.#canStart) return world.timers.immediate(() => this.#trim())
     this.#isTrimDue = false
-    for (let each = this.#surplus.pop(); each !== undefined; each = this.#surplus.pop()) {
-      this.#bytes -= each.message.body.length
-      this.#drop(each.onDropped)
+    for (const each of emptied(this.#surplus)) {
+      place?.countShed(world.clock.monotonicMs())
+      this.#drop(each)
     }
   }
 
-  #drop(onDropped: Waiting['onDropped']): void {
-    onDropped?.()
+  #drop(waiting: Waiting): void {
+    this.#count(waiting, -1)
+    if (this.#backlog !== undefined) waiting.onDropped?.(this.#backlog.error)
     this.dropped++
     const { world, pattern } = this.#options
     const nowMs = world.clock.monotonicMs()
@@ -125,6 +173,10 @@ export class Inbox {
       dropped: this.dropped,
     })
   }
+}
+
+function* emptied(heap: Heap<Waiting>): Generator<Waiting> {
+  for (let each = heap.pop(); each !== undefined; each = heap.pop()) yield each
 }
 
 function isBefore(a: Waiting, b: Waiting): boolean {

@@ -107,7 +107,7 @@ export class Requests {
     if (!to.startsWith(`${self}.`)) return
     const inbox = this.#inboxes.get(to)
     if (inbox === undefined) void this.#answer(message, '', { hasLeft: true })
-    else inbox.offer(message, () => void this.#answer(message, '', { error: tooMany().toJSON() }))
+    else inbox.offer(message, (error) => void this.#answer(message, '', { error: error.toJSON() }))
   }
 
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
@@ -133,10 +133,6 @@ export class Requests {
       world.logger.log('warn', 'an answer could not be sent', { subject, error: errorText(cause) })
     }
   }
-}
-
-function tooMany(): AlthingError {
-  return refusal('overloaded', 'too many requests wait for the replier')
 }
 
 function sentError(error: unknown): AlthingError {

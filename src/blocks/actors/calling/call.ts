@@ -1,10 +1,12 @@
 import { captureContext } from '../../../core/base/async-context.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import { currentOperation } from '../../../core/contracts/tracing.ts'
+import type { Clock } from '../../../core/contracts/world.ts'
 import type { Request } from '../actor-parts.ts'
 
 export interface CallOwner {
   readonly name: string
+  readonly clock: Clock
   park(call: Call): void
   forget(call: Call): void
 }
@@ -20,13 +22,15 @@ export class Call implements Request {
   /** The method runs in its own caller's context, whichever call came before it. */
   readonly around = captureContext()
   isRepeat = false
-  deadlineMs = Infinity
+  timeoutMs = 0
   /** A host has it now. */
   isOut = false
   isOver = false
   /** Undoes what listens to the caller's signal. */
   unlisten: (() => void) | undefined
   readonly #owner: CallOwner
+  #deadlineMs: number | undefined
+  #scheduler: { readonly isPaused: boolean } | undefined
   #settled: Promise<unknown> | undefined
   #resolve: ((result: unknown) => void) | undefined
   #reject: ((error: unknown) => void) | undefined
@@ -62,6 +66,21 @@ export class Call implements Request {
     return !this.isOver
   }
 
+  get caller(): string {
+    return this.#owner.name
+  }
+
+  /** The timeout does not start while a new call only waits for the CPU of its own process. So a burst of any length succeeds. */
+  get deadlineMs(): number {
+    const deadlineMs = this.#deadlineMs ?? this.#owner.clock.monotonicMs() + this.timeoutMs
+    if (this.#scheduler?.isPaused !== false) this.#deadlineMs = deadlineMs
+    return deadlineMs
+  }
+
+  waitIn(scheduler: { readonly isPaused: boolean } | undefined): void {
+    this.#scheduler = scheduler
+  }
+
   serial(): string {
     return `${this.#owner.name}.${this.number}`
   }
@@ -93,7 +112,7 @@ export class Call implements Request {
     this.isOver = true
     if (this.#resolve !== undefined) {
       // If it still waits for its actor, it does not start.
-      this.deadlineMs = 0
+      this.#deadlineMs = 0
       this.unlisten?.()
       this.#owner.forget(this)
     }

@@ -3,7 +3,7 @@ import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
-import type { Timer } from '../../../core/contracts/world.ts'
+import type { Clock, Timer } from '../../../core/contracts/world.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { partitionOf } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, type Receiver } from '../actor-parts.ts'
@@ -29,6 +29,7 @@ const sweepMsMin = 10
 /** Brings each call to the host of its actor, and tries again while the actor moves. */
 export class Caller implements CallOwner {
   readonly name: string
+  readonly clock: Clock
   local: LocalHost | undefined
   view: View | undefined
   readonly #parts: ActorParts
@@ -47,6 +48,7 @@ export class Caller implements CallOwner {
 
   constructor(parts: ActorParts) {
     this.#parts = parts
+    this.clock = parts.world.clock
     this.name = Buffer.from(randomId(parts.world, 9), 'hex').toString('base64url')
   }
 
@@ -62,9 +64,9 @@ export class Caller implements CallOwner {
       return Promise.reject(error)
     }
     const call = new Call(this, ++this.#count, id, method, input, options?.key)
-    const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs
-    this.#send(call, timeoutMs)
-    if (!call.isOver) this.#watch(call, timeoutMs, options?.signal)
+    call.timeoutMs = options?.timeoutMs ?? defaultTimeoutMs
+    this.#send(call, call.timeoutMs)
+    if (!call.isOver) this.#watch(call, options?.signal)
     return call.promise()
   }
 
@@ -164,8 +166,7 @@ export class Caller implements CallOwner {
     for (const call of parked) if (call.deadlineMs > nowMs) this.#send(call, call.deadlineMs - nowMs)
   }
 
-  #watch(call: Call, timeoutMs: number, signal: AbortSignal | undefined): void {
-    call.deadlineMs = this.#parts.world.clock.monotonicMs() + timeoutMs
+  #watch(call: Call, signal: AbortSignal | undefined): void {
     this.#calls.add(call)
     if (call.deadlineMs < this.#sweepAtMs) this.#sweepAt(call.deadlineMs)
     if (signal === undefined) return

@@ -13,6 +13,7 @@ import {
   isProof,
   messageJson,
   nonceBytes,
+  refusalOfWire,
   type WireReply,
   wireVersion,
 } from '../wire.ts'
@@ -142,7 +143,7 @@ export class HostLink {
       this.#sent.delete(number)
       if (answer === answers.succeeded) call.succeed(value)
       else if (answer === answers.failed) call.fail(errorOfWire(value))
-      else if (answer === answers.refused) call.refuse(errorOfWire(value))
+      else if (answer === answers.refused) call.refuse(refusalOfWire(value))
       else call.again(answer !== answers.again)
     }
   }

@@ -23,6 +23,7 @@ interface Guest {
   readonly challenge: Uint8Array
   readonly kind: string
   heardMs: number
+  isGone?: boolean
   name?: string
   channel?: Channel
 }
@@ -53,7 +54,7 @@ export class HostPort {
     this.#guests.add(guest)
     connection.handle({
       frame: (frame) => this.#onFrame(guest, frame),
-      closed: () => void this.#guests.delete(guest),
+      closed: () => this.#drop(guest),
     })
     if (this.#guests.size > guestsMax) {
       // Strangers that hold connections open must not keep callers out.
@@ -72,6 +73,7 @@ export class HostPort {
   }
 
   #drop(guest: Guest): void {
+    guest.isGone = true
     this.#guests.delete(guest)
     guest.connection.close()
   }
@@ -138,11 +140,11 @@ class RemoteRequest implements Request {
   readonly input: unknown
   readonly key: string | undefined
   readonly isRepeat: boolean
-  readonly deadlineMs: number
   readonly operation: Operation | undefined
   readonly #guest: Guest
   readonly #channel: Channel
   readonly #number: number
+  readonly #deadlineMs: number
 
   constructor(guest: Guest, channel: Channel, wire: WireRequest, nowMs: number) {
     this.#guest = guest
@@ -152,7 +154,7 @@ class RemoteRequest implements Request {
     this.method = wire[4]
     this.key = wire[5] === 0 ? undefined : wire[5]
     this.isRepeat = wire[6] === 1
-    this.deadlineMs = nowMs + wire[7]
+    this.#deadlineMs = nowMs + wire[7]
     this.input = wire[9]
     if (typeof wire[8] !== 'string') return
     const remote = parseTraceparent(wire[8])
@@ -162,6 +164,15 @@ class RemoteRequest implements Request {
       kind: 'server',
       remote,
     })
+  }
+
+  get caller(): string | undefined {
+    return this.#guest.name
+  }
+
+  /** Nobody reads the answer once the connection has closed. A caller that still waits sends the call again. */
+  get deadlineMs(): number {
+    return this.#guest.isGone === true ? 0 : this.#deadlineMs
   }
 
   serial(): string {

@@ -1,3 +1,4 @@
+import { AdmissionQueue } from '../../../core/admission/admission-queue.ts'
 import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -6,21 +7,23 @@ import { insist } from '../../../core/block/insist.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import { inTraceOf } from './batch-trace.ts'
-import { Batcher } from './batcher.ts'
+import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
 
 export interface LoaderOptions {
   readonly signal: AbortSignal
   readonly lingerMs: number
   loaded(cell: Cell, state: AnyState): void
+  /** Without an error, its calls are sent again. */
   failed(cell: Cell, error: unknown): void
 }
 
-/** Reads the parts of waking actors, many in one transaction. */
+/** Reads the parts of waking actors, many in one transaction. The rest wait for admission, as after a takeover. */
 export class Loader {
   readonly #parts: ActorParts
   readonly #options: LoaderOptions
   readonly #batcher: Batcher<Cell>
+  readonly #queue: AdmissionQueue
 
   constructor(parts: ActorParts, options: LoaderOptions) {
     this.#parts = parts
@@ -32,16 +35,34 @@ export class Loader {
       fullCount,
       lingerMs: options.lingerMs,
       fit: () => fullCount,
-      run: (cells) => this.#load(cells.filter(({ phase }) => phase === 'waking')),
+      run: async (cells) => {
+        await this.#load(cells.filter(({ phase }) => phase === 'waking'))
+        for (let left = cells.length; left > 0; left--) this.#queue.leave()
+      },
+    })
+    this.#queue = new AdmissionQueue(parts.world, {
+      place: `actors ${parts.kind.name} waking`,
+      concurrency: 2 * laneCount * fullCount,
+      sliceMs: Infinity,
     })
   }
 
   add(cell: Cell): void {
-    this.#batcher.add(cell)
+    if (this.#queue.tryEnter()) return this.#batcher.add(cell)
+    this.#queue.wait({
+      caller: cell.mailbox?.[0]?.caller,
+      isFinishing: cell.mailbox?.[0]?.mailKey !== undefined,
+      get deadlineMs() {
+        return cell.mailbox?.at(-1)?.deadlineMs
+      },
+      start: () => this.#batcher.add(cell),
+      refuse: (error) => this.#options.failed(cell, error.code === 'overloaded' ? error : undefined),
+    })
   }
 
   close(): void {
     this.#batcher.clear()
+    this.#queue.refuseAll(refusal('closed', 'the host has ended'))
   }
 
   async #load(cells: readonly Cell[]): Promise<void> {

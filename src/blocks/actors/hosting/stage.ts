@@ -8,7 +8,9 @@ import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 import { Cell, type Partition } from './cell.ts'
 import { keptKeyOf, keptResult } from './kept-keys.ts'
 import { Loader } from './loader.ts'
+import { Mailboxes } from './mailboxes.ts'
 import { receiptName } from './receipts.ts'
+import { Scheduler } from './scheduler.ts'
 import { Turn, type TurnRules } from './turn.ts'
 import { type Answer, Write } from './write.ts'
 import { Writer } from './writer.ts'
@@ -41,9 +43,12 @@ export class Stage {
   readonly #options: StageOptions
   readonly #writer: Writer
   readonly #loader: Loader
+  readonly #scheduler: Scheduler
+  readonly #mailboxes: Mailboxes
   /** In the order of the ticks of their last use. */
   readonly #cells = new Map<string, Cell>()
-  #queuedCount = 0
+  /** Methods on the stack. The calls that they make finish work that was admitted already. */
+  #depth = 0
   #tick = 0
 
   constructor(parts: ActorParts, options: StageOptions) {
@@ -57,7 +62,13 @@ export class Stage {
       lost,
       lingerMs,
       refused: (cell) => this.#drop(cell),
+      progressed: () => this.#scheduler.resume(),
     })
+    this.#scheduler = new Scheduler(parts, {
+      isBehind: () => this.#writer.isBehind,
+      start: (cell, request) => this.#start(cell, request),
+    })
+    this.#mailboxes = new Mailboxes(parts.world.clock, this.#scheduler.queue.place)
     this.#loader = new Loader(parts, {
       signal,
       lingerMs: lingerMs / 2,
@@ -73,16 +84,15 @@ export class Stage {
   deliver(request: Request, partition: Partition): void {
     const cell = this.#cells.get(request.id)
     const overload = this.#overload(cell)
-    if (overload !== undefined) return request.refuse(refusal('overloaded', overload))
-    if (cell === undefined) return this.#enqueue(this.#admit(request.id, partition), request)
+    if (overload !== undefined) return request.refuse(this.#refusal(overload))
+    if (cell === undefined) return this.#admit(request, partition)
     if (cell.usedTick !== this.#tick) {
       cell.usedTick = this.#tick
       this.#cells.delete(cell.id)
       this.#cells.set(cell.id, cell)
     }
-    if (cell.phase !== 'idle' || cell.mailbox !== undefined) return this.#enqueue(cell, request)
-    this.#run(cell, request)
-    this.#runQueued(cell)
+    if (cell.phase === 'waking') this.#mailboxes.add(cell, request)
+    else this.#schedule(cell, request)
   }
 
   /** Puts idle actors to sleep, and gives up methods that never end. */
@@ -127,7 +137,7 @@ export class Stage {
 
   #overload(cell: Cell | undefined): string | undefined {
     const { callsMax, mailboxMax, unstoredBytesMax } = actorLimits
-    if (this.#queuedCount + this.#writer.waitingCount >= callsMax)
+    if (this.#mailboxes.count + this.#scheduler.queue.waiting + this.#writer.waitingCount >= callsMax)
       return `${callsMax} calls wait at the actor's host`
     if (this.#writer.unstoredBytes >= unstoredBytesMax) return `${unstoredBytesMax} bytes wait for the store`
     if ((cell?.mailbox?.length ?? 0) >= mailboxMax)
@@ -135,16 +145,23 @@ export class Stage {
     return undefined
   }
 
-  #admit(id: string, partition: Partition): Cell {
+  #refusal(message: string): Error {
+    const { place } = this.#scheduler.queue
+    place.countShed(this.#parts.world.clock.monotonicMs())
+    return refusal('overloaded', message, { place: place.name, retryAfterMs: 1_000 })
+  }
+
+  #admit(request: Request, partition: Partition): void {
+    const { id } = request
     const cell = new Cell(id, partition, this.#parts.kind.defaults, this.#tick)
     // First, because a `sleep` function may call this very actor.
     this.#cells.set(id, cell)
+    this.#mailboxes.add(cell, request)
     this.#loader.add(cell)
     const { awakeMax } = this.#options
     const excess = this.#cells.size - awakeMax
     // Several at once: the search for the oldest passes the gaps that the last ones left.
     if (excess > 0) this.#sleepOldest(excess + Math.min(256, Math.floor(awakeMax / 100)), this.#tick)
-    return cell
   }
 
   #sleepOldest(count: number, usedTickMax: number): void {
@@ -153,15 +170,22 @@ export class Stage {
     for (const cell of this.#cells.values()) {
       if (left === 0 || looks-- === 0 || cell.usedTick > usedTickMax) return
       if (cell.phase !== 'idle' || cell.lastWrite !== undefined || cell.mailbox !== undefined) continue
+      if (this.#scheduler.has(cell)) continue
       this.#drop(cell)
       left--
     }
   }
 
-  #enqueue(cell: Cell, request: Request): void {
-    this.#queuedCount++
-    if (cell.mailbox === undefined) cell.mailbox = [request]
-    else cell.mailbox.push(request)
+  /** A tell is durable and must never be shed. Its backlog waits in the store. */
+  #schedule(cell: Cell, request: Request): void {
+    if (request.mailKey !== undefined || this.#scheduler.tryEnter()) this.#start(cell, request)
+    else this.#scheduler.wait(cell, request, this.#depth > 0)
+  }
+
+  #start(cell: Cell, request: Request): void {
+    if (cell.phase !== 'idle' || cell.mailbox !== undefined) return this.#mailboxes.add(cell, request)
+    this.#run(cell, request)
+    this.#runQueued(cell)
   }
 
   #wake(cell: Cell, state: AnyState): void {
@@ -172,7 +196,11 @@ export class Stage {
       cell.memory = memory
       if (cell.phase === 'gone') return this.#saySleep(cell)
       cell.phase = 'idle'
-      this.#runQueued(cell)
+      for (const request of this.#mailboxes.takeAll(cell)) {
+        const isLate = request.deadlineMs <= this.#parts.world.clock.monotonicMs()
+        if (isLate || this.#cells.get(cell.id) !== cell) request.again(false)
+        else this.#schedule(cell, request)
+      }
     }
     const failed = (error: unknown): void => {
       this.#warn("an actor's wake function failed", cell, error)
@@ -199,11 +227,8 @@ export class Stage {
 
   #runQueued(cell: Cell): void {
     while (cell.phase === 'idle' && cell.mailbox !== undefined) {
-      const request = cell.mailbox.shift() as Request
-      if (cell.mailbox.length === 0) cell.mailbox = undefined
-      this.#queuedCount--
-      if (request.deadlineMs <= this.#parts.world.clock.monotonicMs()) request.again(false)
-      else this.#run(cell, request)
+      const request = this.#mailboxes.next(cell)
+      if (request !== undefined) this.#run(cell, request)
     }
   }
 
@@ -222,10 +247,13 @@ export class Stage {
     const turn = new Turn(cell, this.#options.rules)
     cell.phase = 'busy'
     let result: unknown
+    this.#depth++
     try {
       result = request.around(() => method(turn, request.input))
     } catch (error) {
       return this.#finish(cell, request, turn, true, error)
+    } finally {
+      this.#depth--
     }
     if (!isThenable(result)) return this.#finish(cell, request, turn, false, result)
     const running = this.#note(cell, request, turn)
@@ -289,12 +317,11 @@ export class Stage {
 
   /** Its waiting calls fail with the error, or are sent again if there is none. */
   #drop(cell: Cell, error?: unknown): void {
-    const { phase, mailbox = [] } = cell
+    const { phase } = cell
     if (phase === 'gone') return
     cell.phase = 'gone'
-    cell.mailbox = undefined
+    const mailbox = this.#mailboxes.takeAll(cell).concat(this.#scheduler.withdraw(cell))
     this.#cells.delete(cell.id)
-    this.#queuedCount -= mailbox.length
     if (phase !== 'idle') for (const running of this.running) if (running.cell === cell) this.abandon(running)
     for (const request of mailbox) {
       if (error === undefined) request.again(false)

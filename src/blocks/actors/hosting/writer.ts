@@ -1,10 +1,10 @@
 import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
 import { beginOperation } from '../../../core/contracts/tracing.ts'
-import type { ActorParts, Request } from '../actor-parts.ts'
+import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
-import { Batcher } from './batcher.ts'
+import { Batcher, laneCount } from './batcher.ts'
 import type { Cell } from './cell.ts'
 import { Committer, type CommitterOptions } from './committer.ts'
 import { keptKeyOf } from './kept-keys.ts'
@@ -15,6 +15,8 @@ export interface WriterOptions extends CommitterOptions {
   readonly lingerMs: number
   /** The state of this actor in memory is ahead of the store for good. */
   refused(cell: Cell): void
+  /** A batch has been stored or refused. */
+  progressed(): void
   /** This host cannot know any more what the store holds. */
   lost(why: string): void
 }
@@ -49,8 +51,16 @@ export class Writer {
       fullCount: Math.ceil(this.#room.operations / 2),
       lingerMs: options.lingerMs,
       fit: (writes) => this.#fit(writes),
-      run: (writes, lane) => this.#store(writes, lane),
+      run: (writes, lane) => this.#store(writes, lane).then(options.progressed),
     })
+  }
+
+  /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
+  get isBehind(): boolean {
+    return (
+      this.#heads.size >= 4 * laneCount * this.#room.operations ||
+      this.unstoredBytes >= actorLimits.unstoredBytesMax
+    )
   }
 
   /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */

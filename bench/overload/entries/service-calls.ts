@@ -1,0 +1,18 @@
+import { open } from 'althing'
+import { startApp } from '../app-target.ts'
+import { type Entry, timeoutMs } from '../entry.ts'
+import { entry as middleware } from './middleware.ts'
+
+export const entry: Entry = {
+  description: 'Service calls, with their retries and circuit breaker, to the middleware entry',
+  start: startApp,
+  async serve(url) {
+    const address = (await middleware.serve?.('')) as string
+    await (await open(url)).discovery.register({ service: 'shop', address })
+    return url
+  },
+  async connect(url) {
+    const shop = (await open(url)).calls.to('shop', { rules: { deadline: timeoutMs } })
+    return { call: () => shop.call('GET /') }
+  },
+}
