@@ -2,6 +2,7 @@ import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keySegment } from '../../core/block/names.ts'
 import type { CacheOptions, KeepOptions, Load, Save } from './cache-types.ts'
@@ -17,7 +18,7 @@ export const cacheDefaults = {
   maxStale: '5s',
 } as const
 
-const withoutDefault = ['load', 'save', 'behind', 'mayExist', 'refreshAfter', 'memory']
+const withoutDefault = ['load', 'save', 'behind', 'mayExist', 'refreshAfter', 'memory', 'maxLoads']
 const tagsMax = 16
 
 export interface CacheSettings<Value> {
@@ -33,13 +34,14 @@ export interface CacheSettings<Value> {
   readonly graceForMs: number
   readonly waitTimeoutMs: number
   readonly maxStaleMs: number
+  readonly maxLoads?: number | undefined
 }
 
 /** Throws `invalid-argument`. */
 export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
   warnOfUnknownOptions(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
-  const { load, save, mayExist, refreshAfter } = options
+  const { load, save, mayExist, refreshAfter, maxLoads } = options
   if (typeof given.jitter !== 'number' || !(given.jitter >= 0 && given.jitter <= 1))
     throw invalidArgument('jitter', given.jitter, 'a number from 0 to 1')
   for (const [field, value] of Object.entries({ load, save, mayExist }))
@@ -56,6 +58,7 @@ export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSetting
     graceForMs: durationArgument('graceFor', given.graceFor),
     waitTimeoutMs: durationArgument('waitTimeout', given.waitTimeout, 1),
     maxStaleMs: durationArgument('maxStale', given.maxStale, 1),
+    maxLoads: maxLoads === undefined ? undefined : wholeNumber('maxLoads', maxLoads, 1, 1_000_000),
   }
 }
 

@@ -62,6 +62,8 @@ export interface CacheOptions<Value> {
   readonly graceFor?: Duration
   /** So long a caller waits for the shared level and for the loader of another process; then it loads for itself. Default '5s'. */
   readonly waitTimeout?: Duration
+  /** Loads at a time in this process, which protects the source while the cache is cold. Others wait, and are shed under overload. Default: no limit. */
+  readonly maxLoads?: number
   /** A value that was changed or deleted anywhere is served no longer than this. Default '5s'. */
   readonly maxStale?: Duration
   /** The level in this process; `false`: none. */

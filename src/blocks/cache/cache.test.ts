@@ -23,6 +23,22 @@ async function opened<Value = User>(app: App, options: CacheOptions<Value> = {})
   return new CacheService({ ...app, ttl: '2s' }).open<Value>('users', options)
 }
 
+test('a cold cache runs at most maxLoads loads at a time, and serves a whole burst', () =>
+  simulate(async (app) => {
+    const loads = { now: 0, max: 0 }
+    const load = async (name: string) => {
+      loads.max = Math.max(loads.max, ++loads.now)
+      await sleep(app.world, 200)
+      loads.now--
+      return { name }
+    }
+    const users = await opened(app, { load, maxLoads: 3 })
+    const all = Array.from({ length: 60 }, (_, i) => ({ name: `${i}` }))
+    expect(await Promise.all(all.map(({ name }) => users.get(name)))).toEqual(all)
+    expect(loads.max).toBe(3)
+    await expect(opened(app, { maxLoads: 0 })).rejects.toThrow('maxLoads')
+  }))
+
 test('a value is loaded once, and served from the process then', () =>
   withBed(async (app) => {
     const asked: string[] = []

@@ -1,3 +1,4 @@
+import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -64,6 +65,7 @@ export class Flight<Value> {
   readonly result: Promise<Fetched<Value>>
   readonly #parts: FlightParts<Value>
   readonly #request: FlightRequest<Value>
+  readonly #loads: AdmissionQueue | undefined
   readonly #ending = sharedAbortController()
   readonly #startedMs: number
   #waiting = 0
@@ -75,7 +77,8 @@ export class Flight<Value> {
   #changed = createDeferred<void>()
   #changedAt = 0
 
-  constructor(parts: FlightParts<Value>, request: FlightRequest<Value>) {
+  constructor(parts: FlightParts<Value>, request: FlightRequest<Value>, loads: AdmissionQueue | undefined) {
+    this.#loads = loads
     this.#parts = parts
     this.#request = request
     this.isRefresh = request.isRefresh
@@ -207,16 +210,18 @@ export class Flight<Value> {
     if (claim === undefined) counts.loadsAlone++
     let value: Value | undefined
     try {
-      const loaded = load(key, {
-        get signal() {
-          heedsSignal = true
-          return signal
-        },
-        token: claim?.token,
-        keep: (options) => {
-          keep = keptAs(keep, options)
-        },
-      })
+      const loaded = this.#admitted(() =>
+        load(key, {
+          get signal() {
+            heedsSignal = true
+            return signal
+          },
+          token: claim?.token,
+          keep: (options) => {
+            keep = keptAs(keep, options)
+          },
+        }),
+      )
       value = await Promise.race([loaded, closed.promise])
       // A load that was told to stop may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
@@ -233,6 +238,20 @@ export class Flight<Value> {
     value = asStored(value)
     await this.#keep(value, keep, claim, startedMs)
     return { value, from: 'load' }
+  }
+
+  async #admitted<T>(load: () => T): Promise<Awaited<T>> {
+    const loads = this.#loads
+    if (loads === undefined) return await load()
+    // Refreshes and misses take turns.
+    if (!loads.tryEnter())
+      await new Promise<void>((start, refuse) => void loads.wait({ caller: this.isRefresh, start, refuse }))
+    try {
+      this.#ending.signal.throwIfAborted()
+      return await load()
+    } finally {
+      loads.leave()
+    }
   }
 
   /** What can be served in place of a value that could not be loaded. */

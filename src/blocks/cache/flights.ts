@@ -1,3 +1,4 @@
+import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { withoutDeadline } from '../../core/block/call-scope.ts'
@@ -8,10 +9,14 @@ import { Flight, type FlightParts, type FlightRequest } from './flight.ts'
 /** The flights of one cache. A key can have several: one that nobody can join any more must still hear of changes. */
 export class Flights<Value> {
   readonly #parts: FlightParts<Value>
+  readonly #loads: AdmissionQueue | undefined
   readonly #byKey = new Map<string, Set<Flight<Value>>>()
 
   constructor(parts: FlightParts<Value>) {
     this.#parts = parts
+    const concurrency = parts.settings.maxLoads
+    if (concurrency !== undefined)
+      this.#loads = new AdmissionQueue(parts.world, { place: `cache ${parts.name}`, concurrency })
   }
 
   of(key: string): Iterable<Flight<Value>> {
@@ -41,7 +46,7 @@ export class Flights<Value> {
 
   #start(request: FlightRequest<Value>): Flight<Value> {
     const { key } = request
-    const flight = withoutDeadline(() => new Flight(this.#parts, request))
+    const flight = withoutDeadline(() => new Flight(this.#parts, request, this.#loads))
     const flights = this.#byKey.get(key) ?? new Set()
     this.#byKey.set(key, flights.add(flight))
     const leave = (): void => {

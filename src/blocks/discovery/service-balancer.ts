@@ -55,8 +55,8 @@ export interface Picked {
   readonly instance: ServiceInstance
   /** What was asked of the instance is over, and well. Idempotent; the first of `done` and `failed` counts. */
   done(): void
-  /** It has failed through the instance's fault. `isRefused`: it could not be reached at all. */
-  failed(cause?: string, options?: { readonly isRefused?: boolean }): void
+  /** It has failed through the instance's fault. `isRefused`: it could not be reached at all. `isShed`: it is only overloaded, and is not ejected. */
+  failed(cause?: string, options?: { readonly isRefused?: boolean; readonly isShed?: boolean }): void
 }
 
 interface Candidate extends WeightedCandidate {
@@ -216,20 +216,21 @@ export class ServiceBalancer {
     candidate.load++
     const begunMs = this.#world.clock.monotonicMs()
     let isOver = false
-    const end = (outcome: 'success' | 'failure' | 'refused', cause: string): void => {
+    const end = (outcome: 'success' | 'failure' | 'refused' | 'shed', cause: string): void => {
       if (isOver) return
       isOver = true
       candidate.load--
       // Of a process that is gone nothing is to be learnt about the one that has its name now.
       if (this.#candidates.get(candidate.id) !== candidate) return
       const nowMs = this.#world.clock.monotonicMs()
-      this.#ejection.record(candidate.id, outcome, cause, nowMs)
+      if (outcome !== 'shed') this.#ejection.record(candidate.id, outcome, cause, nowMs)
       this.#latencies.record(candidate.id, nowMs - begunMs, outcome !== 'success', nowMs)
     }
     return {
       instance: candidate.instance,
       done: () => end('success', ''),
-      failed: (cause = 'failed', { isRefused = false } = {}) => end(isRefused ? 'refused' : 'failure', cause),
+      failed: (cause = 'failed', { isRefused = false, isShed = false } = {}) =>
+        end(isRefused ? 'refused' : isShed ? 'shed' : 'failure', cause),
     }
   }
 

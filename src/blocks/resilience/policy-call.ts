@@ -1,5 +1,6 @@
 import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, type ErrorCode, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { isShed } from '../../core/contracts/retry-after.ts'
 import { currentOperation } from '../../core/contracts/tracing.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -225,7 +226,11 @@ export class PolicyCall {
         this.#policy.counts.failures += 1
         this.#policy.problem = error
       }
-      this.#leave(isBlamed && !isRefusedBehind(error) ? 'failure' : undefined, isOverload(error))
+      // An open breaker would also stop the calls that a shedding server still answers.
+      this.#leave(
+        isBlamed && !isRefusedBehind(error) && !isShed(error) ? 'failure' : undefined,
+        isOverload(error),
+      )
     }
   }
 
@@ -324,5 +329,5 @@ export function isFailure(error: unknown): boolean {
 }
 
 function isOverload(error: unknown): boolean {
-  return isAlthingError(error, 'overloaded') || isAlthingError(error, 'timeout')
+  return isAlthingError(error, 'overloaded') || isAlthingError(error, 'timeout') || isShed(error)
 }

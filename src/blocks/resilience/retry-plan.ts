@@ -4,7 +4,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
+import { isShed, retryAfterMsOf } from '../../core/contracts/retry-after.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { RetryBudget } from './retry-budget.ts'
 
@@ -49,6 +49,8 @@ export class RetryPlan {
 
   /** Milliseconds until the next attempt; `undefined` when there is to be none. */
   next(attempts: number, error: unknown, nowMs: number, random: { float(): number }): number | undefined {
+    // As in gRPC's retry throttling, the refusal itself costs a token. Retries stop once shedding is common.
+    if (isShed(error)) this.#budget.tryWithdraw(nowMs)
     if (attempts >= this.attemptsMax || !this.#budget.tryWithdraw(nowMs)) return undefined
     return random.float() * doubledMs(this.#pauses, attempts - 1) + retryAfterMsOf(error)
   }

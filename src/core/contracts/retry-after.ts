@@ -1,5 +1,10 @@
 import { isAlthingError } from './errors.ts'
 
+/** Whether admission control refused the request. Its server is healthy, and working at capacity. */
+export function isShed(error: unknown): boolean {
+  return isAlthingError(error) && typeof error.details?.['place'] === 'string' && retryAfterMsOf(error) > 0
+}
+
 /** For how long the one who refused wants to be left alone. 0: it has not said. */
 export function retryAfterMsOf(error: unknown): number {
   const after = isAlthingError(error) ? error.details?.['retryAfterMs'] : undefined

@@ -67,11 +67,20 @@ export class FailedAnswer extends AlthingError {
 /** Reads the body: nobody else would when there is another attempt, and its connection waits for that. A longer one is cut off. */
 export async function failedAnswer(service: string, answer: HttpAnswer): Promise<FailedAnswer> {
   const { status } = answer
-  const body = new Blob([await readStart(answer.body, failedBodyBytesMax)])
-  const text = await body.text()
-  const isCut = Number(answer.headers['content-length']) > body.size && body.size === failedBodyBytesMax
-  const headers = isCut ? { ...answer.headers, 'content-length': String(body.size) } : answer.headers
-  const kept = { status, headers, body: body.stream(), text: () => Promise.resolve(text) }
+  const body = await readStart(answer.body, failedBodyBytesMax)
+  const text = new TextDecoder().decode(body)
+  const isCut = Number(answer.headers['content-length']) > body.length && body.length === failedBodyBytesMax
+  const headers = isCut ? { ...answer.headers, 'content-length': String(body.length) } : answer.headers
+  let stream: HttpAnswer['body'] | undefined
+  const kept = {
+    status,
+    headers,
+    // A stream costs more than the rest of a refusal, and few callers read it.
+    get body() {
+      return (stream ??= new Blob([body]).stream())
+    },
+    text: () => Promise.resolve(text),
+  }
   return new FailedAnswer(service, kept, text)
 }
 

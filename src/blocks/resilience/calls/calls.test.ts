@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { afterEach, beforeEach, describe, expect, expectTypeOf, test } from 'vitest'
+import { overloaded } from '../../../core/admission/overloaded.ts'
 import { type Althing, open } from '../../althing.ts'
 import { traceContextIn } from '../../../core/contracts/trace-context.ts'
 import { withinScope } from '../../../core/block/call-scope.ts'
@@ -70,6 +71,20 @@ describe('a client of a service', () => {
       body: '{"items":2}',
     })
     await expect(orders.call('GET /orders/{id}', { params: { id: '..' } })).rejects.toThrow('params.id')
+  })
+
+  test('shed calls open no breaker, eject no instance and soon get no retries', async () => {
+    const seen = { a: 0, b: 0 }
+    for (const id of ['a', 'b'] as const)
+      await instance(id, (_, response) =>
+        ++seen[id] % 10 === 0 ? json(response, {}) : json(response, { error: overloaded('http', 1) }, 503),
+      )
+    const rules = { retry: { pause: 1, budgetPerSecond: 0 } }
+    const orders = althing.calls.to('orders', { rules, balancer: { policy: 'round-robin' } })
+    const failures: unknown[] = []
+    for (let i = 0; i < 60; i++) await orders.call('GET /').catch((error: unknown) => failures.push(error))
+    expect(seen).toEqual({ a: 30, b: 30 })
+    expect(failures).toMatchObject(Array(54).fill({ code: 'overloaded', outcome: 'none' }))
   })
 
   test("a caller's short deadline ejects no instance", async () => {

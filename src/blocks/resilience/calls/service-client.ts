@@ -5,6 +5,7 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { isShed } from '../../../core/contracts/retry-after.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { ServiceBalancer } from '../../discovery/service-balancer.ts'
 import type { CallContext } from '../attempt.ts'
@@ -144,7 +145,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
         const callerLeftMs = (currentScope()?.deadlineMs ?? Infinity) - this.#parts.world.clock.monotonicMs()
         if (!isTimeUp(callerLeftMs) && isFaultOfInstance(error, context.signal)) {
           tried.add(id)
-          picked.failed(errorText(error), { isRefused: isRefused(error) })
+          picked.failed(errorText(error), { isRefused: isRefused(error), isShed: isShed(error) })
         } else picked.done()
         throw error
       }
