@@ -183,6 +183,14 @@ groups:
           summary: 'Node {{ $labels.node }} refuses requests of callers past their rate limit'
           description: 'Find the caller in its log, and slow it down, or raise the limit.'
           runbook_url: 'docs/operations/runbook.md#althingratelimited'
+      - alert: AlthingOverloaded
+        expr: sum by (cluster, place, program) (rate(althing_admission_shed_total[120s])) > 1
+        for: 180s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Overload at {{ $labels.place }} in {{ $labels.program }}: requests are being refused'
+          description: 'Add capacity there, or slow down the busiest caller. Service recovers as soon as the load falls.'
+          runbook_url: 'docs/operations/runbook.md#althingoverloaded'
       - alert: AlthingNoBackup
         expr: max by (cluster) (althing_findings{check="backup",severity="warning"}) > 0
         for: 3600s

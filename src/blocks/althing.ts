@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
 import { lateModule } from '../core/base/late-module.ts'
@@ -161,6 +162,7 @@ export class Althing {
   readonly #made = new Map<BlockName, { close(): Promise<void> }>()
   #notices: AcceptanceNotices | undefined
   readonly #tracing: { close(): Promise<void> } | undefined
+  readonly #overloadReports: { close(): Promise<void> }
   readonly #sentLogs: ProgramLogs | undefined
   readonly #pairedLog: PairedLog | undefined
   readonly #pairedBlobs: PairedBlobs | undefined
@@ -211,6 +213,7 @@ export class Althing {
       openDisk: world.isSimulated === true ? undefined : (folder) => new NodeDisk(folder),
       resilience: () => this.#block('resilience') as Blocks['resilience'],
     }
+    this.#overloadReports = reportPlaces(this.#parts, this.#parts.program)
     this.#tracing = options.startTracer?.(this.#parts)
   }
 
@@ -270,7 +273,9 @@ export class Althing {
 
   async #close(): Promise<void> {
     const made = [...this.#made.values()].reverse()
-    await Promise.allSettled([...made, this.#notices].map(async (each) => each?.close()))
+    await Promise.allSettled(
+      [...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),
+    )
     try {
       await this.#parts.keeper.close()
       await this.#tracing?.close()

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { open } from 'althing'
 import { toOtlpLogs } from '../../src/blocks/telemetry/otlp/otlp-logs.ts'
 import { logs, metrics, traces } from '../../src/blocks/telemetry/otlp/otlp-messages.ts'
@@ -204,6 +205,19 @@ test('a built-in alert links to its runbook entry, which the node serves', async
   const [runbook] = await Promise.all([page.context().waitForEvent('page'), link.click()])
   expect(await runbook.locator('h2:target').innerText()).toBe(rule.name)
   await runbook.close()
+})
+
+test('the overview names a saturated place in an application', { tags: 'long' }, async () => {
+  const { page } = browser
+  await using althing = await open(cluster.url)
+  const carts = althing.actors.open('carts', { state: {}, methods: { price: () => sleep(20) } })
+  await carts.host()
+  const load = setInterval(() => void carts.call('hot', 'price').catch(() => {}), 4)
+  onTestFinished(() => clearInterval(load))
+  await page.getByRole('link', { name: 'Overview', exact: true }).click()
+  const notice = page.locator('[data-test=overload]', { hasText: 'actors carts' })
+  await notice.waitFor({ timeout: 50_000 })
+  expect(await notice.innerText()).toContain(`process ${process.pid}`)
 })
 
 test('nothing went wrong in the page, and it asked no other host', () => {

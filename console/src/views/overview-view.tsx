@@ -2,6 +2,7 @@ import { gateways, history, snapshot } from '../live/live-state.ts'
 import { RateChart } from '../parts/rate-chart.tsx'
 import { formatCount } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
+import { OverloadNotice } from './alerts/overload-notice.tsx'
 import { DoorsTable } from './members/doors-table.tsx'
 import { MembersTable } from './members/members-table.tsx'
 import { Verdict } from './verdict.tsx'
@@ -13,6 +14,7 @@ export function OverviewView() {
   return (
     <>
       <Verdict />
+      <OverloadNotice />
       <MembersTable cluster={now.cluster} />
       <DoorsTable cluster={now.cluster} />
       <div class="columns-3">

@@ -21,5 +21,8 @@ export const resilience = {
   data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
   operations: { resilience: () => import('./resilience-operations.ts') },
   workloads: { resilience: () => import('./sim/resilience.ts') },
-  metrics: { resilience: (): ServerModule => import('./server/policy-metrics.ts') },
+  metrics: {
+    resilience: (): ServerModule => import('./server/policy-metrics.ts'),
+    admission: (): ServerModule => import('./server/admission-metrics.ts'),
+  },
 } satisfies Block

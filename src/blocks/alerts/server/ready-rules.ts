@@ -237,6 +237,18 @@ export const readyRules: readonly AlertRule[] = [
     advice: 'Find the caller in its log, and slow it down, or raise the limit.',
   },
   {
+    name: 'AlthingOverloaded',
+    metric: 'althing_admission_shed_total',
+    measure: 'perSecond',
+    over: '2m',
+    by: ['place', 'program'],
+    above: 1,
+    for: '3m',
+    summary: 'Overload at {place} in {program}: requests are being refused',
+    advice:
+      'Add capacity there, or slow down the busiest caller. Service recovers as soon as the load falls.',
+  },
+  {
     name: 'AlthingNoBackup',
     ...found('backup', 'warning'),
     for: '1h',

@@ -1,0 +1,24 @@
+import { blocks } from '../../api/blocks.ts'
+import { usePolled } from '../../live/polled.ts'
+import { t } from './text.ts'
+
+/** Names the saturated places, even before their alert fires. */
+export function OverloadNotice() {
+  const { value } = usePolled(blocks.alerts.list, 5_000)
+  const alerts =
+    value?.alerts.filter(({ rule, state }) => rule === 'AlthingOverloaded' && state !== 'ended') ?? []
+  if (alerts.length === 0) return null
+  return (
+    <div class="notice warn" role="status" data-test="overload">
+      <strong>{t('overload')}</strong>
+      {alerts.map(({ labels: { place, program } }) => (
+        <span key={`${place} ${program}`} class="break">
+          <span class="mono">{place}</span> <span class="dim">({program})</span>
+        </span>
+      ))}
+      <a href="/docs/operations/runbook.html#althingoverloaded" target="_blank" rel="noreferrer">
+        {t('runbook')}
+      </a>
+    </div>
+  )
+}

@@ -1,0 +1,43 @@
+import { type PlaceReport, placeReport, placeReportsPrefix } from '../../../core/admission/place-reports.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import type { Series } from '../../../core/metrics/metric-table.ts'
+import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
+
+type Field = Exclude<keyof PlaceReport['places'][number], 'name'>
+
+/** Reads the local replica, so the scrape of an overloaded node waits in no queue. */
+async function read({ node, world }: Scrape): Promise<PlaceReport[]> {
+  const kvs =
+    node.status().role === 'leader' ? node.host.model.range(prefixRange(placeReportsPrefix)).kvs : []
+  const reports = kvs.map(({ value }) => {
+    const { program = '', places } = objectFromBytes<PlaceReport>(value) ?? {}
+    return { program, places: Array.isArray(places) ? places.filter(Boolean) : [] }
+  })
+  return [placeReport(world.clock, `node ${node.id}`), ...reports]
+}
+
+function byPlace(field: Field, unit = 1): (reports: readonly PlaceReport[]) => Series[] {
+  return (reports) =>
+    reports.flatMap(({ program, places }) =>
+      places.map((place): Series => [place.name, program, place[field] / unit]),
+    )
+}
+
+export const plugin = blockMetrics({
+  isOfEveryNode: true,
+  read,
+  table: {
+    'admission_admitted_total{place,program}': ['Requests that were admitted', byPlace('admitted')],
+    'admission_shed_total{place,program}': ['Requests that were refused as overloaded', byPlace('shed')],
+    'admission_expired_total{place,program}': [
+      'Requests whose deadline passed while they waited',
+      byPlace('expired'),
+    ],
+    'admission_wait_seconds_total{place,program}': [
+      'Time that admitted requests waited',
+      byPlace('waitedMs', 1_000),
+    ],
+    'admission_waiting{place,program}': ['Requests that wait now', byPlace('waiting')],
+  },
+})
