@@ -10,7 +10,7 @@ import {
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { resultJson } from '../../core/contracts/values.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { Timer, World } from '../../core/contracts/world.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
 import type { MessageHeader } from '../../core/messages/message.ts'
 import { type BusHeader, type BusMessage, dataOf } from './bus-message.ts'
@@ -35,11 +35,15 @@ export interface Question {
 
 type AnswerFailure = Pick<BusHeader, 'error' | 'hasLeft'>
 
+const refusalLingerMs = 20
+
 /** Questions to one of those who reply to a subject, and their answers. */
 export class Requests {
   readonly #parts: RequestsParts
   readonly #asked = new Map<string, Deferred<BusMessage>>()
   readonly #inboxes = new Map<string, Inbox>()
+  readonly #refusals: [BusMessage, AlthingError][] = []
+  #refusalTimer: Timer | undefined
   #turn = 0
 
   constructor(parts: RequestsParts) {
@@ -107,18 +111,33 @@ export class Requests {
     if (!to.startsWith(`${self}.`)) return
     const inbox = this.#inboxes.get(to)
     if (inbox === undefined) void this.#answer(message, '', { hasLeft: true })
-    else inbox.offer(message, (error) => void this.#answer(message, '', { error: error.toJSON() }))
+    else inbox.offer(message, (error) => this.#refuse(message, error))
   }
 
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
   async answer(question: BusMessage, reply: () => unknown): Promise<void> {
     try {
-      await this.#answer(question, resultJson('data', await reply()))
+      const data = resultJson('data', await reply())
+      this.#sendRefusals()
+      await this.#answer(question, data)
     } catch (error) {
       const { subject, id } = question.header
       logUserError(this.#parts.world, 'warn', 'a replier failed', error, { subject, id })
       await this.#answer(question, '', { error: sentError(error).toJSON() })
     }
+  }
+
+  /** Refusals travel with the next answer, which would otherwise wait behind their write. */
+  #refuse(question: BusMessage, error: AlthingError): void {
+    this.#refusals.push([question, error])
+    this.#refusalTimer ??= this.#parts.world.timers.after(refusalLingerMs, () => this.#sendRefusals())
+  }
+
+  #sendRefusals(): void {
+    this.#refusalTimer?.cancel()
+    this.#refusalTimer = undefined
+    for (const [question, error] of this.#refusals.splice(0))
+      void this.#answer(question, '', { error: error.toJSON() })
   }
 
   async #answer({ header }: BusMessage, data: string, failure?: AnswerFailure): Promise<void> {

@@ -9,7 +9,10 @@ interface Slot extends Waiter {
 }
 
 /** The waiting calls of one caller to one actor, oldest first. */
-type Flow = Map<Request, Slot>
+class Flow extends Map<Request, Slot> {
+  /** Kept, because a new iterator would scan all deleted entries first. */
+  readonly oldest = this.values()
+}
 
 interface Work {
   /** Too many changes wait for the store. Call `resume` when some are stored. */
@@ -61,7 +64,7 @@ export class Scheduler {
 
   wait(cell: Cell, request: Request, isFinishing: boolean): void {
     const flows = this.#flows.get(cell) ?? new Map<unknown, Flow>()
-    const flow: Flow = flows.get(request.caller) ?? new Map()
+    const flow = flows.get(request.caller) ?? new Flow()
     this.#flows.set(cell, flows.set(request.caller, flow))
     // A hot actor counts as a caller of its own, so it cannot crowd out the other calls of the same process.
     const isHot = flow.size > Math.max(2, this.queue.waiting / 8)
@@ -114,7 +117,7 @@ export class Scheduler {
 
   /** The slots of a flow can come up in any order. Its calls keep theirs, by swapping slots. */
   #startOldest(cell: Cell, flow: Flow, slot: Slot): void {
-    const oldest = flow.values().next().value as Slot
+    const oldest = flow.oldest.next().value as Slot
     const { request } = oldest
     oldest.request = slot.request
     flow.set(slot.request, oldest)
