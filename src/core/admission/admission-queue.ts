@@ -24,6 +24,7 @@ export interface AdmissionSettings {
   readonly sliceMs?: number
   /** See {@link OverloadDetector}. */
   readonly maxWaitMs?: number
+  readonly maxBurst?: number
   /** Beyond it every request is refused. Default 100,000. */
   readonly maxWaiting?: number
 }
@@ -59,6 +60,8 @@ interface Lane {
 }
 
 const finishing = Symbol('finishing')
+/** Beside a caller that gets most refusals, so many callers may each have so many requests waiting. */
+const few = 8
 
 export class AdmissionQueue {
   readonly place: Place
@@ -70,6 +73,9 @@ export class AdmissionQueue {
   readonly #lanes = new Map<unknown, Lane>()
   #round: Iterator<Lane, undefined> | undefined
   #roundLeft = 0
+  /** A running majority vote among the callers of shed requests. */
+  #greediest: unknown
+  #votes = 0
   #running = 0
   #waiting = 0
   #sweeper: Timer | undefined
@@ -82,6 +88,7 @@ export class AdmissionQueue {
     this.#world = world
     this.#settings = settings
     this.#detector = new OverloadDetector(settings.maxWaitMs)
+    this.#detector.maxBurst = settings.maxBurst ?? Infinity
     this.#slices = new TimeSlices(world, settings.sliceMs ?? 5, {
       canStart: () => this.#waiting > 0 && this.#running < this.#concurrency,
       startNext: (nowMs) => this.#startNext(nowMs),
@@ -189,6 +196,8 @@ export class AdmissionQueue {
 
   /** Whether the caller holds at least this part of its fair share. */
   #isGreedy(lane: Lane, part: number): boolean {
+    if (this.#votes > few && lane.key !== this.#greediest && lane.length < few && this.#lanes.size < few)
+      return false
     return lane.key !== finishing && lane.length * this.#lanes.size >= this.#detector.room * part
   }
 
@@ -226,6 +235,8 @@ export class AdmissionQueue {
 
   #shed(waiter: Waiter, nowMs: number): void {
     this.place.countShed(nowMs)
+    if (this.#votes === 0) this.#greediest = waiter.caller
+    this.#votes = Math.min(4 * few, this.#votes + (waiter.caller === this.#greediest ? 1 : -1))
     waiter.refuse((this.#overloaded ??= overloaded(this.place.name)))
   }
 

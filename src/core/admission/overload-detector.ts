@@ -12,6 +12,8 @@ const holdMs = 1_000
 export class OverloadDetector {
   /** So many requests may always wait. Where they start in batches, it must fill one. */
   minRoom = 2
+  /** Beyond this many waiting requests, growth is urgent even without deadlines. */
+  maxBurst = Infinity
   readonly #maxWaitMs: number
   #untilMs = -Infinity
   /** Arrivals less starts since the queue began to stand, and its highest value at the end of an interval. */
@@ -48,7 +50,8 @@ export class OverloadDetector {
     if (expectedMs < Math.min(targetMs, (deadlineMs - nowMs) / 2)) this.#isStanding = false
     else if (
       (this.#growth >= growth.urgent && nowMs + expectedMs * (this.#isLate ? 2 : 1) > deadlineMs) ||
-      (this.#growth >= growth.patient && expectedMs > this.#maxWaitMs)
+      (this.#growth >= (waiting > this.maxBurst ? growth.urgent : growth.patient) &&
+        expectedMs > this.#maxWaitMs)
     ) {
       this.#untilMs = nowMs + holdMs
       this.#growth = 0
