@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { AlthingError, asAlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { NodeClient } from '../../cluster/client/node-client.ts'
 import { mayRepeat, type Plain } from '../../cluster/operating/operator-calls.ts'
@@ -11,28 +12,50 @@ import { addressesOf, withCluster } from '../target.ts'
 /** Longer than what a call waits for at the node. */
 const callTimeoutMs = 60_000
 const connectTimeoutMs = 2_000
+const electionWait = { timeoutMs: 10_000, backoff: { minMs: 100, maxMs: 500 } }
 
 /**
  * Makes an operator's call at the first node of the URL that can have it done: it hands it on to the leader where that is needed. Another is asked only when
- * surely nothing was done, or when doing it twice is as good.
+ * surely nothing was done, or when doing it twice is as good. It waits out an election, but fails at once when no node can be reached.
  */
-export async function operate(world: World, url: string, name: string, argument: Plain): Promise<unknown> {
+export function operate(world: World, url: string, name: string, argument: Plain): Promise<unknown> {
+  let isReached = false
+  const attempt = (): Promise<unknown> => {
+    isReached = false
+    return askEach(world, url, name, argument, () => (isReached = true))
+  }
+  return retry(world, attempt, {
+    ...electionWait,
+    mayRepeat: (error) => isReached && mayRepeat(name, asAlthingError(error)),
+  })
+}
+
+async function askEach(
+  world: World,
+  url: string,
+  name: string,
+  argument: Plain,
+  reached: () => void,
+): Promise<unknown> {
+  let answered: AlthingError | undefined
   let last: AlthingError | undefined
   for (const address of addressesOf(url)) {
     let client: NodeClient | undefined
     try {
       client = await openNode(world, address, { timeoutMs: connectTimeoutMs })
+      reached()
       return await client.operate(name, argument, callTimeoutMs)
     } catch (cause) {
       const error = asAlthingError(cause)
       const isElsewhere = client === undefined || mayRepeat(name, error)
       if (!isElsewhere || isAlthingError(error, 'unauthenticated')) throw error
       last = error
+      if (client !== undefined) answered = error
     } finally {
       client?.close()
     }
   }
-  throw last ?? new AlthingError('unavailable', `${url} names no node`, { outcome: 'none' })
+  throw answered ?? last ?? new AlthingError('unavailable', `${url} names no node`, { outcome: 'none' })
 }
 
 interface OperatorCommand<Takes, Answer> extends CommandForm<Takes> {

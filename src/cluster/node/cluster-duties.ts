@@ -277,8 +277,7 @@ export class ClusterDuties {
       name,
       (argument: Plain, caller: Caller) => {
         if (group.isLeaderReady) return call(argument, caller)
-        if (caller.isForwarded === true || group.role === 'leader')
-          throw unavailable('this node does not lead')
+        if (caller.isForwarded === true) throw unavailable('this node does not lead')
         return this.#handOn(name, argument, () => call(argument, caller))
       },
     ])
