@@ -23,6 +23,25 @@ describe('a measured disk', () => {
     expect(seen).toHaveLength(2)
     expect(seen.every((seconds) => seconds >= 0 && seconds < 10)).toBe(true)
   })
+
+  test.each([
+    [1, 5],
+    [30, 100],
+  ])('of 100 syncs of %i ms, samples the wait of %i', async (syncMs, expected) => {
+    let [nowMs, samples] = [0, 0]
+    const world = {
+      clock: { monotonicMs: () => nowMs },
+      timers: { after: () => ({ cancel() {} }) },
+      disk: { open: async () => ({ sync: async () => void (nowMs += syncMs) }) },
+    }
+    const disk = measureDisk(world as never, {
+      synced: (_, waitMs) => (samples += Number(waitMs !== undefined)),
+      transferred() {},
+    })
+    const file = await disk.open('file', { create: true })
+    for (let i = 0; i < 100; i++) await file.sync()
+    expect(samples).toBe(expected)
+  })
 })
 
 describe('the quantiles of late', () => {

@@ -2,7 +2,7 @@ import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
 import { diskWaitMs } from './disk-wait.ts'
 
 export interface DiskMeter {
-  /** Told of each sync of a file, writes that sync included. `waitMs` is the disk's own share; a bulk write has none. */
+  /** Told of each sync of a file, writes that sync included. `waitMs` is the disk's own share; bulk writes and syncs outside the sample have none. */
   synced(seconds: number, waitMs: number | undefined): void
   /** Bytes of a file were read or written. */
   transferred(bytes: number): void
@@ -10,6 +10,8 @@ export interface DiskMeter {
 
 /** Snapshots, new log segments and blocks of files take long on the best disk. */
 const bulkBytes = 512 * 1024
+/** Finding the disk's own share takes a timer, so at most one sync of a file in this time is sampled. */
+const sampleMs = 20
 
 /** The same disk, with a clock at every sync: how long a durable write takes is what decides the speed of a store. */
 export function measureDisk(world: World, meter: DiskMeter): Disk {
@@ -29,6 +31,7 @@ export function measureDisk(world: World, meter: DiskMeter): Disk {
 
 function measureFile(file: DiskFile, world: World, meter: DiskMeter): DiskFile {
   let unsyncedBytes = 0
+  let sampledMs = -Infinity
   const counted = (chunks: readonly Uint8Array[]): readonly Uint8Array[] => {
     const bytes = chunks.reduce((sum, { byteLength }) => sum + byteLength, 0)
     unsyncedBytes += bytes
@@ -37,7 +40,12 @@ function measureFile(file: DiskFile, world: World, meter: DiskMeter): DiskFile {
   }
   const timed = async (sync: () => Promise<void>): Promise<void> => {
     const startedMs = world.clock.monotonicMs()
-    const waitMs = await diskWaitMs(world, sync)
+    let waitMs: number | undefined
+    if (startedMs - sampledMs < sampleMs) await sync()
+    else {
+      sampledMs = startedMs
+      waitMs = await diskWaitMs(world, sync)
+    }
     meter.synced(
       (world.clock.monotonicMs() - startedMs) / 1_000,
       unsyncedBytes < bulkBytes ? waitMs : undefined,
