@@ -1,3 +1,6 @@
+import { OverloadDetector } from '../../core/admission/overload-detector.ts'
+import { overloaded } from '../../core/admission/overloaded.ts'
+import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -38,6 +41,12 @@ interface Queued {
   readonly outgoing: Outgoing
 }
 
+/** Of a partition that has had more to send than one batch holds. */
+interface Backlog {
+  readonly detector: OverloadDetector
+  takenMs: number
+}
+
 interface Link {
   readonly log: Log
   readonly id: string
@@ -57,6 +66,9 @@ export class Producer {
   readonly #parts: ProducerParts
   /** Only partitions with something to send. */
   readonly #lanes = new Map<number, Queued[]>()
+  readonly #backlogs = new Map<number, Backlog>()
+  readonly #place: Place
+  readonly #overloaded = overloaded('topics')
   #line: Waiting[] | undefined
   #link: Link | undefined
   #sequence = 0
@@ -67,6 +79,7 @@ export class Producer {
 
   constructor(parts: ProducerParts) {
     this.#parts = parts
+    this.#place = placeOf(parts.world.clock, 'topics')
     this.#sticky = { turn: parts.world.random.integer(0, logLimits.partitionsMax), partition: -1, bytes: 0 }
   }
 
@@ -134,21 +147,51 @@ export class Producer {
   }
 
   #route(call: PublishCall, { format }: Sender, messages: readonly Outgoing[], topic: TopicSettings): void {
-    let partitions: (number | undefined)[]
+    let partitions: number[]
     try {
-      partitions = messages.map((outgoing) => format.partitionOf(outgoing, topic))
+      partitions = messages.map(
+        (outgoing) => format.partitionOf(outgoing, topic) ?? this.#stickyPartition(outgoing, topic),
+      )
     } catch (error) {
       return call.fail(error)
     }
+    if (this.#backlogs.size > 0 && this.#sheds(call, partitions)) return call.fail(this.#overloaded)
+    this.#place.waiting += messages.length
     for (let index = 0; index < messages.length; index++) {
       const outgoing = messages[index] as Outgoing
       this.#bytes += outgoing.bytes
-      this.#laneOf(partitions[index] ?? this.#stickyPartition(outgoing, topic)).push({
-        call,
-        index,
-        outgoing,
-      })
+      this.#laneOf(partitions[index] as number).push({ call, index, outgoing })
     }
+  }
+
+  /** A call is shed whole, and only on arrival: accepted messages keep their order. */
+  #sheds({ timeoutMs }: PublishCall, partitions: readonly number[]): boolean {
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    const deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs
+    const isFull = partitions.some((partition) => {
+      const backlog = this.#backlogs.get(partition)
+      const waiting = this.#lanes.get(partition)?.length ?? 0
+      return backlog?.detector.arrived(nowMs, waiting, deadlineMs) === true
+    })
+    if (isFull) this.#place.countShed(nowMs)
+    return isFull
+  }
+
+  #countBatch(partition: number, taken: number, left: number): void {
+    this.#place.admitted += taken
+    if (left === 0 && !this.#backlogs.has(partition)) return
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    const backlog = this.#backlogs.get(partition) ?? {
+      detector: new OverloadDetector(),
+
+      takenMs: nowMs,
+    }
+    this.#place.waitedMs += left * (nowMs - backlog.takenMs)
+    backlog.takenMs = nowMs
+    backlog.detector.started(nowMs, taken)
+    if (left > 0) backlog.detector.minRoom = taken
+    if (left > 0 || backlog.detector.isOverloaded(nowMs)) this.#backlogs.set(partition, backlog)
+    else this.#backlogs.delete(partition)
   }
 
   #stickyPartition({ bytes }: Outgoing, { partitions }: TopicSettings): number {
@@ -174,6 +217,7 @@ export class Producer {
   #sendSoon(partition: number, lane: Queued[]): void {
     this.#parts.world.timers.immediate(() => {
       const batch = this.#takeBatch(lane)
+      this.#countBatch(partition, batch.length, lane.length)
       if (this.#sticky.partition === partition) this.#sticky.partition = -1
       if (batch.length > 0) return void this.#append(partition, lane, batch)
       this.#lanes.delete(partition)
@@ -196,6 +240,8 @@ export class Producer {
       taken += 1
     }
     lane.splice(0, taken)
+    this.#place.waiting -= taken
+    this.#place.expired += taken - batch.length
     this.#bytes -= bytes
     return batch
   }

@@ -6,7 +6,7 @@ import { currentOperation } from '../../core/contracts/tracing.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { type Settle, withDeadline } from '../store/deadline.ts'
 import type { EndpointPool } from './endpoint-pool.ts'
-import type { Method } from './protocol.ts'
+import { finishingFlag, type Method } from './protocol.ts'
 import type { RpcConnection } from './rpc-connection.ts'
 
 export interface CallRequest<T> {
@@ -20,6 +20,10 @@ export interface CallRequest<T> {
   at?(): string | undefined
   /** Any node can answer from its own copy: the one that will probably be the first is asked, not the leader. */
   readonly isLocal?: boolean
+  /** Asked when a node sheds the call. New work then fails at once, since a retry would add to the load. */
+  readonly isNewWork?: (() => boolean) | undefined
+  /** See {@link finishingFlag}. */
+  readonly isFinishing?: boolean | undefined
   /** Reads the reply. May throw what the store refused. */
   decode(body: unknown): T
   readonly options: CallOptions
@@ -70,6 +74,8 @@ class Call<T> {
   #attempts = 0
   #ended = false
   #isUnderWay = false
+  /** If it is sent again all the same, it finishes work. */
+  #wasShed = false
   /** Of the listener at the pool; 0: none. */
   #closeListener = 0
   /** Some attempt may have reached the store without its answer reaching us. */
@@ -151,14 +157,19 @@ class Call<T> {
   }
 
   #send(connection: RpcConnection): void {
-    const { method, body, isLocal } = this.#request
+    const { method, body, isLocal, isFinishing } = this.#request
     const sentMs = this.#world.clock.monotonicMs()
     const { leader } = this.#pool
     const remainingMs = Math.max(1, this.#deadlineMs - sentMs)
     let id = 0
     let isAnswered = false
     this.#isUnderWay = true
-    const timer = this.#world.timers.after(Math.min(attemptTimeoutMs, remainingMs), () => {
+    const unanswered = (): void => {
+      // Reconnecting would send every call in flight to a busy node again.
+      if (connection.isBusy) {
+        this.#timer = this.#world.timers.after(attemptTimeoutMs, unanswered)
+        return
+      }
       isAnswered = true
       connection.forget(id)
       this.#failure ??= { sinceMs: sentMs, leader }
@@ -166,20 +177,26 @@ class Call<T> {
       this.#failed(
         new AlthingError('timeout', `${connection.address} does not answer`, { outcome: 'unknown' }),
       )
-    })
-    this.#timer = timer
-    id = connection.request(method, remainingMs, 0, body, {
-      done: (error, reply) => {
-        if (isAnswered) return
-        isAnswered = true
-        timer.cancel()
-        if (error === undefined && isLocal === true)
-          this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
-        if (error === undefined) return this.#succeeded(reply)
-        this.#failure ??= { sinceMs: sentMs, leader }
-        this.#failed(error, connection)
+    }
+    this.#timer = this.#world.timers.after(Math.min(attemptTimeoutMs, remainingMs), unanswered)
+    id = connection.request(
+      method,
+      remainingMs,
+      isFinishing === true || this.#wasShed ? finishingFlag : 0,
+      body,
+      {
+        done: (error, reply) => {
+          if (isAnswered) return
+          isAnswered = true
+          this.#timer?.cancel()
+          if (error === undefined && isLocal === true)
+            this.#pool.answered(connection, this.#world.clock.monotonicMs() - sentMs)
+          if (error === undefined) return this.#succeeded(reply)
+          this.#failure ??= { sinceMs: sentMs, leader }
+          this.#failed(error, connection)
+        },
       },
-    })
+    )
   }
 
   #succeeded(body: unknown): void {
@@ -225,13 +242,20 @@ class Call<T> {
       return
     }
     const delayMs = this.#delayMs(error)
-    if (error.code === 'overloaded' && this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) {
-      // Told to wait for longer than the caller will: better that it learns why now.
+    if (error.code === 'overloaded' && !this.#waitsOut(error, delayMs)) {
       const { outcome } = this
       this.#reject(outcome === undefined ? error : withOutcome(error, outcome))
       return
     }
     this.#timer = this.#world.timers.after(delayMs, () => this.#attempt())
+  }
+
+  /** A call that may have been applied goes on while it has time, to learn its outcome. */
+  #waitsOut(overload: AlthingError, delayMs: number): boolean {
+    if (this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) return false
+    const isShed = overload.details?.['place'] !== undefined
+    this.#wasShed ||= isShed
+    return !isShed || this.outcome === 'unknown' || this.#request.isNewWork?.() !== true
   }
 
   /** Back-off with jitter; a node that says how long it wants to be left alone is left alone for that long, and clients do not come back all at once. */

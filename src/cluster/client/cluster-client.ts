@@ -49,6 +49,7 @@ import { allLeases, type LeasePage } from '../store/lease-pages.ts'
 import { unwrapReply } from '../store/unwrap-reply.ts'
 import { problemOfWatch } from '../store/watch-validation.ts'
 import { callCluster } from './call.ts'
+import { CallWindow, finishesWork } from './call-window.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { CommandStamps } from './command-stamps.ts'
 import { clusterCapabilities } from './cluster-capabilities.ts'
@@ -82,6 +83,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
+  readonly #window: CallWindow
   readonly #options: ClusterStoreOptions
   readonly #adapters: ClientAdapters<Link>
   readonly #timeoutMs: number
@@ -107,7 +109,9 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     this.#world = world
     this.#timeoutMs = options.timeoutMs ?? defaultTimeoutMs
     this.#options = options
+    this.#window = new CallWindow(world)
     this.#pool = this.#newPool(options.endpoints, options.group)
+    this.#pool.onBusy = (excess) => this.#window.narrow(excess)
     if (renewal !== undefined) this.renewal = renewal
   }
 
@@ -126,11 +130,23 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     )
   }
 
-  range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
-    return this.#read(methods.range, options, decodeRangeReply, () => {
-      validateRange(request)
-      return [encodeRangeRequest(request), nodeConsistency(options)]
-    })
+  async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeReply> {
+    validateRange(request)
+    const body = [encodeRangeRequest(request), nodeConsistency(options)]
+    // Any node can answer these, so they must not wait behind calls that need a quorum.
+    if (readsOwnCopy(options)) return await this.#read(methods.range, options, decodeRangeReply, () => body)
+    let call: CallOptions = options
+    if (!this.#window.tryEnter()) {
+      const deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
+      await this.#window.wait(request.key, deadlineMs, options)
+      call = { ...options, timeoutMs: deadlineMs - this.#world.clock.monotonicMs() }
+    }
+    try {
+      if (this.#isClosed) throw closedError()
+      return await this.#call(methods.range, body, undefined, decodeRangeReply, call)
+    } finally {
+      this.#window.leave()
+    }
   }
 
   keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
@@ -200,6 +216,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     if (this.#isClosed) return
     this.#isClosed = true
     for (const watch of this.#watches) watch.stream.fail(closedError())
+    this.#window.close(closedError('none'))
     this.#pool.close()
   }
 
@@ -253,28 +270,30 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     const encoded = body()
     if (this.#isClosed) throw closedError()
     const isLocal = readsOwnCopy(options)
-    return this.#call(method, encoded, false, decode, options, isLocal)
+    return this.#call(method, encoded, undefined, decode, options, isLocal)
   }
 
   protected override async mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply> {
     validateMutation(mutation)
     if (this.#isClosed) throw closedError('none')
     const deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
-    let own = mutation
+    const entering = this.#window.tryEnter() ? undefined : this.#window.wait(mutation, deadlineMs, options)
+    // What was checked is what is sent, whatever the caller does with its buffers while the call waits.
+    const own = entering === undefined && this.#stamps !== undefined ? mutation : ownCopy(mutation)
+    if (entering !== undefined) await entering
     let stamps = this.#stamps
-    if (stamps === undefined) {
-      // What was checked is what is sent, whatever the caller does with its buffers until the session is open.
-      own = ownCopy(mutation)
-      stamps = await this.#sessionWithin(deadlineMs, options)
-    }
     try {
+      if (this.#isClosed) throw closedError('none')
+      stamps ??= await this.#sessionWithin(deadlineMs, options)
       return await this.#mutateIn(stamps, own, deadlineMs, options)
     } catch (error) {
       if (!isAlthingError(error, 'session-expired')) throw error
       if (this.#stamps === stamps) this.#stamps = undefined
       if (error.outcome !== 'none') throw error
       // A session that was not used for long is evicted. The one copy of the command was refused, so it may go out in a new one.
-      return this.#mutateIn(await this.#sessionWithin(deadlineMs, options), own, deadlineMs, options)
+      return await this.#mutateIn(await this.#sessionWithin(deadlineMs, options), own, deadlineMs, options)
+    } finally {
+      this.#window.leave()
     }
   }
 
@@ -290,7 +309,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       const command = encodeMutation(mutation, stamp)
       const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
       const options = signal === undefined ? { timeoutMs } : { timeoutMs, signal }
-      return await this.#call(methods.mutate, command, true, replyFrom, options)
+      return await this.#call(methods.mutate, command, mutation, replyFrom, options)
     } finally {
       stamps.settle(stamp)
     }
@@ -334,13 +353,23 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
   #call<T>(
     method: Method,
     body: unknown,
-    isMutation: boolean,
+    mutation: StoreMutation | undefined,
     decode: (body: unknown) => T,
     options: CallOptions,
     isLocal = false,
   ): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.#timeoutMs
-    const request = { method, body, isMutation, isLocal, decode, options, timeoutMs }
+    const isNewWork = (): boolean => mutation === undefined || !finishesWork(mutation)
+    const request = {
+      method,
+      body,
+      isMutation: mutation !== undefined,
+      isNewWork,
+      isLocal,
+      decode,
+      options,
+      timeoutMs,
+    }
     return callCluster(this.#world, this.#pool, request)
   }
 }

@@ -61,6 +61,8 @@ const telling: readonly ErrorCode[] = [
  * the connection to who leaves is closed.
  */
 export class EndpointPool {
+  /** See `replyStatus.busy`. */
+  onBusy: ((excess: number, address: string) => void) | undefined
   readonly #options: EndpointPoolOptions
   readonly #world: World
   readonly #abort = sharedAbortController()
@@ -309,6 +311,7 @@ export class EndpointPool {
         as: this.#options.node === undefined ? 'client' : 'node',
         onLeader: (leader) => this.#known.leaderIs(leader, address),
         onMembers: (members, version) => this.#learnMembers(members, version),
+        onBusy: (excess) => this.onBusy?.(excess, address),
         onClosed: (connection) => {
           if (this.#open.get(address)?.connection === connection) this.#open.delete(address)
         },

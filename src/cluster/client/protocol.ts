@@ -71,6 +71,8 @@ export const replyStatus = {
   leader: 3,
   /** Sent with id 0, unasked: the members changed. body: as in the welcome, [version, members]. Older clients pass it over. */
   members: 4,
+  /** Sent with id 0, unasked: requests of this connection wait. body: how many fewer it should have in flight. Older clients pass it over. */
+  busy: 5,
 } as const
 
 /** A caller that waits for ever waits for 49 days. */
@@ -80,6 +82,8 @@ const timeoutMsMax = 2 ** 32 - 1
 export const forwardedFlag = 1
 /** Set by a node that speaks for a caller: the body is `[PrincipalRef, body]`. */
 export const speaksForFlag = 2
+/** The request finishes work: it overtakes others and is never shed. Older nodes ignore it. */
+export const finishingFlag = 4
 
 export interface Request {
   readonly id: number

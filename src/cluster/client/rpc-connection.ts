@@ -33,9 +33,13 @@ export interface RpcConnectionOptions {
   onLeader?(leader: number): void
   /** The node says who the members are now; `version` grows with each change. */
   onMembers?(members: readonly Member[], version: number): void
+  /** See `replyStatus.busy`. */
+  onBusy?: ((excess: number) => void) | undefined
   onClosed?(connection: RpcConnection, error: Error | undefined): void
 }
 
+/** How long a node counts as busy after it has said so. */
+export const busyMs = 1_000
 /** Requests under way past which more are refused. */
 const requestsMax = 20_000
 /** While replies are awaited and nothing comes, the node is asked this often whether it still answers ... */
@@ -56,6 +60,7 @@ export class RpcConnection {
   #unansweredPings = 0
   #hasReceived = false
   #isClosed = false
+  #busyAtMs = -Infinity
 
   /** Rejects with `unavailable`, `timeout`, `aborted` or `incompatible-peer`. */
   static async open(
@@ -120,6 +125,11 @@ export class RpcConnection {
 
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** The node has just said that it works through this connection's requests. */
+  get isBusy(): boolean {
+    return this.#options.world.clock.monotonicMs() - this.#busyAtMs < busyMs
   }
 
   get requestsUnderWay(): number {
@@ -216,6 +226,9 @@ export class RpcConnection {
     else if (status === replyStatus.members) {
       const { members, version } = decodeMembers(body)
       this.#options.onMembers?.(members, version)
+    } else if (status === replyStatus.busy) {
+      this.#busyAtMs = this.#options.world.clock.monotonicMs()
+      this.#options.onBusy?.(Number(body))
     }
   }
 

@@ -24,13 +24,16 @@ import type { OwnedRequest, SessionAccess } from './session-access.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
 import { requireCapability } from '../node/cluster-protocol.ts'
 import type { NodeDuty } from '../node/node-plugin.ts'
+import type { NodeAdmission } from './node-admission.ts'
 import { ReplyChannel } from './reply-channel.ts'
 import { RequestGate } from './request-gate.ts'
+import { SessionAdmission } from './session-admission.ts'
 import { StoreRequests } from './store-requests.ts'
 
 export interface ClientSessionOptions {
   readonly connection: Connection
   readonly logger: Logger
+  readonly admission: NodeAdmission
   /** The group that the connection is about. */
   readonly route: GroupRoute
   readonly routes: GroupRoutes
@@ -70,13 +73,26 @@ export class ClientSession {
   readonly replies: ReplyChannel
   readonly gate: RequestGate
   readonly #store: StoreRequests
+  readonly #admission: SessionAdmission
   #operationsUnderWay = 0
 
   constructor(options: ClientSessionOptions) {
     this.#options = options
     this.#connection = options.connection
     this.access = options.access
-    this.replies = new ReplyChannel(options)
+    this.#admission = new SessionAdmission(options.admission, {
+      serve: (request) => this.#start(request),
+      refuse: (id, error) => this.replies.fail(id, error),
+      slowDown: (excess) => this.#connection.send(encodeReply(0, replyStatus.busy, excess)),
+    })
+    this.replies = new ReplyChannel({
+      ...options,
+      answered: (id) => this.#admission.answered(id),
+      ended: () => {
+        this.#admission.close()
+        options.ended()
+      },
+    })
     this.gate = new RequestGate(options, this.replies)
     this.#store = new StoreRequests(this, options.route)
     this.replies.listen((frame) => this.#receive(frame))
@@ -140,6 +156,14 @@ export class ClientSession {
     }
     try {
       this.access.take(frame.byteLength)
+      if (!this.replies.isClosed) this.#admission.admit(request)
+    } catch (error) {
+      this.replies.fail(request.id, asAlthingError(error))
+    }
+  }
+
+  #start(request: Request): void {
+    try {
       if (!nodeMethods.has(request.method)) this.#options.assertServing?.()
       this.#serve(this.access.owned(request))
     } catch (error) {

@@ -14,6 +14,7 @@ import type { NodeStatus } from '../node/node-status.ts'
 import type { OperatorCalls } from '../operating/operator-calls.ts'
 import { decodeHello, encodeRefusal, type Hello } from '../client/protocol.ts'
 import type { ConsensusProtocol } from '../../protocols/consensus.ts'
+import { NodeAdmission } from './node-admission.ts'
 import { refOf, SessionAccess } from './session-access.ts'
 import type { NodeDuty } from '../node/node-plugin.ts'
 
@@ -60,12 +61,14 @@ const answered: ReadonlySet<string> = new Set([
 export class ClusterServer {
   readonly #options: ClusterServerOptions
   readonly #sessions = new Map<ClientSession, GroupRoute>()
+  readonly #admission: NodeAdmission
   #listener: Listener | undefined
   #greetings = 0
   #isDraining = false
 
   constructor(options: ClusterServerOptions) {
     this.#options = options
+    this.#admission = new NodeAdmission(options.world)
     options.access.onChange(() => {
       for (const session of [...this.#sessions.keys()]) session.accessChanged()
     })
@@ -116,6 +119,7 @@ export class ClusterServer {
     this.#options.routes.close()
     for (const session of [...this.#sessions.keys()]) session.close()
     await this.#listener?.close()
+    this.#admission.close()
   }
 
   #greet(connection: Connection): void {
@@ -223,6 +227,7 @@ export class ClusterServer {
       connection,
       access: new SessionAccess({ control, limits, origin: connection, ref, isCountedElsewhere, ...named }),
       logger: world.logger,
+      admission: this.#admission,
       route,
       routes,
       duties,

@@ -19,7 +19,7 @@ const queuedBytesMax = 64 * 1024 * 1024
 const watchersMax = 10_000
 
 export type StartFeed = (isCancelled: () => boolean, started: Callback<Feed>) => void
-type Options = Pick<ClientSessionOptions, 'connection' | 'logger' | 'ended'>
+type Options = Pick<ClientSessionOptions, 'connection' | 'logger' | 'ended'> & { answered(id: number): void }
 
 /** Sends replies and watch events to one client, with backpressure. */
 export class ReplyChannel {
@@ -121,12 +121,12 @@ export class ReplyChannel {
       this.fail(id, asAlthingError(refusal))
       return
     }
-    if (frame.byteLength <= maxFrameBytes) this.#send(frame)
+    if (frame.byteLength <= maxFrameBytes) this.#send(id, frame)
     else this.fail(id, replyTooLarge(frame.byteLength))
   }
 
   fail(id: number, error: AlthingError): void {
-    this.#send(encodeReply(id, replyStatus.error, encodeError(error)))
+    this.#send(id, encodeReply(id, replyStatus.error, encodeError(error)))
   }
 
   get #isFull(): boolean {
@@ -143,7 +143,8 @@ export class ReplyChannel {
     }
   }
 
-  #send(frame: Uint8Array): void {
+  #send(id: number, frame: Uint8Array): void {
+    this.#options.answered(id)
     if (!this.isClosed && !this.#cutOffWhenDeaf()) this.#connection.send(frame)
   }
 

@@ -37,8 +37,9 @@ export class ShardCommands {
     to: 'leader' | 'nearest' = 'leader',
   ): Promise<unknown> {
     const kind = isCommand(request) ? 'change' : 'read'
+    const work = request.type === 'read' ? 'new' : request.type === 'abort' ? 'finishing' : undefined
     const { signal, timeoutMs } = options
-    return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to })
+    return this.#link.ask(shard, encodeShardRequest(request), { signal, timeoutMs, kind, to, work })
   }
 
   /** Has a command applied once. A refusal that the shard has kept for it has the outcome `none`. */
@@ -52,9 +53,11 @@ export class ShardCommands {
       const stamp = stamps.take()
       try {
         const { session, sequence, acknowledged } = stamp
-        const request = encodeShardRequest(commandWith({ session, sequence, acknowledged }))
+        const command = commandWith({ session, sequence, acknowledged })
+        const request = encodeShardRequest(command)
+        const work = command.type === 'finish' ? 'finishing' : 'new'
         const { signal, timeoutMs } = call.options
-        const how = { signal, timeoutMs, kind: 'change', to: 'leader', check: refuseExpired } as const
+        const how = { signal, timeoutMs, kind: 'change', to: 'leader', check: refuseExpired, work } as const
         return txnReplyOf(await this.#link.ask(shard, request, how))
       } catch (error) {
         if (!isAlthingError(error, 'session-expired')) throw error

@@ -3,6 +3,8 @@ import type { CopyReport, ShardSettings } from '../../../core/contracts/shards.t
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { callCluster, type CallRequest } from '../../../cluster/client/call.ts'
+import { CallWindow } from '../../../cluster/client/call-window.ts'
+import { closedError } from '../../../cluster/store/command-store.ts'
 import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { methods } from '../../../cluster/client/protocol.ts'
@@ -12,6 +14,8 @@ export interface ShardCall extends CallOptions {
   /** A `change` may be sent again and again; a `change-once` is not sent again once it may have been applied. */
   readonly kind: 'read' | 'change' | 'change-once'
   readonly to: 'leader' | 'nearest'
+  /** Under overload, `new` work fails at once and `finishing` work goes first. Other requests are sent again. */
+  readonly work?: 'new' | 'finishing' | undefined
   /** Throws for an answer that is a refusal without a look at earlier attempts. */
   readonly check?: (answer: unknown) => void
 }
@@ -29,11 +33,16 @@ export class ShardLink {
   readonly timeoutMs: number
   readonly #world: World
   readonly #pool: EndpointPool
+  readonly #windows = new Map<number, CallWindow>()
   readonly #shards = new Map<number, Copies>()
 
   constructor(world: World, pool: EndpointPool, timeoutMs: number) {
     this.#world = world
     this.#pool = pool
+    pool.onBusy = (excess, address) => this.#narrow(excess, address)
+    pool.onClose(() => {
+      for (const window of this.#windows.values()) window.close(closedError('none'))
+    })
     this.timeoutMs = timeoutMs
   }
 
@@ -98,6 +107,8 @@ export class ShardLink {
       isMutation,
       isLocal,
       isOnce: call.kind === 'change-once',
+      isNewWork: () => call.work === 'new',
+      isFinishing: call.work === 'finishing',
       at: () => (asked = isLocal ? this.#nearest(shard, failed) : this.#shards.get(shard)?.leader),
       noticed: (error: AlthingError) => {
         mayBeApplied ||= error.outcome !== 'none'
@@ -115,6 +126,21 @@ export class ShardLink {
 
   close(): void {
     this.#pool.close()
+  }
+
+  /** Each shard has its own, so one that is hot or down holds up no other. */
+  windowOf(shard: number): CallWindow {
+    if (!this.#windows.has(shard)) this.#windows.set(shard, new CallWindow(this.#world))
+    return this.#windows.get(shard) as CallWindow
+  }
+
+  /** The shards that the busy node leads share the cut by their calls in flight. */
+  #narrow(excess: number, address: string): void {
+    const led = [...this.#windows].filter(
+      ([shard]) => this.#pool.isAlone || this.#shards.get(shard)?.leader === address,
+    )
+    const running = led.reduce((sum, [, window]) => sum + window.running, 1)
+    for (const [, window] of led) window.narrow((excess * window.running) / running)
   }
 
   /** Each copy is tried once before any is tried again. */
@@ -156,8 +182,21 @@ export class ShardLink {
     const timeoutMs = options.timeoutMs ?? this.timeoutMs
     // A lone node holds every shard, and may listen elsewhere than its log says: `althing dev` with another port.
     const at = (): string | undefined => (this.#pool.isAlone ? undefined : request.at?.())
-    const { method, body, isMutation, isLocal, isOnce, noticed } = request
-    const call = { method, body, isMutation, isLocal, isOnce, noticed, at, decode, options, timeoutMs }
+    const { method, body, isMutation, isLocal, isOnce, isNewWork, isFinishing, noticed } = request
+    const call = {
+      method,
+      body,
+      isMutation,
+      isLocal,
+      isOnce,
+      isNewWork,
+      isFinishing,
+      noticed,
+      at,
+      decode,
+      options,
+      timeoutMs,
+    }
     return callCluster(this.#world, this.#pool, call)
   }
 }

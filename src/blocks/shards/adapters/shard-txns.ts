@@ -56,7 +56,8 @@ export class ShardTxns {
     if (marks.handovers > this.#router.map.handovers) await call.join(this.#router.catchUp(call.options))
     if (marks.time > this.#seen + trustedLead && !(await this.hasReached(marks.time, call)))
       throw invalidArgument('session', marks.time, 'at a revision that this store has given out')
-    return await this.#attempts(txn, call, marks, (parts, isRetry) => {
+    const needsLeader = (options.consistency ?? 'linearizable') === 'linearizable'
+    return await this.#attempts(txn, call, marks, needsLeader, (parts, isRetry) => {
       const after = Math.max(this.#seen, marks.time)
       const isAlone = parts.length === 1
       const { consistency = 'linearizable' } = options
@@ -76,7 +77,7 @@ export class ShardTxns {
   async readAt(txn: TxnMutation, revision: number, call: TimedCall): Promise<TxnReply> {
     await this.assertReached(revision, call)
     const need: Need = { freshness: 'reach-floor', floor: revision, to: 'leader' }
-    return await this.#attempts(txn, call, this.#own, (parts) =>
+    return await this.#attempts(txn, call, this.#own, true, (parts) =>
       Promise.all(parts.map((part) => this.#read(part, need, call))),
     )
   }
@@ -107,18 +108,23 @@ export class ShardTxns {
     txn: TxnMutation,
     call: TimedCall,
     marks: SessionMarks,
+    needsLeader: boolean,
     attempt: (parts: readonly TxnPart[], isRetry: boolean) => Promise<readonly TxnReply[]>,
   ): Promise<TxnReply> {
     for (let isRetry = false; ; isRetry = true) {
       const { finder, map } = this.#router
       const parts = divide(finder, txn)
+      const window = needsLeader ? this.#router.link.windowOf((parts[0] as TxnPart).shard.id) : undefined
+      if (window?.tryEnter() === false) await window.wait(txn, call.endMs, call.options)
       let replies: readonly TxnReply[]
       try {
         replies = await attempt(parts, isRetry)
       } catch (error) {
+        window?.leave()
         await this.#mend(error, map.version, call)
         continue
       }
+      window?.leave()
       for (const [i, reply] of replies.entries()) {
         this.saw(reply.revision)
         marks.saw(map, parts[i] as TxnPart, reply)

@@ -12,7 +12,7 @@ export class TimedCall {
   readonly #world: World
   readonly #signal: AbortSignal | undefined
   readonly #timeoutMs: number
-  readonly #endMs: number
+  readonly endMs: number
   #pauses = 0
 
   constructor(world: World, { signal, timeoutMs }: CallOptions, defaultMs: number) {
@@ -20,12 +20,12 @@ export class TimedCall {
     this.#world = world
     this.#signal = signal
     this.#timeoutMs = timeoutMs ?? defaultMs
-    this.#endMs = world.clock.monotonicMs() + this.#timeoutMs
+    this.endMs = world.clock.monotonicMs() + this.#timeoutMs
   }
 
   /** For its next request. */
   get options(): { readonly signal: AbortSignal | undefined; readonly timeoutMs: number } {
-    return { signal: this.#signal, timeoutMs: this.#endMs - this.#world.clock.monotonicMs() }
+    return { signal: this.#signal, timeoutMs: this.endMs - this.#world.clock.monotonicMs() }
   }
 
   /** For work that should be done even if the caller has given up. */

@@ -237,7 +237,12 @@ export class ConvergentStore implements Store {
     const request = encodeCall({ ...plan, operation, floor, after: this.#isCausal && !isRead ? causes : [] })
     // Sent again, a write would be a second one, and could replace what others wrote after the first.
     const kind = isRead ? 'read' : 'change-once'
-    const bytes = await this.#router.link.ask(shard, request, { kind, to: 'nearest', ...call.options })
+    const bytes = await this.#router.link.ask(shard, request, {
+      kind,
+      to: 'nearest',
+      work: 'new',
+      ...call.options,
+    })
     const answer = decodeAnswer(wire.bytes(bytes, 'an answer'))
     session.saw(shard, floor, answer)
     return answer

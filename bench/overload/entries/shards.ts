@@ -1,0 +1,7 @@
+import { clusterEntry, pastCount } from '../cluster-entry.ts'
+
+export const entry = clusterEntry(
+  'a count, at a past revision, over 2,000 keys of one shard',
+  '?shards=load&by=range&boundaries=m',
+  pastCount,
+)

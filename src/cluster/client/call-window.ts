@@ -1,0 +1,93 @@
+import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import { isBlockKey, reserveShare, reserveShares } from '../../core/contracts/store-reserve.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import type { StoreMutation } from '../../core/model/types.ts'
+import { type Settle, withDeadline } from '../store/deadline.ts'
+import { busyMs } from './rpc-connection.ts'
+
+/** A session keeps 4,096 replies, and refuses commands beyond them. */
+const maxWindow = 4_000
+const minWindow = 4
+
+/** Bounds a client's calls in flight, retries included. A busy node narrows the window, and answers widen it. */
+export class CallWindow {
+  readonly #world: World
+  readonly #queue: AdmissionQueue
+  #narrowUntilMs = 0
+
+  constructor(world: World) {
+    this.#world = world
+    this.#queue = new AdmissionQueue(world, {
+      place: 'store',
+      concurrency: maxWindow,
+      isOrdered: true,
+      sliceMs: Infinity,
+      maxWaiting: 1_000_000,
+    })
+  }
+
+  get running(): number {
+    return this.#queue.running
+  }
+
+  tryEnter(): boolean {
+    return this.#queue.tryEnter()
+  }
+
+  /** Resolves once the call has entered. Throws if it is shed at once. `subject`: the command, or the key of a read. */
+  wait(subject: StoreMutation | string, deadlineMs: number, options: CallOptions): Promise<void> {
+    const queue = this.#queue
+    const nowMs = this.#world.clock.monotonicMs()
+    if (nowMs > this.#narrowUntilMs) queue.concurrency = maxWindow
+    let settle: Settle<void> | undefined
+    let refused: unknown
+    const ticket = queue.wait({
+      caller: blockOf(subject),
+      isFinishing: typeof subject !== 'string' && finishesWork(subject),
+      deadlineMs,
+      start: () => settle?.resolve(),
+      refuse: (error) => {
+        refused = error
+        settle?.reject(error)
+      },
+    })
+    if (ticket === undefined) throw refused
+    const abandoned = (): void => void queue.cancel(ticket)
+    const bound = { timeoutMs: deadlineMs - nowMs, outcome: () => 'none' as const, abandoned }
+    const entered = withDeadline<void>(this.#world, options, bound, (given) => (settle = given))
+    // The signal had fired already, or the timeout is invalid.
+    if (settle === undefined) abandoned()
+    return entered
+  }
+
+  leave(): void {
+    const queue = this.#queue
+    if (queue.concurrency < maxWindow && queue.running <= queue.concurrency + 1) queue.concurrency += 0.25
+    queue.leave()
+  }
+
+  /** See `replyStatus.busy`. */
+  narrow(excess: number): void {
+    this.#narrowUntilMs = this.#world.clock.monotonicMs() + busyMs
+    if (excess > 0) this.#queue.concurrency = Math.max(minWindow, this.#queue.running - excess)
+  }
+
+  close(error: AlthingError): void {
+    this.#queue.refuseAll(error)
+  }
+}
+
+/** Ends a job, releases a lock or frees room. Deletes of the user's keys do not count: they must not overtake puts. */
+export function finishesWork(mutation: StoreMutation): boolean {
+  if (mutation.type !== 'txn') return mutation.type !== 'grantLease'
+  const first = mutation.then[0]
+  return (first?.op === 'delete' && isBlockKey(first.key)) || reserveShare(mutation) === reserveShares.finish
+}
+
+/** Each block is a caller of its own, so a flood of puts starves no election in the same process. */
+function blockOf(subject: StoreMutation | string): string | undefined {
+  if (typeof subject === 'string') return isBlockKey(subject) ? subject.split('/', 3)[2] : undefined
+  return subject.type === 'txn' ? blockOf(subject.then[0]?.key ?? '') : 'leases'
+}

@@ -1,0 +1,97 @@
+import type { Ticket } from '../../core/admission/admission-queue.ts'
+import { targetMs } from '../../core/admission/overload-detector.ts'
+import type { AlthingError } from '../../core/contracts/errors.ts'
+import { finishingFlag, methods, type Request } from '../client/protocol.ts'
+import type { NodeAdmission } from './node-admission.ts'
+
+/** The others keep the cluster alive, or have flow control of their own: watches, topics and blocks of files. */
+const queuedMethods: ReadonlySet<number> = new Set([
+  methods.mutate,
+  methods.range,
+  methods.readTxn,
+  methods.leases,
+  methods.shards,
+])
+
+interface Session {
+  serve(request: Request): void
+  refuse(id: number, error: AlthingError): void
+  /** See `replyStatus.busy`. */
+  slowDown(excess: number): void
+}
+
+/** One connection's requests in the node's queue. They start in the order in which they came. */
+export class SessionAdmission {
+  readonly #node: NodeAdmission
+  readonly #session: Session
+  readonly #waiting = new Set<Ticket | undefined>()
+  readonly #running = new Set<number>()
+  #sinceMs = 0
+  #starts = 0
+
+  constructor(node: NodeAdmission, session: Session) {
+    this.#node = node
+    this.#session = session
+  }
+
+  admit(request: Request): void {
+    if (!queuedMethods.has(request.method)) this.#session.serve(request)
+    else if (this.#node.queue.tryEnter()) this.#start(request)
+    else this.#wait(request)
+  }
+
+  answered(id: number): void {
+    if (this.#running.delete(id)) this.#node.answered()
+  }
+
+  close(): void {
+    for (const ticket of this.#waiting) this.#node.queue.cancel(ticket)
+    for (const id of this.#running) this.answered(id)
+  }
+
+  #start(request: Request): void {
+    const { size } = this.#running
+    // A client that repeats an id must not leak a place in the window.
+    if (this.#running.add(request.id).size === size) this.#node.queue.leave()
+    this.#node.started()
+    this.#session.serve(request)
+  }
+
+  #wait(request: Request): void {
+    const { queue, world } = this.#node
+    const nowMs = world.clock.monotonicMs()
+    if (this.#waiting.size === 0) this.#beginInterval(nowMs)
+    const deadlineMs = request.timeoutMs === 0 ? Infinity : nowMs + request.timeoutMs
+    const own: { ticket?: Ticket | undefined } = {}
+    own.ticket = queue.wait({
+      caller: this,
+      isFinishing: (request.flags & finishingFlag) !== 0,
+      deadlineMs,
+      start: () => {
+        this.#waiting.delete(own.ticket)
+        const startMs = world.clock.monotonicMs()
+        this.#pace(startMs)
+        // A follower forwards the time that is left.
+        this.#start({ ...request, timeoutMs: Math.max(1, Math.ceil(deadlineMs - startMs)) })
+      },
+      refuse: (error) => {
+        this.#waiting.delete(own.ticket)
+        this.#session.refuse(request.id, error)
+      },
+    })
+    if (own.ticket !== undefined) this.#waiting.add(own.ticket)
+  }
+
+  /** Requests that cannot start within the target had better wait in the client, where a refusal costs the node nothing. */
+  #pace(nowMs: number): void {
+    this.#starts++
+    if (nowMs - this.#sinceMs < targetMs) return
+    this.#session.slowDown(Math.max(0, this.#waiting.size - this.#starts))
+    this.#beginInterval(nowMs)
+  }
+
+  #beginInterval(nowMs: number): void {
+    this.#sinceMs = nowMs
+    this.#starts = 0
+  }
+}
