@@ -9,12 +9,13 @@ const loads = [
   { name: 'many actors', actors: 100 },
   { name: 'a hot actor', actors: 1 },
   { name: 'a hot actor that awaits', actors: 1, isAwaiting: true },
+  { name: 'actors that compute after an await', actors: 1_000, isLate: true },
   { name: 'sleeping actors', actors: Infinity },
   { name: 'actors in the same process', actors: 100, isLocal: true },
 ]
 
 function spike(
-  { actors, isAwaiting, isLocal }: (typeof loads)[number],
+  { actors, isAwaiting, isLate, isLocal }: (typeof loads)[number],
   methodMs: number,
   times: number,
   seed = 1,
@@ -23,6 +24,7 @@ function spike(
     const ran = new Map<string, number[]>()
     const run = ({ id }: Counter, input: string) => {
       if (input !== 'modest') ran.set(id, [...(ran.get(id) ?? []), Number(input)])
+      if (isLate) return sleep(host.app.world, 5).then(() => bed.process('host').compute(methodMs))
       return isAwaiting ? sleep(host.app.world, methodMs) : bed.process('host').compute(methodMs)
     }
     const host = await spawnHost(bed, 'host', { hooks: { run } })

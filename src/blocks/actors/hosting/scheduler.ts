@@ -1,11 +1,44 @@
 import { AdmissionQueue, type Ticket, type Waiter } from '../../../core/admission/admission-queue.ts'
+import type { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 import { actorLimits, type ActorParts, type Request } from '../actor-parts.ts'
 import type { Cell } from './cell.ts'
 
-interface Slot extends Waiter {
+interface SlotEvents {
+  start(slot: Slot): void
+  remove(slot: Slot): void
+}
+
+/** A place in the queue. */
+class Slot implements Waiter {
+  readonly cell: Cell
+  readonly flow: Flow
   request: Request
-  ticket?: Ticket | undefined
+  caller: unknown
+  isFinishing = false
+  ticket: Ticket | undefined
+  readonly #events: SlotEvents
+
+  constructor(events: SlotEvents, cell: Cell, flow: Flow, request: Request) {
+    this.#events = events
+    this.cell = cell
+    this.flow = flow
+    this.request = request
+  }
+
+  get deadlineMs(): number {
+    return this.request.deadlineMs
+  }
+
+  start(): void {
+    this.#events.start(this)
+  }
+
+  refuse(error: AlthingError): void {
+    this.#events.remove(this)
+    if (error.code === 'timeout') this.request.again(false)
+    else this.request.refuse(error)
+  }
 }
 
 /** The waiting calls of one caller to one actor, oldest first. */
@@ -15,23 +48,33 @@ class Flow extends Map<Request, Slot> {
 }
 
 interface Work {
-  /** Too many changes wait for the store. Call `resume` when some are stored. */
+  /** Started calls have left enough to do for the store or the CPU. Call `resume` when that may have changed. */
   isBehind(): boolean
   start(cell: Cell, request: Request): void
 }
 
 /** Reading the clock costs much of a short call. While a run of calls takes less than `ms`, the next run may be longer. */
 const unchecked = { ms: 0.2, max: 63 }
+/** Local calls this short cost less to run than to queue. The time that they save bridges a garbage collection. */
+const cheap = { ms: 0.01, maxCreditMs: 50 }
 
 /** Decides when the calls to a host's awake actors start. They wait here when the CPU or the store is the bottleneck. */
 export class Scheduler {
   readonly queue: AdmissionQueue
-  /** The queue's only permit is withheld until the store has caught up. */
+  /** The queue's only permit is withheld while the work is behind. */
   isPaused = false
   readonly #clock: Clock
   readonly #work: Work
   readonly #flows = new Map<Cell, Map<unknown, Flow>>()
+  readonly #events: SlotEvents = {
+    start: (slot) => {
+      this.#entered()
+      this.#startOldest(slot)
+    },
+    remove: ({ cell, flow, request }) => this.#remove(cell, flow, request),
+  }
   #checkedMs = 0
+  #creditMs = 0
   #runLength = 0
   #runLeft = 0
 
@@ -47,16 +90,24 @@ export class Scheduler {
   }
 
   /** True: start the call now. False: call `wait`. */
-  tryEnter(): boolean {
+  tryEnter(request: Request): boolean {
     if (this.#runLeft > 0) {
       this.#runLeft--
       this.queue.place.admitted++
       return true
     }
-    if (!this.queue.tryEnter()) return false
-    this.#entered()
+    if (this.isPaused || this.queue.waiting > 0) return false
     const nowMs = this.#clock.monotonicMs()
-    const isFast = nowMs - this.#checkedMs < unchecked.ms && !this.isPaused
+    const runMs = nowMs - this.#checkedMs
+    this.#creditMs = Math.max(
+      0,
+      Math.min(cheap.maxCreditMs, this.#creditMs + this.#runLength * cheap.ms - runMs),
+    )
+    if (this.#creditMs > 0 && request.isAwaitedHere === true && !this.#work.isBehind())
+      this.queue.place.admitted++
+    else if (this.queue.tryEnter()) this.#entered()
+    else return false
+    const isFast = runMs < unchecked.ms && !this.isPaused
     this.#runLeft = this.#runLength = isFast ? Math.min(unchecked.max, 2 * this.#runLength + 1) : 0
     this.#checkedMs = nowMs
     return true
@@ -68,28 +119,14 @@ export class Scheduler {
     this.#flows.set(cell, flows.set(request.caller, flow))
     // A hot actor counts as a caller of its own, so it cannot crowd out the other calls of the same process.
     const isHot = flow.size > Math.max(2, this.queue.waiting / 8)
-    const slot: Slot = {
-      request,
-      caller: isHot ? flow : request.caller,
-      isFinishing,
-      get deadlineMs() {
-        return this.request.deadlineMs
-      },
-      start: () => {
-        this.#entered()
-        this.#startOldest(cell, flow, slot)
-      },
-      refuse: (error) => {
-        this.#remove(cell, flow, slot.request)
-        if (error.code === 'timeout') slot.request.again(false)
-        else slot.request.refuse(error)
-      },
-    }
+    const slot = new Slot(this.#events, cell, flow, request)
+    slot.caller = isHot ? flow : request.caller
+    slot.isFinishing = isFinishing
     flow.set(request, slot)
     request.waitIn?.(this)
     // A loop of local calls never lets the queue drain. Doing the work slows it down.
     if (request.isAwaitedHere === true && !this.isPaused && this.queue.waiting >= actorLimits.callsMax / 2)
-      this.#startOldest(cell, flow, slot)
+      this.#startOldest(slot)
     else slot.ticket = this.queue.wait(slot)
   }
 
@@ -116,7 +153,8 @@ export class Scheduler {
   }
 
   /** The slots of a flow can come up in any order. Its calls keep theirs, by swapping slots. */
-  #startOldest(cell: Cell, flow: Flow, slot: Slot): void {
+  #startOldest(slot: Slot): void {
+    const { cell, flow } = slot
     const oldest = flow.oldest.next().value as Slot
     const { request } = oldest
     oldest.request = slot.request

@@ -9,6 +9,7 @@ import { Cell, type Partition } from './cell.ts'
 import { keptKeyOf, keptResult } from './kept-keys.ts'
 import { Loader } from './loader.ts'
 import { Mailboxes } from './mailboxes.ts'
+import { Pacer } from './pacer.ts'
 import { receiptName } from './receipts.ts'
 import { Scheduler } from './scheduler.ts'
 import { Turn, type TurnRules } from './turn.ts'
@@ -44,6 +45,7 @@ export class Stage {
   readonly #writer: Writer
   readonly #loader: Loader
   readonly #scheduler: Scheduler
+  readonly #pacer: Pacer
   readonly #mailboxes: Mailboxes
   /** In the order of the ticks of their last use. */
   readonly #cells = new Map<string, Cell>()
@@ -64,8 +66,9 @@ export class Stage {
       refused: (cell) => this.#drop(cell),
       progressed: () => this.#scheduler.resume(),
     })
+    this.#pacer = new Pacer(parts.world, () => this.#scheduler.resume())
     this.#scheduler = new Scheduler(parts, {
-      isBehind: () => this.#writer.isBehind,
+      isBehind: () => this.#writer.isBehind || this.#pacer.isAhead,
       start: (cell, request) => this.#start(cell, request),
     })
     this.#mailboxes = new Mailboxes(parts.world.clock, this.#scheduler.queue.place)
@@ -178,7 +181,7 @@ export class Stage {
 
   /** A tell is durable and must never be shed. Its backlog waits in the store. */
   #schedule(cell: Cell, request: Request): void {
-    if (request.mailKey !== undefined || this.#scheduler.tryEnter()) this.#start(cell, request)
+    if (request.mailKey !== undefined || this.#scheduler.tryEnter(request)) this.#start(cell, request)
     else this.#scheduler.wait(cell, request, this.#depth > 0)
   }
 
@@ -257,8 +260,10 @@ export class Stage {
     }
     if (!isThenable(result)) return this.#finish(cell, request, turn, false, result)
     const running = this.#note(cell, request, turn)
+    this.#pacer.started(request.method, running.sinceMs)
     const end = (isThrown: boolean, value: unknown): void => {
       if (!this.running.delete(running)) return
+      this.#pacer.ended(request.method, running.sinceMs)
       this.#finish(cell, request, turn, isThrown, value)
       this.#runQueued(cell)
     }
