@@ -38,6 +38,10 @@ export async function benchOverload(
   })
 }
 
+function listed(failures: Readonly<Record<string, number>>, prefix: string): string[] {
+  return Object.entries(failures).map(([code, count]) => `${prefix}${code}: ${count}`)
+}
+
 function phaseTable({ phases, capacity }: EntryResult): string {
   return formatTable(
     ['load', 'offered', 'goodput/s', 'p99 ms', 'modest', 'cores', 'MiB', 'failures'],
@@ -49,9 +53,7 @@ function phaseTable({ phases, capacity }: EntryResult): string {
       `${phase.modest.succeeded}/${phase.modest.sent}`,
       formatNumber(phase.cores),
       formatNumber(phase.mebibytes),
-      Object.entries(phase.greedy.failures)
-        .map(([code, count]) => `${code}: ${count}`)
-        .join(', '),
+      [...listed(phase.greedy.failures, ''), ...listed(phase.modest.failures, 'modest ')].join(', '),
     ]),
   )
 }

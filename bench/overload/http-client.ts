@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import { type Client, type Role, timeoutMs } from './entry.ts'
 
-/** Servers tell anonymous clients apart by address. Linux has both of these on its loopback interface. */
-export const localAddresses = { greedy: '127.0.0.1', modest: '127.0.0.2' } as const
+/** Servers tell anonymous clients apart by address. The greedy one takes the default, since binding thousands of sockets is slow. */
+const localAddresses = { greedy: undefined, modest: '127.0.0.2' } as const
 
 /**
  * HTTP/1.1 with keep-alive and a connection for each call in flight, as Node's agent does it, but cheap enough to outrun a server.

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { replaceResponse } from '../blocks/cache/http/response-capture.ts'
 import { replyEarly } from './early-reply.ts'
+import type { WebClient } from './request-admission.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from './request-guard.ts'
 import { bodyFields, Visit, type WebRequest } from './visit.ts'
 
@@ -24,7 +25,7 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
     response: ServerResponse,
     next: (error?: unknown) => void,
   ): Promise<void> {
-    const admission = await guard.enter(webRequestOf(request), request)
+    const admission = await guard.enter(webRequestOf(request), request, webClientOf(response))
     if (!(admission instanceof Visit)) {
       replaceResponse(response, admission)
       return
@@ -56,6 +57,13 @@ export function webRequestOf(request: IncomingMessage & { readonly originalUrl?:
     target: request.originalUrl ?? request.url ?? '/',
     headers: request.headers,
     remoteAddress: request.socket.remoteAddress ?? '',
+  }
+}
+
+export function webClientOf(response: ServerResponse): WebClient {
+  return {
+    connection: response.socket ?? undefined,
+    onGone: (cancel) => (response.closed ? cancel() : response.once('close', cancel)),
   }
 }
 

@@ -7,6 +7,7 @@ import { settledWithin } from '../core/contracts/waiting.ts'
 import type { Althing } from '../blocks/althing.ts'
 import { IpNetworks } from '../blocks/gateway/clients/ip-address.ts'
 import { Health, type HealthRules } from './health.ts'
+import { RequestAdmission, type WebClient } from './request-admission.ts'
 import { type DeadlineRules, RequestDeadline } from './request-deadline.ts'
 import { RequestLimit, type RequestLimitRules } from './request-limit.ts'
 import { type RequestStep, Visit, type WebReply, type WebRequest } from './visit.ts'
@@ -21,9 +22,19 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   readonly health?: HealthRules<Native>
   /** Proxies whose `X-Forwarded-For` is believed, as addresses and networks (`10.0.0.0/8`). Default: none. */
   readonly trustedProxies?: readonly string[]
+  /** Answers 503 when requests keep arriving faster than they are served. Default true. */
+  readonly shedLoad?: boolean
 }
 
-export const middlewareOptionNames = ['althing', 'limit', 'health', 'trustedProxies', 'deadline', 'retries']
+export const middlewareOptionNames = [
+  'althing',
+  'limit',
+  'health',
+  'trustedProxies',
+  'deadline',
+  'retries',
+  'shedLoad',
+]
 
 /** How long an app that is closed waits for its requests or jobs. */
 export const drainMs = 30_000
@@ -38,6 +49,7 @@ export class RequestGuard<Native> {
   readonly #options: MiddlewareOptions<Native>
   /** In their order. Something new that the middleware does for requests is one more. */
   readonly #steps: readonly RequestStep<Native>[]
+  readonly #admission: RequestAdmission | undefined
   readonly #visits = new Set<Visit<Native>>()
   #isDraining = false
   #drained: Deferred<void> | undefined
@@ -45,11 +57,13 @@ export class RequestGuard<Native> {
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
     assertKnownOptions(options, middlewareOptionNames)
-    const { althing, limit, health, trustedProxies = [] } = options
+    const { althing, limit, health, trustedProxies = [], shedLoad = true } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'what `open()` gives')
+    if (typeof shedLoad !== 'boolean') throw invalidArgument('shedLoad', shedLoad, 'true or false')
     const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true
     const proxies = new IpNetworks(trustedProxies)
     this.#options = options
+    this.#admission = shedLoad ? new RequestAdmission(althing.world, proxies) : undefined
     this.#steps = [
       ...(health === undefined ? [] : [new Health(althing, health, isDraining)]),
       ...(limit === undefined ? [] : [new RequestLimit(althing.resilience, limit, proxies)]),
@@ -58,15 +72,18 @@ export class RequestGuard<Native> {
   }
 
   /** The reply, or how the handler is to be run. */
-  async enter(request: WebRequest, native: Native): Promise<WebReply | Visit<Native>> {
+  async enter(request: WebRequest, native: Native, client: WebClient): Promise<WebReply | Visit<Native>> {
     const visit = new Visit(this.#options.althing.world, request, native, () => this.#ended(visit))
     for (const step of this.#steps) {
       const reply = await step.enter(visit)
       if (reply !== undefined) return reply
     }
-    visit.begin()
     this.#visits.add(visit)
-    return visit
+    const waiting = this.#admission?.enter(visit, client)
+    const refusal = waiting && (await waiting)
+    if (refusal === undefined) visit.begin()
+    else visit.end(false)
+    return refusal ?? visit
   }
 
   /** For the functions that the adapters make. */
@@ -83,6 +100,7 @@ export class RequestGuard<Native> {
   }
 
   #ended(visit: Visit<Native>): void {
+    this.#admission?.leave(visit)
     this.#visits.delete(visit)
     if (this.#visits.size > 0) return
     this.#drained?.resolve()

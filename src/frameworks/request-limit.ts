@@ -73,6 +73,6 @@ export class RequestLimit<Native> implements RequestStep<Native> {
 }
 
 /** One client has a whole /64 of IPv6 addresses to choose from. */
-function networkOf(address: string): string {
+export function networkOf(address: string): string {
   return address.includes(':') ? address.split(':').slice(0, 4).join(':') : address
 }

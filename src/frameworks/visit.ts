@@ -1,3 +1,4 @@
+import type { Pass } from '../core/admission/request-gate.ts'
 import { LazySignal } from '../core/base/lazy-signal.ts'
 import { AlthingError, refusal } from '../core/contracts/errors.ts'
 import type { HttpHeaders } from '../core/contracts/http.ts'
@@ -44,6 +45,7 @@ export class Visit<Native> implements CallScope {
   readonly headers: Record<string, string> = {}
   deadlineMs = Number.POSITIVE_INFINITY
   retriesLeft = Number.POSITIVE_INFINITY
+  pass: Pass | undefined
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #over = new LazySignal()
   readonly #onEnd: () => void

@@ -1,3 +1,4 @@
+import { RequestGate } from '../../core/admission/request-gate.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { ProxyExchange, ProxyHandler, ProxyRequest } from '../../core/contracts/http.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
@@ -107,13 +108,15 @@ export class GatewayServices implements ProxyHandler {
   }
 
   #start(service: string, liveSet: LiveSet, config: RoutingConfig): void {
-    const { clock, random, logger, hash, recent } = this.#parts
+    const { clock, random, logger, hash, recent, timers } = this.#parts
     const { sharing: through } = this.#parts
     const sharing = through && new SessionSharing({ ...through, service, idleMs: config.sessions.idleMs })
     const places = sharing?.places
     const policy = new GatewayPolicy(config, { hash, random, nowMs: clock.monotonicMs(), places })
     const counters = new GatewayCounters(this.counters)
-    const context = { policy, config, counters, recent, clock, logger, service }
+    const gate =
+      timers && new RequestGate({ clock, timers }, { place: 'gateway', sliceMs: Infinity, maxBurst: 2_000 })
+    const context = { policy, config, counters, recent, clock, logger, service, gate }
     const running: RunningService = { context, liveSet, sharing, addresses: [], unsubscribe: () => {} }
     this.#running.set(service, running)
     const followed = sharing?.start(policy).then((isOpen) => {

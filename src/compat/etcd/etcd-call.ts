@@ -1,5 +1,6 @@
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
+import type { RequestGate } from '../../core/admission/request-gate.ts'
 import type { Sent } from '../../core/contracts/protobuf.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { responseHeader } from '../../engines/etcd/messages.ts'
@@ -12,6 +13,7 @@ export type ResponseHeader = Sent<typeof responseHeader>
 /** What the services of one etcd door share. */
 export interface EtcdDoor {
   readonly doorway: Doorway
+  readonly gate: RequestGate
   readonly leaseIds: LeaseIds
   /** The newest revision that a reply of this door has named. */
   toldRevision: number

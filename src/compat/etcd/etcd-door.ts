@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { RequestGate } from '../../core/admission/request-gate.ts'
 import type { Doorway, FrontDoor } from '../endpoints/doorway.ts'
 import { authService } from './auth-service.ts'
 import { clusterService } from './cluster-service.ts'
@@ -27,6 +28,7 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
   const closing = new AbortController()
   const door: EtcdDoor = {
     doorway,
+    gate: new RequestGate(doorway.world, { place: 'etcd-api', sliceMs: Infinity, restingLimit: 32 }),
     leaseIds: new LeaseIds(doorway),
     toldRevision: 0,
     header: headersOf(doorway),

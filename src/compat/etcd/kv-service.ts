@@ -3,12 +3,12 @@ import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { caughtUpCopy, readSerializable } from './own-copy.ts'
 import { checkRange, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
-import { type Handler, unary } from './service.ts'
+import { admitted, type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
 import { runTxn } from './txn.ts'
 
 export const kvService: readonly Handler[] = [
-  unary(methods.range, async (asked, call) => {
+  admitted(methods.range, async (asked, call) => {
     checkRange(asked)
     const request = storeRangeOf(asked)
     const found = await (asked.serializable
@@ -18,7 +18,7 @@ export const kvService: readonly Handler[] = [
     return rangeResponseOf(call, asked, found, call.header(found.revision))
   }),
 
-  unary(methods.put, async (put, call) => {
+  admitted(methods.put, async (put, call) => {
     checkPut(put)
     if (put.prevKv || put.ignoreValue || put.ignoreLease) {
       const { header, response } = await runAlone(call, { put })
@@ -32,13 +32,17 @@ export const kvService: readonly Handler[] = [
     return { header: call.header(revision) }
   }),
 
-  unary(methods.deleteRange, async (deletion, call) => {
-    if (deletion.key === '') throw etcdError('emptyKey')
-    const { header, response } = await runAlone(call, { delete: deletion })
-    return { ...response?.delete, header }
-  }),
+  admitted(
+    methods.deleteRange,
+    async (deletion, call) => {
+      if (deletion.key === '') throw etcdError('emptyKey')
+      const { header, response } = await runAlone(call, { delete: deletion })
+      return { ...response?.delete, header }
+    },
+    { isFinishing: true },
+  ),
 
-  unary(methods.txn, (txn, call) => {
+  admitted(methods.txn, (txn, call) => {
     checkTxn(txn)
     return runTxn(call, txn)
   }),

@@ -8,7 +8,7 @@ import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError, statusOf } from './etcd-status.ts'
 import { chosenPrefix } from './lease-ids.ts'
 import { caughtUpCopy } from './own-copy.ts'
-import { type Handler, type Send, twoWayStream, unary } from './service.ts'
+import { admitted, type Handler, type Send, twoWayStream, unary } from './service.ts'
 
 interface Renewal {
   readonly header: ResponseHeader
@@ -23,7 +23,7 @@ const renewalsUnderWayMax = 256
 const leaderSearch = { attemptsMax: 50, pauseMs: 100 }
 
 export const leaseService: readonly Handler[] = [
-  unary(methods.leaseGrant, async (request, call) => {
+  admitted(methods.leaseGrant, async (request, call) => {
     const { leaseIds, doorway } = call.door
     const ttl = Math.max(request.ttl, ttlSecondsMin)
     if (ttl * 1_000 > storeLimits.leaseTtlMsMax) throw etcdError('leaseTtlTooLarge')

@@ -33,6 +33,8 @@ export type Send<Response> = (response: Response) => Promise<void> | undefined
 /** A stream that needs a leader ends after this many looks in a row have found none: an election must not end it. */
 const leaderlessLooksMax = 3
 const leaderLookEveryMs = 1_000
+const tooManyRequests = etcdError('tooManyRequests')
+const tooLate = new GrpcError('deadlineExceeded', 'context deadline exceeded')
 
 export function unary<Request, Response>(
   method: ServedMethod<Request, Response>,
@@ -45,6 +47,35 @@ export function unary<Request, Response>(
     run: async (call) =>
       method.encodeResponse(await handle(decode(method, await call.grpc.receive(), call), call)),
   }
+}
+
+/** A unary call that passes admission control. Keep-alives, unlocks, revokes and operators' calls do not. */
+export function admitted<Request, Response>(
+  method: ServedMethod<Request, Response>,
+  handle: (request: Request, call: EtcdCall) => Promise<NoInfer<Response>>,
+  { isFinishing = false } = {},
+): Handler {
+  const run = async (call: EtcdCall): Promise<Uint8Array> => {
+    const { grpc, door } = call
+    const bytes = await grpc.receive()
+    const pass =
+      door.gate.tryEnter() ??
+      (await door.gate.wait({
+        caller: grpc.origin,
+        deadlineMs: door.doorway.world.clock.monotonicMs() + (grpc.remainingMs ?? Infinity),
+        isFinishing,
+        onGone: (cancel) => {
+          grpc.onEnd = cancel
+        },
+      }))
+    if (typeof pass !== 'number') throw pass.code === 'overloaded' ? tooManyRequests : tooLate
+    try {
+      return method.encodeResponse(await handle(decode(method, bytes, call), call))
+    } finally {
+      door.gate.leave(pass)
+    }
+  }
+  return { path: method.path, run }
 }
 
 /** The next response is asked for when the client has room for it. */

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
+import { type GateRequest, RequestGate } from '../../core/admission/request-gate.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { Timers } from '../../core/contracts/world.ts'
@@ -28,7 +29,13 @@ export interface S3EndpointOptions extends Pick<OpenOptions, 'blobs'> {
   readonly abortUploadsAfterMs?: number | undefined
 }
 
-const connectionsMax = 1_024
+/** Leaves room for the requests that wait until shedding begins. */
+const connectionsMax = 10_000
+const maxInFlight = 1_024
+const slowDown = new S3Error(
+  'SlowDown',
+  'requests arrive faster than they are served: reduce your request rate',
+)
 /** A body may take any time, but a connection on which nothing moves is closed. */
 const idleMs = 300_000
 const server = { requestTimeout: 0, headersTimeout: 60_000, keepAliveTimeout: 75_000 }
@@ -44,6 +51,7 @@ export class S3Endpoint {
   readonly #keys: FreshFiles<ReadonlyMap<string, AccessKey>>
   /** By token. The nodes check each one's rights. */
   readonly #logins = new Map<string, Promise<Althing>>()
+  readonly #gate: RequestGate
   readonly #closing = new AbortController()
   #listener: HttpListener | undefined
   #sweeping: Promise<void> | undefined
@@ -74,6 +82,11 @@ export class S3Endpoint {
     const { url, keysFile } = options
     this.#options = options
     this.#althing = althing
+    this.#gate = new RequestGate(althing.world, {
+      place: 's3-api',
+      concurrency: maxInFlight,
+      maxBurst: maxInFlight,
+    })
     const parse = ([text = '']: readonly string[]): ReadonlyMap<string, AccessKey> => {
       const keys = parseAccessKeys(text, keysFile, url.startsWith('althing:'))
       void this.#endLogins([...keys.values()])
@@ -101,9 +114,11 @@ export class S3Endpoint {
     const { world } = this.#althing
     const gone = new AbortController()
     const id = Buffer.from(world.random.bytes(8)).toString('hex')
-    response.setTimeout(idleMs).once('close', () => gone.abort())
+    const pass = this.#gate.tryEnter(asked.socket) ?? (await this.#gate.wait(gateRequest(asked, response)))
     const headers = { ...guards, 'x-amz-request-id': id }
     try {
+      if (typeof pass !== 'number') throw slowDown
+      response.setTimeout(idleMs).once('close', () => gone.abort())
       await send(response, headers, await this.#answer(asked, response, gone.signal))
     } catch (failure) {
       const { code, message, status } = asS3Error(failure)
@@ -122,6 +137,7 @@ export class S3Endpoint {
           status,
         })
     }
+    if (typeof pass === 'number') this.#gate.leave(pass)
     dropRest(asked, world.timers)
   }
 
@@ -158,6 +174,15 @@ export class S3Endpoint {
     const ended = [...this.#logins].filter(([token]) => !kept.some((key) => key.token === token))
     for (const [token] of ended) this.#logins.delete(token)
     await Promise.allSettled(ended.map(async ([, login]) => (await login).close()))
+  }
+}
+
+/** Deletes free room, and a POST with an upload's id completes it. */
+function gateRequest({ method, url = '', socket }: IncomingMessage, response: ServerResponse): GateRequest {
+  return {
+    caller: socket.remoteAddress,
+    isFinishing: method === 'DELETE' || (method === 'POST' && /[?&](uploadId=|delete\b)/.test(url)),
+    onGone: (cancel) => response.once('close', cancel),
   }
 }
 

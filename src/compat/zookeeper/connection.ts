@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
+import { placeOf } from '../../core/admission/places.ts'
 import { asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { Caller, rightsOf } from './caller.ts'
 import { Conversation, type Line } from './conversation.ts'
@@ -34,7 +35,7 @@ export class Connection implements Line {
     this.#parts = parts
     this.#socket = socket
     this.origin = origin
-    this.inbox = new Inbox(socket)
+    this.inbox = new Inbox(socket, placeOf(world.clock, 'zookeeper-api'))
     this.outbox = new Outbox(socket, world)
     this.establishedWallMs = world.clock.wallMs()
     this.#deadlineMs = world.clock.monotonicMs() + handshakeMsMax
@@ -76,6 +77,7 @@ export class Connection implements Line {
   #stop(): void {
     if (this.#state === 'open') this.conversation?.close()
     this.#state = 'over'
+    this.inbox.clear()
   }
 
   #receive(chunk: Buffer): void {

@@ -30,7 +30,8 @@ export interface Line {
   fail(error: unknown): void
 }
 
-const callsPerTurn = 1_000
+/** After this long, other connections get their turn. */
+const sliceMs = 5
 const errorNames = new Map<number, string>(Object.entries(errorNumbers).map(([name, code]) => [code, name]))
 const eventHeader = { xid: specialXids.event, zxid: -1, error: errorNumbers.ok }
 
@@ -60,9 +61,12 @@ export class Conversation implements Asker {
 
   /** Runs the requests that have come, until one has to wait. */
   proceed(): void {
-    if (this.#isWaiting || this.isClosed) return
+    if (this.isClosed) return
+    const nowMs = this.#nowMs()
+    this.#line.inbox.collect(nowMs)
+    if (this.#isWaiting) return
     try {
-      const wait = this.#runReady()
+      const wait = this.#runReady(nowMs)
       this.#line.outbox.flush()
       if (wait === undefined) return
       this.#isWaiting = true
@@ -108,15 +112,19 @@ export class Conversation implements Asker {
     this.caller.release()
   }
 
-  #runReady(): Promise<unknown> | undefined {
+  #runReady(sinceMs: number): Promise<unknown> | undefined {
     const { inbox, outbox } = this.#line
-    for (let count = 0; !this.isClosed; count++) {
-      if (count >= callsPerTurn || outbox.isFull) return outbox.room()
+    for (let nowMs = sinceMs; !this.isClosed; nowMs = this.#nowMs()) {
+      if (nowMs - sinceMs > sliceMs || outbox.isFull) return outbox.room()
       if (this.#parts.feed.isBehind) return this.#parts.feed.reached()
-      if (inbox.isEmpty) return undefined
-      const nowMs = this.#nowMs()
-      const call = inbox.take(nowMs)
+      const call = inbox.peek()
       if (call === undefined) return undefined
+      if (inbox.shed(call, nowMs)) {
+        this.#receive()
+        this.#reply(call, { error: errorNumbers.throttled })
+        continue
+      }
+      inbox.take(nowMs)
       const run = takeRun(call, inbox, nowMs)
       for (const each of run) this.#count(each)
       const wait = run.length === 1 ? this.#run(call) : this.#runTogether(run)
@@ -127,10 +135,14 @@ export class Conversation implements Asker {
     return undefined
   }
 
-  /** Throws `overloaded`. */
-  #count({ request, bytes }: Call): void {
+  #receive(): void {
     this.traffic.received++
     this.#parts.traffic.received++
+  }
+
+  /** Throws `overloaded`. */
+  #count({ request, bytes }: Call): void {
+    this.#receive()
     if (request?.op !== 'ping') this.#parts.doorway.count(this.caller.principal, this.#line.origin, bytes)
   }
 

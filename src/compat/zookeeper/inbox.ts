@@ -1,4 +1,7 @@
 import type { Socket } from 'node:net'
+import { OverloadDetector, targetMs } from '../../core/admission/overload-detector.ts'
+import type { Place } from '../../core/admission/places.ts'
+import { IndexWindow } from '../../core/base/index-window.ts'
 import { FrameSplitter, type Jute, JuteReader } from './jute.ts'
 import { operationNames, operations, type Request, requestHeader } from './records.ts'
 
@@ -22,38 +25,83 @@ export function decodeCall(frame: Buffer, startedMs: number): Call {
   return { xid, request, bytes: frame.length, startedMs }
 }
 
+/** New work. Other operations keep a session and its watches alive, or release something. */
+const sheddable = /^(create|get|exists|setData|setACL|multi|sync)/
+
 /** The requests of one socket, in order. The socket is paused while more than two of the largest wait. */
 export class Inbox {
   readonly frames = new FrameSplitter()
   readonly #socket: Socket
-  #next: Call | undefined
+  readonly #place: Place
+  readonly #detector = new OverloadDetector()
+  readonly #calls = new IndexWindow<Call>()
+  #first = 0
+  #bytes = 0
+  /** Thrown once the requests before it have run. */
+  #corruption: unknown
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, place: Place) {
     this.#socket = socket
-  }
-
-  get isEmpty(): boolean {
-    return this.#next === undefined && this.frames.length === 0 && !this.#socket.isPaused()
+    this.#place = place
   }
 
   push(chunk: Buffer): void {
     this.frames.push(chunk)
-    if (this.frames.length > 2 * requestBytesMax) this.#socket.pause()
+    if (this.#heldBytes > 2 * requestBytesMax) this.#socket.pause()
+  }
+
+  /** Queues the requests that have arrived whole. */
+  collect(nowMs: number): void {
+    try {
+      while (this.#corruption === undefined) {
+        const frame = this.frames.next(requestBytesMax)
+        if (frame === undefined) return
+        this.#detector.arrived(nowMs, this.#calls.size)
+        this.#calls.set(this.#first + this.#calls.size, decodeCall(frame, nowMs))
+        this.#bytes += frame.length
+        this.#place.waiting++
+      }
+    } catch (error) {
+      this.#corruption = error
+    }
   }
 
   /** Throws `corrupt`. */
-  peek(nowMs: number): Call | undefined {
-    if (this.#next !== undefined) return this.#next
-    const frame = this.frames.next(requestBytesMax)
-    if (frame !== undefined) this.#next = decodeCall(frame, nowMs)
-    else if (this.#socket.isPaused()) this.#socket.resume()
-    return this.#next
+  peek(): Call | undefined {
+    if (this.#calls.size === 0 && this.#corruption !== undefined) throw this.#corruption
+    return this.#calls.get(this.#first)
   }
 
-  /** Throws `corrupt`. */
-  take(nowMs: number): Call | undefined {
-    const call = this.peek(nowMs)
-    this.#next = undefined
+  /** Removes the first request, to run it. */
+  take(nowMs: number): void {
+    this.#place.waitedMs += nowMs - this.#shift().startedMs
+    this.#place.admitted++
+    this.#detector.started(nowMs)
+  }
+
+  /** Removes the first request if it is to be refused. Answers keep their order, so only the oldest can be refused promptly. */
+  shed({ request, startedMs }: Call, nowMs: number): boolean {
+    const isStale = this.#detector.isOverloaded(nowMs) && nowMs - startedMs > targetMs
+    if (!isStale || !sheddable.test(request?.op ?? '')) return false
+    this.#shift()
+    this.#place.countShed(nowMs)
+    return true
+  }
+
+  clear(): void {
+    this.#place.waiting -= this.#calls.size
+    this.#calls.clear()
+  }
+
+  get #heldBytes(): number {
+    return this.frames.length + this.#bytes
+  }
+
+  #shift(): Call {
+    const call = this.#calls.take(this.#first++) as Call
+    this.#bytes -= call.bytes
+    this.#place.waiting--
+    if (this.#heldBytes <= 2 * requestBytesMax && this.#socket.isPaused()) this.#socket.resume()
     return call
   }
 }

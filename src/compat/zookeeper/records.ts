@@ -39,6 +39,7 @@ export const errorNumbers = {
   notReadOnly: -119,
   noWatcher: -121,
   quotaExceeded: -125,
+  throttled: -127,
 } as const
 
 /** Frames with these ids are outside the numbering of a client's requests. */

@@ -9,7 +9,7 @@ const runBytesMax = 256 * 1024
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
   for (let bytes = first.bytes; isPlainWrite(first) && run.length < runLengthMax; ) {
-    const next = inbox.peek(nowMs)
+    const next = inbox.peek()
     if (next === undefined || !isPlainWrite(next) || bytes + next.bytes > runBytesMax) break
     inbox.take(nowMs)
     run.push(next)

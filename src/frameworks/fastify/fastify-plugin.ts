@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { replyEarly } from '../early-reply.ts'
-import { endWith, webRequestOf } from '../node-middleware.ts'
+import { endWith, webClientOf, webRequestOf } from '../node-middleware.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 import { bodyFields, Visit, type WebReply } from '../visit.ts'
 
@@ -25,7 +25,7 @@ export function fastifyMiddlewareOf<Native>(
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
     const send = (instead: WebReply): void => sendReply(reply, instead)
-    const admission = await guard.enter(webRequestOf(request.raw), nativeOf(request))
+    const admission = await guard.enter(webRequestOf(request.raw), nativeOf(request), webClientOf(reply.raw))
     if (!(admission instanceof Visit)) {
       send(admission)
       return

@@ -44,9 +44,12 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
   ): Promise<Response | undefined> => {
     const variables = context as HonoVariables
     if (variables.get?.('althing') === undefined) variables.set?.('althing', options.althing)
-    const admission = await guard.enter(webRequestOf(context), context as Native)
-    if (!(admission instanceof Visit)) return responseOf(context, admission)
     const { signal } = context.req.raw
+    const admission = await guard.enter(webRequestOf(context), context as Native, {
+      connection: socketOf(context.env),
+      onGone: (cancel) => (signal.aborted ? cancel() : signal.addEventListener('abort', cancel)),
+    })
+    if (!(admission instanceof Visit)) return responseOf(context, admission)
     const leave = (): void => admission.end(true)
     if (signal.aborted) leave()
     else signal.addEventListener('abort', leave, { once: true })
@@ -80,14 +83,17 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
 export function webRequestOf({ req, env }: HonoContext): WebRequest {
   const { method, url, headers } = req.raw
   const { pathname, search } = new URL(url)
-  // As @hono/node-server gives it.
-  const { incoming } = (env ?? {}) as { readonly incoming?: IncomingMessage }
   return {
     method,
     target: pathname + search,
     headers: Object.fromEntries(headers),
-    remoteAddress: incoming?.socket?.remoteAddress ?? '',
+    remoteAddress: socketOf(env)?.remoteAddress ?? '',
   }
+}
+
+/** As @hono/node-server gives it. */
+function socketOf(env: unknown): IncomingMessage['socket'] | undefined {
+  return (env as { readonly incoming?: IncomingMessage } | undefined)?.incoming?.socket
 }
 
 /** With the fields that earlier middleware has set, as for CORS. */

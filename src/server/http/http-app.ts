@@ -11,6 +11,7 @@ import { declaredOperations } from '../declared-operations.ts'
 import { currentCaller, runFor } from './access/caller-context.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
+import { httpAdmission } from './http-admission.ts'
 import type { HttpContext } from './http-context.ts'
 import { type ErrorStatus, httpStatusOf } from './http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
@@ -87,6 +88,7 @@ export async function createHttpApp(http: HttpContext, options: HttpAppOptions):
   let document: OpenApiDocument | undefined
   // Made when it is first asked for: that takes longer than all else here.
   const openApi = (): OpenApiDocument => (document ??= openApiDocument(routes, options.version))
+  app.use(httpAdmission(http.world, routes))
   app.use(async (context, next) => {
     const startedMs = http.world.clock.monotonicMs()
     const incoming = incomingOf(context)

@@ -56,7 +56,8 @@ const memberTimeoutMs = 800
 const blocksTimeoutMs = 900
 /** Event streams open at a time. */
 const streamsMax = 256
-const connectionsMax = 2_048
+/** Leaves room for the requests that wait until shedding begins. */
+const connectionsMax = 10_000
 /** A key of 4 KiB takes 12 KiB when each of its bytes is escaped. */
 const headerBytesMax = 32 * 1_024
 

@@ -110,7 +110,7 @@ export class AdmissionControl {
 }
 
 /** A client can invent ids and drop cookies, but not its address. */
-function limitKey({ isVerified, key, address }: ClientIdentity): string {
+export function limitKey({ isVerified, key, address }: ClientIdentity): string {
   return isVerified === true ? key : `address:${address}`
 }
 

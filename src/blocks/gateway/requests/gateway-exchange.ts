@@ -1,3 +1,4 @@
+import type { Pass, RequestGate } from '../../../core/admission/request-gate.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type {
   AttemptFailure,
@@ -11,7 +12,9 @@ import { beginSent, beginServed, endHttp } from '../../../core/contracts/http-tr
 import { traceHeaders } from '../../../core/contracts/trace-context.ts'
 import type { Operation } from '../../../core/contracts/tracing.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
-import type { Admission } from '../admission/admission.ts'
+import { limitsInHeaders } from '../../resilience/scope-headers.ts'
+import { type Admission, limitKey } from '../admission/admission.ts'
+import type { Priority } from '../admission/load-shedding.ts'
 import type { ClientIdentity } from '../clients/client-identity.ts'
 import { forwardedHeaders } from '../clients/forwarded-headers.ts'
 import type { RoutingConfig } from '../gateway-options.ts'
@@ -32,6 +35,8 @@ import { isRetrySafe, refusalAfter } from './retry-verdict.ts'
 export interface ExchangeContext extends AttemptContext {
   readonly config: RoutingConfig
   readonly recent: RecentRoutes
+  /** Absent in a world without timers. */
+  readonly gate: RequestGate | undefined
   /** Set until the instances of the service are known, or discovery has been silent for too long. Never rejects. */
   readonly known?: Promise<void> | undefined
 }
@@ -42,6 +47,8 @@ interface Failed {
 }
 
 const handshakeMsMax = 5_000
+/** Never sent, and not counted as a refusal. */
+const abandoned = refuseStep(408, refusal('aborted', 'the client has left'), '')
 
 /** One request on its way through the gateway: decides whether it is served, where each attempt goes, and when to give up. */
 export class GatewayExchange implements ProxyExchange {
@@ -64,6 +71,12 @@ export class GatewayExchange implements ProxyExchange {
   #hedge: InstanceAttempt | undefined
   /** The session as it was when the tunnel opened. */
   #tunnelSession: Session | undefined
+  /** Held until the reply begins. */
+  #pass: Pass | undefined
+  /** Set while the request waits at the gate. */
+  #cancelWait: (() => void) | undefined
+  /** The client's deadline, if the request has waited. */
+  #deadlineMs = Infinity
   #status = 0
   #refusal: string | undefined
 
@@ -97,10 +110,13 @@ export class GatewayExchange implements ProxyExchange {
     })
   }
 
-  next(): ProxyStep {
-    const refusal =
+  next(): ProxyStep | Promise<ProxyStep> {
+    const instead =
       this.#last === undefined ? this.#refusalUnlessAdmitted() : this.#refusalUnlessRetry(this.#last)
-    if (refusal !== undefined) return refusal
+    return instead ?? this.#route()
+  }
+
+  #route(): ProxyStep {
     const nowMs = this.#context.clock.monotonicMs()
     for (const { instance, cause } of this.#context.policy.ejectSilent(nowMs))
       reportEjection(this.#context, instance, cause)
@@ -148,6 +164,7 @@ export class GatewayExchange implements ProxyExchange {
   answered(status: number): void {
     const nowMs = this.#context.clock.monotonicMs()
     this.#status = status
+    this.#leaveGate(true)
     this.#attempt?.answered(status, nowMs)
     this.#context.counters.countReply(status, nowMs - this.#begunMs)
     if (status === 101) this.#openTunnel()
@@ -158,6 +175,9 @@ export class GatewayExchange implements ProxyExchange {
     if (end === 'broken' || end === 'abandoned') counters.count(end)
     if (end === 'broken') this.#attempt?.judge('failure', 'broke off inside a reply')
     this.#attempt?.end()
+    this.#cancelWait?.()
+    this.#cancelWait = undefined
+    this.#leaveGate(false)
     if (this.#admission !== undefined) policy.admission.ended(this.#admission)
     if (this.#status === 101) this.#closeTunnel()
     else counters.count('requestsOpen', -1)
@@ -199,7 +219,7 @@ export class GatewayExchange implements ProxyExchange {
     }
   }
 
-  #refusalUnlessAdmitted(): ProxyStep | undefined {
+  #refusalUnlessAdmitted(): ProxyStep | Promise<ProxyStep> | undefined {
     const { policy, counters, clock } = this.#context
     const open = { requests: counters.requestsOpen - 1, tunnels: counters.tunnelsOpen }
     const { priority } = this.#match.rule
@@ -211,9 +231,42 @@ export class GatewayExchange implements ProxyExchange {
       priority,
     )
     this.#admission = admission
-    if (admission.kind === 'admitted') return undefined
+    if (admission.kind === 'admitted') return this.#enterGate(admission.priority)
     const { status, message, max, cause, retryAfterMs } = admission
     return this.#refuse(status, refusal('overloaded', message, { max, cause }), retryAfterMs)
+  }
+
+  /** Undefined: the request need not wait. With `latencyTarget`, the user's own rule sheds instead. */
+  #enterGate(priority: Priority): Promise<ProxyStep> | undefined {
+    const { gate, config } = this.#context
+    if (gate === undefined || priority === 'critical' || config.admission.latencyTargetMs !== undefined)
+      return undefined
+    this.#pass = gate.tryEnter()
+    return this.#pass === undefined ? this.#wait(gate, priority) : undefined
+  }
+
+  async #wait(gate: RequestGate, priority: Priority): Promise<ProxyStep> {
+    this.#deadlineMs = this.#begunMs + limitsInHeaders(this.#request.headers).leftMs
+    const pass = await gate.wait({
+      // All requests of low priority together get the share of one client.
+      caller: priority === 'low' ? priority : limitKey(this.#identity),
+      deadlineMs: this.#deadlineMs,
+      isFinishing: priority === 'high',
+      onGone: (cancel) => {
+        this.#cancelWait = cancel
+      },
+    })
+    if (typeof pass === 'number') {
+      this.#pass = pass
+      if (this.#cancelWait !== undefined) return this.#route()
+      this.#leaveGate(false)
+    } else if (pass.code !== 'aborted') return this.#refuse(pass.code === 'timeout' ? 504 : 503, pass)
+    return abandoned
+  }
+
+  #leaveGate(isAnswered: boolean): void {
+    if (this.#pass !== undefined) this.#context.gate?.leave(this.#pass, isAnswered)
+    this.#pass = undefined
   }
 
   #refusalUnlessRetry({ failure, instanceId }: Failed): ProxyStep | undefined {
@@ -285,6 +338,9 @@ export class GatewayExchange implements ProxyExchange {
         {},
         forwardedHeaders(this.#request, this.#context.config.identity.trustedProxies),
         { 'x-request-id': this.#requestId },
+        this.#deadlineMs !== Infinity && {
+          'althing-deadline-ms': String(Math.max(0, Math.floor(this.#deadlineMs - sentMs))),
+        },
         // The state belongs to the place that it came with.
         attempt.span && { tracestate: undefined, ...traceHeaders(attempt.span.context) },
         rule.requestHeaders,

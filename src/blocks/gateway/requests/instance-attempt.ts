@@ -49,8 +49,8 @@ export class InstanceAttempt {
   answered(status: number, nowMs: number): void {
     endHttp(this.span, status)
     // An instance that keeps to the client's own deadline has neither failed nor been fast.
-    const isCutShort =
-      status === 504 && isTimeUp(limitsInHeaders(this.#request.headers).leftMs - (nowMs - this.#sentMs))
+    const spentMs = this.record.startedMs + nowMs - this.#sentMs
+    const isCutShort = status === 504 && isTimeUp(limitsInHeaders(this.#request.headers).leftMs - spentMs)
     this.record.durationMs = this.#settle('replied', nowMs, isCutShort)
     if (isCutShort) return
     // With these, an instance says that it could not serve.

@@ -25,6 +25,8 @@ const timedMsMax = 2 ** 31 - 1
 /** One call, in bytes: messages in, messages out, and a status at the end. */
 export class GrpcCall implements StreamListener {
   readonly origin: CallerOrigin
+  /** Called when the call is over. Cheaper than {@link signal}. */
+  onEnd: (() => void) | undefined
   readonly #host: CallHost
   readonly #stream: Http2Stream
   readonly #reader: MessageReader
@@ -186,6 +188,7 @@ export class GrpcCall implements StreamListener {
     this.#charge(0)
     this.#timer?.cancel()
     this.#abort?.abort()
+    this.onEnd?.()
     this.#wake?.()
     this.#releaseSenders?.()
   }

@@ -1,0 +1,133 @@
+import { targetMs } from './overload-detector.ts'
+
+const minLimit = 8
+const maxLimit = 100_000
+/** A limit is lifted after this many intervals in which it was far from reached. */
+const maxUnused = 10
+/** Delayed answers in a row, and the growth in flight meanwhile, that suggest a queue. */
+const evidence = { answers: 12, growth: 16 }
+/** A limit rises after this long without fast answers. At first it also gets time for the backlog to drain. */
+const trialMs = 700
+const stepMs = 300
+const maxDrainMs = 800
+
+/**
+ * Finds a queue inside a handler or an upstream service, and moves it in front, where it can be shed. There is no limit until
+ * all answers are unusually slow while requests pile up. A limit stays only if it makes answers fast again: otherwise the
+ * service is slow for another reason, and would lose throughput. Pure.
+ */
+export class InFlightLimit {
+  readonly #restingLimit: number
+  #limit: number
+  /** The end of the limit's trial. Fast answers postpone it. */
+  #untilMs = -Infinity
+  #limitedMs = -Infinity
+  /** Requests from before the limit. They do not count against it, since they may be long polls. */
+  #earlier = 0
+  #usualMs = Infinity
+  #recentMs = 0
+  #unused = 0
+  /** The last limit that gave fast answers, and its throughput. */
+  #goodLimit = 0
+  #goodRate = 0
+  readonly #streak = { answers: 0, sinceMs: 0, inFlight: 0 }
+  #interval = newInterval(-Infinity)
+
+  /** A finite `restingLimit` applies without overload too, and grows on demand. */
+  constructor(restingLimit = Infinity) {
+    this.#limit = this.#restingLimit = restingLimit
+  }
+
+  get concurrency(): number {
+    return Math.floor(this.#limit) + this.#earlier
+  }
+
+  /** `inFlight`: the other requests. */
+  ended(startedMs: number, nowMs: number, inFlight: number, isAnswered: boolean): void {
+    if (startedMs <= this.#limitedMs && this.#earlier > 0) this.#earlier--
+    else if (isAnswered) {
+      const latencyMs = nowMs - startedMs
+      const isDelayed = latencyMs > 1.25 * this.#usualMs + targetMs / 5
+      const interval = this.#interval
+      interval.answers++
+      interval.totalMs += latencyMs
+      interval.inFlight = Math.max(interval.inFlight, inFlight + 1 - this.#earlier)
+      if (isDelayed) interval.delayed++
+      if (latencyMs > this.#slowMs) interval.slow++
+      // A new limit shows only in the answers of the next round trip.
+      const lengthMs = this.#limit === Infinity ? targetMs : Math.max(targetMs, this.#usualMs)
+      if (interval.answers >= minLimit / 2 && nowMs - interval.sinceMs >= lengthMs) this.#endInterval(nowMs)
+      if (this.#limit === Infinity) this.#watch(isDelayed, nowMs, inFlight)
+    }
+  }
+
+  /** Ends a trial that has run out. With a backlog the limit rises in steps, since a flood would finish a struggling service off. */
+  review(nowMs: number, hasBacklog: boolean): void {
+    if (nowMs < this.#untilMs) return
+    this.#usualMs = Math.max(this.#usualMs, 0.8 * this.#recentMs)
+    this.#untilMs = nowMs + (hasBacklog ? stepMs : trialMs)
+    if (hasBacklog) this.#limit = Math.min(maxLimit, 2 * Math.max(this.#limit, this.#goodLimit))
+    else this.#rest(this.#interval.inFlight)
+  }
+
+  #rest(inFlight: number): void {
+    this.#limit = Math.max(this.#restingLimit, Math.min(this.#limit, 2 * inFlight))
+    this.#earlier = this.#unused = this.#goodLimit = 0
+    if (this.#limit === Infinity) this.#untilMs = Infinity
+  }
+
+  get #slowMs(): number {
+    return 2 * this.#usualMs + targetMs / 2
+  }
+
+  #watch(isDelayed: boolean, nowMs: number, inFlight: number): void {
+    const streak = this.#streak
+    if (streak.answers === 0) streak.sinceMs = nowMs
+    streak.inFlight = isDelayed ? Math.min(streak.inFlight, inFlight) : inFlight
+    streak.answers = isDelayed ? streak.answers + 1 : 0
+    // The answers that follow a stall come all at once.
+    if (streak.answers < evidence.answers || nowMs - streak.sinceMs < targetMs / 2) return
+    const answersPerMs = streak.answers / (nowMs - streak.sinceMs)
+    const limit = Math.max(minLimit, answersPerMs * this.#slowMs)
+    if (inFlight - streak.inFlight < Math.max(evidence.growth, limit)) return
+    this.#limit = limit
+    this.#goodRate = answersPerMs
+    this.#goodLimit = inFlight / 2
+    this.#limitedMs = nowMs
+    this.#earlier = streak.inFlight = inFlight
+    this.#untilMs = nowMs + trialMs + this.#slowMs + Math.min(maxDrainMs, inFlight / answersPerMs)
+    this.#interval = newInterval(nowMs)
+    streak.answers = 0
+  }
+
+  #endInterval(nowMs: number): void {
+    const { sinceMs, answers, delayed, slow, inFlight, totalMs } = this.#interval
+    this.#interval = newInterval(nowMs)
+    this.#recentMs = totalMs / answers
+    if (this.#usualMs === Infinity) this.#usualMs = this.#recentMs
+    // The usual latency falls fast and rises slowly, so a queue does not become usual.
+    const changeMs = Math.min(this.#recentMs, this.#slowMs) - this.#usualMs
+    if (changeMs < 0) this.#usualMs += 0.3 * changeMs
+    else if (this.#limit === Infinity) this.#usualMs += 0.003 * changeMs
+    if (this.#limit === Infinity) return
+    const rate = answers / (nowMs - sinceMs)
+    if (2 * slow > answers) {
+      // A lower limit that costs no throughput only shortens a queue.
+      if (this.#limit > minLimit && rate > 0.7 * this.#goodRate)
+        this.#untilMs = Math.max(this.#untilMs, nowMs + stepMs + this.#usualMs)
+      this.#limit = Math.max(minLimit, this.#limit * 0.75)
+      return
+    }
+    this.#untilMs = nowMs + trialMs + this.#usualMs
+    this.#goodRate = rate
+    this.#goodLimit = Math.min(this.#limit, inFlight)
+    this.#unused = 2 * inFlight < this.#limit ? this.#unused + 1 : 0
+    if (this.#unused === 0)
+      this.#limit *= 2 * delayed > answers ? 1 + Math.min(1, 0.05 + this.#usualMs / 400) : 2
+    else if (this.#unused > maxUnused) this.#rest(inFlight)
+  }
+}
+
+function newInterval(sinceMs: number) {
+  return { sinceMs, answers: 0, delayed: 0, slow: 0, inFlight: 0, totalMs: 0 }
+}

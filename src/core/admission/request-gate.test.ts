@@ -1,0 +1,151 @@
+import { describe, expect, test } from 'vitest'
+import { type GateSettings, RequestGate } from './request-gate.ts'
+
+interface Call {
+  readonly atMs: number
+  readonly caller: string
+  result?: string
+  tookMs: number
+}
+
+/** A gate in virtual time. `latencyAt` is the service behind it. */
+class Server {
+  nowMs = 0
+  maxInFlight = 0
+  readonly calls: Call[] = []
+  readonly gate: RequestGate
+  readonly #due = new Map<number, (() => void)[]>()
+  readonly #latencyAt: (nowMs: number, caller: string) => number
+  #inFlight = 0
+
+  constructor(latencyAt: (nowMs: number, caller: string) => number, settings: Partial<GateSettings> = {}) {
+    const clock = { monotonicMs: () => this.nowMs, wallMs: () => 0 }
+    const timers = { after: this.after, immediate: (run: () => void) => void this.after(1, run) }
+    this.gate = new RequestGate({ clock, timers }, { place: 'test', ...settings })
+    this.#latencyAt = latencyAt
+  }
+
+  readonly after = (ms: number, run: (() => void) | undefined) => {
+    let pending = run
+    const atMs = Math.ceil(this.nowMs + Math.max(1, ms))
+    if (!this.#due.has(atMs)) this.#due.set(atMs, [])
+    this.#due.get(atMs)?.push(() => pending?.())
+    return { cancel: () => void (pending = undefined) }
+  }
+
+  async call(caller: string, patienceMs?: number): Promise<void> {
+    const call: Call = { atMs: this.nowMs, caller, tookMs: Infinity }
+    this.calls.push(call)
+    const pass =
+      this.gate.tryEnter() ??
+      (await this.gate.wait({ caller, onGone: (cancel) => patienceMs && this.after(patienceMs, cancel) }))
+    const end = (result: string) => Object.assign(call, { result, tookMs: this.nowMs - call.atMs })
+    if (typeof pass !== 'number') return void end(pass.code)
+    this.maxInFlight = Math.max(this.maxInFlight, ++this.#inFlight)
+    this.after(this.#latencyAt(this.nowMs, caller), () => {
+      this.#inFlight--
+      this.gate.leave(pass)
+      end('ok')
+    })
+  }
+
+  /** `rates`: calls a second, by caller. Resolves with the calls that it made. */
+  async run(ms: number, rates: Record<string, number> = {}): Promise<Call[]> {
+    const first = this.calls.length
+    for (let tick = 0; tick < ms; tick++) {
+      for (const run of this.#due.get(++this.nowMs) ?? []) run()
+      await Promise.resolve()
+      for (const [caller, rate] of Object.entries(rates))
+        for (
+          let sent = Math.floor((tick * rate) / 1_000);
+          sent < Math.floor(((tick + 1) * rate) / 1_000);
+          sent++
+        )
+          void this.call(caller)
+    }
+    return this.calls.slice(first)
+  }
+}
+
+/** Serves one request at a time: by default 250 a second. */
+function singleWorker(costMs = 4): (nowMs: number) => number {
+  let freeMs = 0
+  return (nowMs) => (freeMs = Math.max(freeMs, nowMs) + costMs) - nowMs
+}
+
+const failed = (calls: readonly Call[]): Call[] => calls.filter(({ result }) => result !== 'ok')
+const within = (ms: number, calls: readonly Call[]): number =>
+  calls.filter(({ tookMs }) => tookMs <= ms).length
+const scattered = (nowMs: number): number => -Math.log(1 - ((nowMs * 0.618_034) % 1))
+
+describe.each([{}, { restingLimit: 32 }])('with %o', (settings) => {
+  test.each([1.3, 3, 10])(
+    'a service with its own queue keeps its goodput at %d times its capacity',
+    async (times) => {
+      const server = new Server(singleWorker(), settings)
+      const calm = await server.run(2_000, { greedy: 100, modest: 25 })
+      await server.run(6_000, { greedy: 250 * times, modest: 25 })
+      const steady = await server.run(2_000, { greedy: 250 * times, modest: 25 })
+      await server.run(2_000, { greedy: 125 })
+      const after = await server.run(1_000, { greedy: 125 })
+      await server.run(100)
+      expect(
+        within(
+          500,
+          steady.filter(({ result }) => result === 'ok'),
+        ),
+      ).toBeGreaterThan(0.95 * 500)
+      expect(within(250, failed(steady))).toBeGreaterThan(0.9 * failed(steady).length)
+      expect(
+        failed([...calm, ...after, ...server.calls.filter(({ caller }) => caller === 'modest')]),
+      ).toEqual([])
+    },
+  )
+
+  test('a burst of 10,000 succeeds', async () => {
+    const server = new Server(singleWorker(1), settings)
+    await server.run(1_000, { one: 100 })
+    await server.run(1_000, { one: 10_000 })
+    await server.run(10_000)
+    expect(failed(server.calls).length).toBe(0)
+  })
+
+  test.each<[string, (nowMs: number) => number]>([
+    ['becomes a little slower', () => 55],
+    ['becomes much slower', () => 500],
+    ['becomes very slow', () => 3_000],
+    ['answers after random times', (nowMs) => 500 * scattered(nowMs)],
+    ['answers after long random times', (nowMs) => 1_000 + 1_000 * scattered(nowMs)],
+    ['slows down gradually', (nowMs) => (nowMs - 2_000) / 10],
+    ['stalls once', (nowMs) => Math.max(10, 5_000 - nowMs)],
+    ['holds a third of its requests as long polls', (nowMs) => (nowMs % 3 === 0 ? 8_000 : 10)],
+  ])('nothing is refused when a service with spare capacity %s', async (_, latencyAt) => {
+    const server = new Server((nowMs) => (nowMs < 2_000 ? 10 : latencyAt(nowMs)), settings)
+    await server.run(14_000, { one: 500 })
+    expect(failed(server.calls).filter(({ result }) => result !== undefined).length).toBe(0)
+  })
+})
+
+test('a request whose client has gone never starts', async () => {
+  const server = new Server(() => 100, { concurrency: 1 })
+  void server.call('first')
+  void server.call('second', 50)
+  void server.call('third')
+  await server.run(300)
+  expect(server.calls.map(({ result }) => result)).toEqual(['ok', 'aborted', 'ok'])
+})
+
+test('requests that wait for each other all start', async () => {
+  const server = new Server(() => 60_000, { restingLimit: 32 })
+  await server.run(1, { one: 500_000 })
+  await server.run(3_000)
+  expect(server.maxInFlight).toBe(500)
+})
+
+test('one request after the other needs no timer', () => {
+  const server = new Server(() => 0)
+  for (; server.nowMs < 1_000; server.nowMs += 100) {
+    expect(server.gate.tryEnter({})).toBe(server.nowMs)
+    server.gate.leave(server.nowMs)
+  }
+})

@@ -1,0 +1,107 @@
+import { detached } from '../base/async-context.ts'
+import { type AlthingError, refusal } from '../contracts/errors.ts'
+import type { Timer, World } from '../contracts/world.ts'
+import { AdmissionQueue, type AdmissionSettings, type Waiter } from './admission-queue.ts'
+import { InFlightLimit } from './in-flight-limit.ts'
+import { targetMs } from './overload-detector.ts'
+
+export interface GateSettings extends AdmissionSettings {
+  /** For a node, which cannot afford one long turn of its event loop. See {@link InFlightLimit}. */
+  readonly restingLimit?: number
+}
+
+export interface GateRequest extends Pick<Waiter, 'caller' | 'deadlineMs' | 'isFinishing'> {
+  /** Arranges for `cancel` to be called when the client has gone. A call after the start does nothing. */
+  onGone(cancel: () => void): void
+}
+
+/** The time at which a request started. Hand it to {@link RequestGate.leave}, once. */
+export type Pass = number
+
+/** With no request in flight for this long, a server counts as idle. */
+const idleMs = 2
+const acceptMs = 40
+const gone = refusal('aborted', 'the client left before its request started')
+
+/**
+ * An admission queue for a server that does not know what its handlers cost, or where they wait.
+ *
+ *     const pass = gate.tryEnter(socket) ?? (await gate.wait(request))
+ */
+export class RequestGate {
+  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #queue: AdmissionQueue
+  readonly #maxInFlight: number
+  readonly #limit: InFlightLimit
+  readonly #connections = new WeakSet<object>()
+  #busySinceMs = 0
+  #leftMs = -Infinity
+  #trial: Timer | undefined
+
+  constructor(world: Pick<World, 'clock' | 'timers'>, settings: GateSettings) {
+    this.#world = world
+    this.#queue = new AdmissionQueue(world, settings)
+    this.#maxInFlight = this.#queue.concurrency
+    this.#limit = new InFlightLimit(settings.restingLimit)
+  }
+
+  /** Without a pass, call {@link wait}. Give the `connection` where clients open one for each request in flight. */
+  tryEnter(connection?: object): Pass | undefined {
+    const queue = this.#queue
+    const nowMs = this.#world.clock.monotonicMs()
+    if (queue.running + queue.waiting === 0 && nowMs - this.#leftMs > idleMs) this.#busySinceMs = nowMs
+    this.#adjust(nowMs)
+    const isNew = connection !== undefined && !this.#connections.has(connection)
+    if (isNew) this.#connections.add(connection)
+    // A server that was just idle schedules nothing, so it also works under a test's fake timers.
+    if (
+      nowMs - this.#busySinceMs < targetMs / 2 &&
+      queue.waiting === 0 &&
+      queue.running < queue.concurrency
+    ) {
+      queue.enter()
+      return nowMs
+    }
+    // New connections go first, or the backlog would hide in the kernel. Once it is known, they get part of the time.
+    if (isNew && (nowMs % targetMs < acceptMs || !queue.isOverloaded)) queue.postpone()
+    return queue.tryEnter() ? nowMs : undefined
+  }
+
+  /** Never rejects. The error is `overloaded`, `timeout` or `aborted`, and is shared between requests. */
+  wait({ caller, deadlineMs, isFinishing = false, onGone }: GateRequest): Promise<Pass | AlthingError> {
+    return new Promise((resolve) => {
+      const start = (): void => resolve(this.#world.clock.monotonicMs())
+      const ticket = this.#queue.wait({ caller, deadlineMs, isFinishing, start, refuse: resolve })
+      if (ticket === undefined) return
+      onGone(() => {
+        if (this.#queue.cancel(ticket)) resolve(gone)
+      })
+      this.#adjustLater()
+    })
+  }
+
+  /** `isAnswered`: false if the time since the start says nothing about the handler. */
+  leave(pass: Pass, isAnswered = true): void {
+    this.#leftMs = this.#world.clock.monotonicMs()
+    this.#limit.ended(pass, this.#leftMs, this.#queue.running - 1, isAnswered)
+    this.#adjust(this.#leftMs)
+    this.#queue.leave()
+  }
+
+  #adjust(nowMs: number): void {
+    this.#limit.review(nowMs, this.#queue.waiting > 0)
+    this.#queue.concurrency = Math.min(this.#maxInFlight, this.#limit.concurrency)
+  }
+
+  /** While requests wait, the limit must rise even if nothing else happens. */
+  #adjustLater(): void {
+    this.#trial ??= detached(() =>
+      this.#world.timers.after(targetMs, () => {
+        this.#trial = undefined
+        if (this.#queue.waiting === 0) return
+        this.#adjust(this.#world.clock.monotonicMs())
+        this.#adjustLater()
+      }),
+    )
+  }
+}

@@ -1,0 +1,48 @@
+import { RequestGate } from '../core/admission/request-gate.ts'
+import { currentScope } from '../core/block/call-scope.ts'
+import type { World } from '../core/contracts/world.ts'
+import { clientAddress } from '../blocks/gateway/clients/client-identity.ts'
+import type { IpNetworks } from '../blocks/gateway/clients/ip-address.ts'
+import { networkOf } from './request-limit.ts'
+import { errorReply, Visit, type WebReply } from './visit.ts'
+
+/** The client of a request, as its framework shows it. */
+export interface WebClient {
+  readonly connection: object | undefined
+  readonly onGone: (cancel: () => void) => void
+}
+
+/** Makes requests wait their turn, and answers 503 during overload. */
+export class RequestAdmission {
+  readonly #gate: RequestGate
+  readonly #trustedProxies: IpNetworks
+  #overloaded: WebReply | undefined
+
+  constructor(world: Pick<World, 'clock' | 'timers'>, trustedProxies: IpNetworks) {
+    this.#gate = new RequestGate(world, { place: 'middleware' })
+    this.#trustedProxies = trustedProxies
+  }
+
+  enter(visit: Visit<unknown>, client: WebClient): Promise<WebReply | undefined> | undefined {
+    // Of two middlewares, the outer one decides.
+    if (currentScope() instanceof Visit) return undefined
+    visit.pass = this.#gate.tryEnter(client.connection)
+    return visit.pass === undefined ? this.#wait(visit, client) : undefined
+  }
+
+  leave({ pass }: Visit<unknown>): void {
+    if (pass !== undefined) this.#gate.leave(pass)
+  }
+
+  async #wait(visit: Visit<unknown>, { onGone }: WebClient): Promise<WebReply | undefined> {
+    const caller = networkOf(clientAddress(visit.request, this.#trustedProxies))
+    const pass = await this.#gate.wait({ caller, deadlineMs: visit.deadlineMs, onGone })
+    if (typeof pass === 'number') {
+      visit.pass = pass
+      return undefined
+    }
+    if (pass.code === 'timeout') return visit.refuse(504, pass)
+    if (pass.code === 'aborted') return visit.refuse(408, pass)
+    return (this.#overloaded ??= errorReply(503, pass, { 'retry-after': '1' }))
+  }
+}
