@@ -176,7 +176,7 @@ Options
   --clients N[,N]    closed-loop clients of put (default 1,16,64,256; beside NATS 1,64,256; areas protocols and front-doors 1,64),
                      and of get in area engines and of lock (default 1,16,64), and of shards (one number, default 256);
                      all else is measured with 64
-  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2; area overload: a spike, 8)
+  --seconds N        length of one measurement (default 3; area engines 1; area front-doors 2; area overload: a spike, 7)
   --rounds N         measurements of each, ours and the peer's in turn (default 3; area engines 7; area start-up 15; area failover: kills, default 5)
   --minutes N        length of election-stability (default 2)
   --busy-loops N     of election-stability (default one for each core; 0 where other work keeps the cores busy)
@@ -223,7 +223,7 @@ function defaultsOf(area: Area, peer: Peer): Defaults {
   if (area === 'front-doors') return { clients: '1,64', seconds: '2', rounds: '3' }
   if (area === 'shards') return { clients: '256', seconds: '2', rounds: '3' }
   if (area === 'actors') return { clients: '64', seconds: '1', rounds: '5' }
-  if (area === 'overload') return { clients: '64', seconds: '8', rounds: '1' }
+  if (area === 'overload') return { clients: '64', seconds: '7', rounds: '1' }
   if (area === 'start-up') return { clients: '1', seconds: '1', rounds: '15' }
   if (area === 'lock') return { clients: '1,16,64', seconds: '2', rounds: '5' }
   const clients = peer === 'nats' ? '1,64,256' : '1,16,64,256'

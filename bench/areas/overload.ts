@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import type { BenchOptions } from '../options.ts'
+import { admissionCostUs } from '../overload/admission-cost.ts'
 import { entryNames } from '../overload/entry.ts'
 import { plot } from '../overload/plot.ts'
 import { type EntryResult, runEntry } from '../overload/run-entry.ts'
@@ -27,6 +28,10 @@ export async function benchOverload(
     const rows = verdicts.map(({ figure, value, goal, state }) => [figure, value.toFixed(1), goal, state])
     print(`${formatTable(['', 'measured', 'goal', ''], rows)}\n`)
   }
+  const costUs = await admissionCostUs()
+  print(
+    `Without overload, admission costs ${formatNumber(costUs)} us: within the goal of 3 % for requests over ${formatNumber(costUs / 0.03)} us.`,
+  )
   mkdirSync('.cache', { recursive: true })
   writeFileSync(plotFile, plot(results))
   const all = results.flatMap(({ verdicts }) => verdicts)
@@ -34,7 +39,7 @@ export async function benchOverload(
   return ownResult('overload', {
     headline: met / all.length,
     unit: 'share of goals met',
-    setup: { ours: `${met} of ${all.length} goals met; the plot is ${plotFile}`, results },
+    setup: { ours: `${met} of ${all.length} goals met; the plot is ${plotFile}`, costUs, results },
   })
 }
 
