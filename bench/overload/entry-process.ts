@@ -15,7 +15,7 @@ const calls = {
   },
   saturate: ({ callers, ms }: { callers: number; ms: number }) => saturate(client, callers, ms),
   offer: (stages: readonly Stage[]) => offer(client, stages),
-  hasLostLease: async (_: null) => await client.hasLostLease?.(),
+  hasLostLease: async () => await client.hasLostLease?.(),
 }
 
 export type EntryCalls = typeof calls

@@ -76,7 +76,7 @@ export async function runEntry(name: string, spikeMs: number): Promise<EntryResu
     if (succeeded === 0) throw new Error(`all ${failed} calls to ${name} failed`)
     const callUs = ((processorSeconds(pids) - before) * 1e6) / succeeded
     const phases = await runPhases(clients, phasesOf(spikeMs), capacity, pids)
-    const lost = await Promise.all(Object.values(clients).map((each) => each.ask('hasLostLease', null)))
+    const lost = await Promise.all(Object.values(clients).map((each) => each.ask('hasLostLease', undefined)))
     return {
       name,
       description: entry.description,

@@ -95,7 +95,8 @@ export class RequestGate {
 
   /** While requests wait, the limit must rise even if nothing else happens. */
   #adjustLater(): void {
-    this.#trial ??= detached(() =>
+    if (this.#trial !== undefined) return
+    this.#trial = detached(() =>
       this.#world.timers.after(targetMs, () => {
         this.#trial = undefined
         if (this.#queue.waiting === 0) return
