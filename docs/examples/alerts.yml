@@ -184,7 +184,7 @@ groups:
           description: 'Find the caller in its log, and slow it down, or raise the limit.'
           runbook_url: 'docs/operations/runbook.md#althingratelimited'
       - alert: AlthingOverloaded
-        expr: sum by (cluster, place, program) (rate(althing_admission_shed_total[120s])) > 1
+        expr: sum by (cluster, place, program) (rate(althing_place_shed_total[120s])) > 1
         for: 180s
         labels: { severity: ticket }
         annotations:

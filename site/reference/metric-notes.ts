@@ -24,6 +24,7 @@ export const metricSections: readonly Section[] = [
   ['HTTP, etcd and ZooKeeper API metrics', /^(http|door)_/, '`door` is `etcd` or `zookeeper`.'],
   ['Disk and process metrics', /^(disk|event_loop|process)_/],
   ['Safety metrics', /^(fencing|backup|replicas|certificate|access|audit)_/],
+  ['Overload metrics', /^place_/, 'A `place` is a queue under admission control.'],
   ['Queue metrics', /^queue_/],
   ['Topic and stream metrics', /^(topic|stream)_/, '`stream` is the name of a stream job.'],
   [

@@ -238,7 +238,7 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingOverloaded',
-    metric: 'althing_admission_shed_total',
+    metric: 'althing_place_shed_total',
     measure: 'perSecond',
     over: '2m',
     by: ['place', 'program'],

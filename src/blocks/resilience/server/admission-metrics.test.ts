@@ -13,7 +13,7 @@ test('the leader reports the places of an application, from its first shed reque
       const stored = await store.range(prefixRange(placeReportsPrefix))
       const node = { id: 1, status: () => ({ role }), host: { model: { range: () => stored } } }
       const source = await plugin.read({ node, world: bed.process('node') } as unknown as Scrape)
-      return plugin.table['admission_shed_total{place,program}']?.[1](source)
+      return plugin.table['place_shed_total{place,program}']?.[1](source)
     }
     const althing = new Althing(overriding(store, { close: async () => {} }), world)
     await sleep(world, 6_000)

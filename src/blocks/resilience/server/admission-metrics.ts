@@ -28,16 +28,16 @@ export const plugin = blockMetrics({
   isOfEveryNode: true,
   read,
   table: {
-    'admission_admitted_total{place,program}': ['Requests that were admitted', byPlace('admitted')],
-    'admission_shed_total{place,program}': ['Requests that were refused as overloaded', byPlace('shed')],
-    'admission_expired_total{place,program}': [
+    'place_admitted_total{place,program}': ['Requests that were admitted', byPlace('admitted')],
+    'place_shed_total{place,program}': ['Requests that were refused as overloaded', byPlace('shed')],
+    'place_expired_total{place,program}': [
       'Requests whose deadline passed while they waited',
       byPlace('expired'),
     ],
-    'admission_wait_seconds_total{place,program}': [
+    'place_wait_seconds_total{place,program}': [
       'Time that admitted requests waited',
       byPlace('waitedMs', 1_000),
     ],
-    'admission_waiting{place,program}': ['Requests that wait now', byPlace('waiting')],
+    'place_waiting{place,program}': ['Requests that wait now', byPlace('waiting')],
   },
 })
