@@ -183,6 +183,14 @@ export class AdmissionQueue {
     return true
   }
 
+  /** Like {@link cancel}, and takes the caller's leaving as a sign of overload. */
+  abandon(ticket: Ticket): boolean {
+    if (!this.cancel(ticket)) return false
+    const nowMs = this.#world.clock.monotonicMs()
+    this.#detector.abandoned(nowMs, nowMs - ticket.sinceMs)
+    return true
+  }
+
   /** For closing. An empty queue holds no timer. */
   refuseAll(error: AlthingError): void {
     for (const lane of this.#lanes.values())

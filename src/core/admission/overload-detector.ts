@@ -71,6 +71,11 @@ export class OverloadDetector {
     this.#isLate ||= leftMs < waitedMs / 10
   }
 
+  /** A caller that leaves a growing queue after a long wait reveals the deadline that it did not send. */
+  abandoned(nowMs: number, waitedMs: number): void {
+    if (waitedMs > 5 * targetMs && this.#growth >= growth.urgent) this.#untilMs = nowMs + holdMs
+  }
+
   /** Call when a request that has waited starts. Only this ends an interval, so a stall of any length is one. */
   started(nowMs: number, count = 1): void {
     this.#backlog -= count

@@ -135,6 +135,15 @@ test('a request whose client has gone never starts', async () => {
   expect(server.calls.map(({ result }) => result)).toEqual(['ok', 'aborted', 'ok'])
 })
 
+test('clients that give up start the shedding, also before a slow handler', async () => {
+  const server = new Server(() => 300, { concurrency: 1 })
+  while (server.nowMs < 3_000) {
+    void server.call('one', 1_000)
+    await server.run(100)
+  }
+  expect(server.calls.map(({ result }) => result)).toContain('overloaded')
+})
+
 test('requests that wait for each other all start', async () => {
   const server = new Server(() => 60_000, { restingLimit: 32 })
   await server.run(1, { one: 500_000 })

@@ -74,7 +74,7 @@ export class RequestGate {
       const ticket = this.#queue.wait({ caller, deadlineMs, isFinishing, start, refuse: resolve })
       if (ticket === undefined) return
       onGone(() => {
-        if (this.#queue.cancel(ticket)) resolve(gone)
+        if (this.#queue.abandon(ticket)) resolve(gone)
       })
       this.#adjustLater()
     })
