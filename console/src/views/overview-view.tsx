@@ -1,4 +1,4 @@
-import { gateways, history, snapshot } from '../live/live-state.ts'
+import { gateways, history, selfStatus, snapshot } from '../live/live-state.ts'
 import { RateChart } from '../parts/rate-chart.tsx'
 import { formatCount } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
@@ -14,7 +14,7 @@ export function OverviewView() {
   return (
     <>
       <Verdict />
-      <OverloadNotice />
+      {selfStatus.value?.leader ? <OverloadNotice /> : null}
       <MembersTable cluster={now.cluster} />
       <DoorsTable cluster={now.cluster} />
       <div class="columns-3">

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { placeOf } from '../../core/admission/places.ts'
 import { type App, eventually, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { expectLevelGoodput, offerSpike, successShare } from '../../testing/world/load-spike.test-support.ts'
@@ -51,7 +52,9 @@ function spike(
   }, seed)
 }
 
-test.each(loads)('goodput stays level through a spike on $name', (load) => spike(load, 10, 3))
+test.each(loads.slice(0, effort(3, loads.length)))('goodput stays level through a spike on $name', (load) =>
+  spike(load, 10, 3),
+)
 
 test.each(loads)('goodput stays level at ten times capacity on $name', { tags: 'long' }, async (load) => {
   for (const seed of [2, 3]) await spike(load, 4, 10, seed)
