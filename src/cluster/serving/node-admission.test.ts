@@ -95,3 +95,18 @@ test('a node drops the waiting writes of a client that has gone', () =>
     await Promise.all([gone.close(), writes, load, sleep(world, 2_000)])
     expect(await count(busy)).toBeLessThan(100)
   }))
+
+test('a node yields between reads that it answers at once', () =>
+  withCluster(0, async (world, cluster) => {
+    const { host, id } = cluster.leader ?? expect.unreachable()
+    const range = host.range.bind(host)
+    host.range = (request, _, done) => {
+      cluster.processOf(id).compute(10)
+      range(request, 'serializable', done)
+    }
+    const [greedy, other] = [cluster.store(world), cluster.store(world)]
+    for (const store of [greedy, other, greedy]) await put(store, 'warm')
+    const reads = Promise.all(Array.from({ length: 150 }, () => count(greedy)))
+    await sleep(world, 50)
+    await Promise.all([put(other, 'modest', 700), reads])
+  }))

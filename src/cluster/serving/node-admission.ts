@@ -9,8 +9,8 @@ const minWindow = 8
 const calmTicks = 100
 
 /**
- * The queue of a node's client requests. A request costs most after its quorum has answered, together with its whole batch.
- * So time slices cannot keep turns short; a window of requests in flight does. Only the loop's delay narrows it: requests that
+ * The queue of a node's client requests. Time slices bound the reads that are answered at once. Other requests cost most after
+ * their quorum has answered, so a window bounds those in flight. Only the loop's delay narrows it: requests that
  * wait for a disk, a far region or a lost quorum must not hold up the others.
  */
 export class NodeAdmission {
@@ -25,7 +25,7 @@ export class NodeAdmission {
 
   constructor(world: World) {
     this.world = world
-    this.queue = new AdmissionQueue(world, { place: 'node', isOrdered: true, sliceMs: Infinity })
+    this.queue = new AdmissionQueue(world, { place: 'node', isOrdered: true, sliceMs: turnMs / 2 })
   }
 
   started(): void {

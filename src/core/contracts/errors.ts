@@ -24,7 +24,7 @@ export const errorCodes = {
   unavailable: { retryable: true },
   /**
    * A limit was reached, such as a queue or a caller's rate. The message names it.
-   * Remedy: Slow down. A cluster's client waits for `details.retryAfterMs` by itself.
+   * Remedy: Slow down, and retry after `details.retryAfterMs`. A cluster's client waits out rate limits by itself.
    */
   overloaded: { retryable: true },
   /**
