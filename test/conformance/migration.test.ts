@@ -4,6 +4,7 @@ import { bytesFromText } from '../../src/core/base/bytes.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { Migration, type MigrationOptions } from '../../src/server/migration/migration.ts'
+import { isOwn } from '../../src/server/migration/reconcile.ts'
 import { writeDerivedData } from '../../src/server/migration/same-meaning.test-support.ts'
 import { createNodeWorld } from '../../src/world/index.ts'
 import { etcdUnavailable } from '../engines/servers/etcd-servers.ts'
@@ -56,8 +57,8 @@ function writing(store: Store): { stop(): Promise<void> } {
 
 async function content(store: Store): Promise<Readonly<Record<string, string>>> {
   const { kvs } = await store.range({ key: '\u0002', end: null })
-  // The tree's notes are rewritten: its stats are compared instead.
-  const plain = kvs.filter(({ key }) => !key.startsWith('/althing/tree/children/'))
+  // The tree's notes are rewritten, and not every engine keeps jobs in keys: stats and jobs are compared instead.
+  const plain = kvs.filter(({ key }) => !/^\/althing\/(tree\/children|queues|queue-calls)\//.test(key))
   return Object.fromEntries(plain.map(({ key, value }) => [key, Buffer.from(value).toString('utf8')]))
 }
 
@@ -75,7 +76,8 @@ async function move(from: Store, to: Store, world: MigrationWorld): Promise<void
   const report = await (await Migration.begin({ from, to, world })).cutOver()
   const moved = await content(to)
   expect(moved).toEqual(await content(from))
-  const { count } = await from.range({ key: '\u0002', end: null, countOnly: true })
+  const { kvs } = await from.range({ key: '\u0002', end: null, keysOnly: true })
+  const count = kvs.filter(({ key }) => !isOwn(key)).length
   expect(report).toMatchObject({ keys: count - 1, expiring: 1, leased: 0 })
   expect(report.newRevision).toBeGreaterThan(revision)
 }

@@ -30,7 +30,7 @@ export interface Move {
 /** For this long an old producer can read how its job ended. */
 export const endsKeptMs = 60_000
 /** A stand-in waits as a retry does, so it holds back the later jobs of its key. */
-const never = { state: 'delayed', atMs: Date.UTC(9999, 0) } as const
+const never = { state: 'delayed', atMs: 250_000_000_000_000 } as const
 
 /**
  * The next step for one id. A moved job leaves its header behind, and later its end, so that old producers still deduplicate, cancel and await it:
