@@ -27,7 +27,7 @@ export async function failureOf(
   strategy?: BackoffStrategy,
 ): Promise<Failure> {
   const isRejected = error instanceof UnrecoverableError || error.name === 'UnrecoverableError'
-  let message = String(error.message).slice(0, textCharsMax)
+  let message = String(error.message as string | undefined).slice(0, textCharsMax)
   let delayMs = -1
   try {
     if (!isRejected && job.attemptsMade + 1 < (job.opts.attempts ?? 0))

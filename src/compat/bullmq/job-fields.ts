@@ -70,7 +70,8 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
   }
 
   asJSON(): JobJson {
-    const { data = {}, returnvalue, stacktrace, failedReason } = this
+    const { returnvalue, stacktrace, failedReason } = this
+    const data = this.data === undefined ? {} : this.data
     const texts = Object.entries({ data, returnvalue, stacktrace, failedReason }).map(
       ([name, value]) => [name, exactJson(value) || undefined] as const,
     )

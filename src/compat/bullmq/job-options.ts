@@ -101,7 +101,7 @@ export function checkJobOptions(options: JobsOptions & { readonly debounce?: unk
   warnOfUnknownOptions(options, known)
   wholeNumber('attempts', attempts ?? 0, 0)
   checkPriority(priority ?? 0)
-  if (jobId) checkJobId(String(jobId))
+  if (jobId) checkJobId(String(jobId as string | number))
   if (Number(options.delay) === Infinity) throw invalidArgument('delay', options.delay, 'a finite number')
   if (options.timestamp) checkMs('timestamp', options.timestamp)
   if (parent && !(parent.id && parent.queue))

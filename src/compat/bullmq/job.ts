@@ -476,6 +476,10 @@ export function newJob(queue: QueueData, { name, data = {}, opts = {} }: BulkJob
   const text = queue.json('data', data)
   if (opts.sizeLimit && Buffer.byteLength(text) > opts.sizeLimit)
     throw refusal('too-large', `The size of job ${name} exceeds the limit ${opts.sizeLimit} bytes`)
-  const id = opts.jobId ? String(opts.jobId) : sharedLane(opts) === undefined ? '' : queue.ids.v7()
+  const id = opts.jobId
+    ? String(opts.jobId as string | number)
+    : sharedLane(opts) === undefined
+      ? ''
+      : queue.ids.v7()
   return { queue: queue.name, id, name, data: text, opts }
 }

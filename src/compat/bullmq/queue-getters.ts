@@ -262,7 +262,7 @@ export class QueueGetters<
   }
 }
 
-function escaped(label: string): string {
+function escaped(label: string | number): string {
   return String(label).replace(/["\\\n]/g, (char) => `\\${char === '\n' ? 'n' : char}`)
 }
 

@@ -45,7 +45,10 @@ class Server {
       this.served.push(call)
       end(this.nowMs - atMs > timeoutMs ? 'late' : 'ok')
     }
-    if (this.queue.tryEnter()) return void start()
+    if (this.queue.tryEnter()) {
+      start()
+      return undefined
+    }
     const deadlineMs = atMs + timeoutMs
     return this.queue.wait({ caller, isFinishing, deadlineMs, start, refuse: ({ code }) => end(code) })
   }

@@ -1,4 +1,4 @@
-// The one admission mechanism (docs/decisions/0052).
+// The one admission mechanism (docs/decisions/0052-admission-bounds-waiting-time.md).
 //
 //     if (queue.tryEnter()) serve()
 //     else queue.wait({ caller, deadlineMs, start: serve, refuse })

@@ -2,7 +2,7 @@ import { type JobChange, type JobToAdd, storedStates } from '../../../src/core/c
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 import { hourMs, type Scene } from './scene.ts'
 
-const ids = [...'abcdefgh']
+const ids = 'abcdefgh'.split('')
 
 /**
  * Plays seeded commands, and resolves with all that an engine must answer as the model does. The contract leaves the first turn among keys open, so with
@@ -16,7 +16,7 @@ export async function playRandomCommands(scene: Scene, seed: number, steps: numb
     answers.push(await player.next())
     if (step % 10 === 0) answers.push(await stateOf(scene))
   }
-  const events = (await following.end()).map(({ position: _, ...event }) => event)
+  const events = (await following.end()).map((event) => ({ ...event, position: '' }))
   return [...answers, player.hasKeys ? events.sort((a, b) => a.id.localeCompare(b.id)) : events]
 }
 

@@ -2,6 +2,8 @@ import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { t } from './text.ts'
 
+const runbook = 'docs/operations/runbook.md#althingoverloaded'
+
 /** Names the saturated places, even before their alert fires. */
 export function OverloadNotice() {
   const { value } = usePolled(blocks.alerts.list, 5_000)
@@ -16,7 +18,7 @@ export function OverloadNotice() {
           <span class="mono">{place}</span> <span class="dim">({program})</span>
         </span>
       ))}
-      <a href="/docs/operations/runbook.html#althingoverloaded" target="_blank" rel="noreferrer">
+      <a href={`/${runbook.replace('.md#', '.html#')}`} target="_blank" rel="noreferrer">
         {t('runbook')}
       </a>
     </div>

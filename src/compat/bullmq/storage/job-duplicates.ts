@@ -39,14 +39,18 @@ export async function deduplicate(
   const key = keyOf(queue, id)
   const untilMs = ttl > 0 && !keepLastIfActive ? edit.nowMs + ttl : undefined
   const owner = await ownerOf(edit, queue, id)
-  if (owner === undefined) return void edit.write(key, { job: job.id, untilMs })
+  if (owner === undefined) {
+    edit.write(key, { job: job.id, untilMs })
+    return undefined
+  }
   const tell = (jobId: string, deduplicatedJobId: string): void =>
     edit.tell(queue, 'deduplicated', { jobId, deduplicationId: id, deduplicatedJobId })
   const earlier = replace || keepLastIfActive ? await edit.job({ queue, id: owner.job }) : undefined
   if (replace && earlier?.state === 'delayed') {
     erase(edit, earlier.tell('removed', { prev: 'delayed' }))
     edit.write(key, { job: job.id, untilMs: extend || untilMs === undefined ? untilMs : owner.untilMs })
-    return void tell(job.id, owner.job)
+    tell(job.id, owner.job)
+    return undefined
   }
   if (keepLastIfActive && earlier?.state === 'active') edit.write(key, { job: earlier.set().id, next: job })
   else if (replace) return owner.job

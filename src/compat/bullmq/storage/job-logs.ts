@@ -7,7 +7,7 @@ import type { QueueData } from './queue-data.ts'
 export async function addLog(
   data: QueueData,
   id: string,
-  row: string,
+  row: unknown,
   keep = 0,
   options?: EditOptions,
 ): Promise<number> {

@@ -74,7 +74,7 @@ export class QueueData {
     return Math.floor(this.world.clock.wallMs())
   }
 
-  async find(id: string): Promise<Entry | undefined> {
+  async find(id: string | number): Promise<Entry | undefined> {
     const stored = await this.link.get(keySegment('jobId', String(id)))
     return stored === undefined || stored.state === 'cancelled' ? undefined : Entry.of(this.name, stored)
   }

@@ -53,7 +53,8 @@ test('a leader forgets old receipts', { tags: 'long' }, () =>
     expect(await keysUnder(store, receiptsPrefix)).toHaveLength(1)
     await sleep(world, receiptKeptMs + 5_000)
     expect(await keysUnder(store, receiptsPrefix)).toEqual([])
-  }))
+  }),
+)
 
 test('no bulk transaction is made until every member can apply it', async () => {
   let isOld = true
