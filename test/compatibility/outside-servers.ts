@@ -125,6 +125,12 @@ export const setUps: Readonly<Record<string, SetUp<ServerKind>>> = {
   nats: { store: nats, blobs: folder },
 }
 
+/** The engines that have their own layout for queues. */
+export const queueSetUps: typeof setUps = {
+  postgres: { store: postgres, blobs: folder },
+  redis: { store: redis, blobs: folder },
+}
+
 /** One server promises less than several. */
 export const singleServer: OpenOptions = {
   configKeys: [testMasterKey],

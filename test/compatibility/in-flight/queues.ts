@@ -205,3 +205,51 @@ export const bullmqFlow: Scenario = {
     }
   },
 }
+
+export const bullmqRecords: Scenario = {
+  async begin(connection, { bullmq }) {
+    const queue = new bullmq.Queue('prints', { connection })
+    await queue.add('letter', { größe: 4 }, { jobId: 'failed' })
+    await queue.addJobLog('failed', 'page 1')
+    await queue.updateJobProgress('failed', 50)
+    const options = { connection, metrics: { maxDataPoints: 5 } }
+    const worker = new bullmq.Worker('prints', () => Promise.reject(new Error('no paper')), options)
+    await eventually('a failure', async () => (await queue.getMetrics('failed')).meta.count === 1)
+    await worker.close()
+    await queue.add('card', {}, { jobId: 'unique', priority: 3, deduplication: { id: 'größe' } })
+    await queue.upsertJobScheduler('often', { every: 1_000 }, { name: 'tick' })
+    await queue.setGlobalConcurrency(2)
+    await queue.setGlobalRateLimit(100, 1_000)
+    await queue.close()
+  },
+  async resume(connection) {
+    const queue = new Queue('prints', { connection })
+    let worker: Worker | undefined
+    try {
+      const job = await queue.getJob('failed')
+      assert.deepEqual(
+        [job?.data, job?.progress, job?.attemptsMade, job?.failedReason],
+        [{ größe: 4 }, 50, 1, 'no paper'],
+      )
+      assert.deepEqual((await queue.getJobLogs('failed')).logs, ['page 1'])
+      assert.equal((await queue.getMetrics('failed')).meta.count, 1)
+      assert.equal(await queue.getGlobalConcurrency(), 2)
+      assert.deepEqual(await queue.getGlobalRateLimit(), { max: 100, duration: 1_000 })
+      assert.equal(await queue.getJobState('unique'), 'prioritized')
+      assert.equal((await queue.add('duplicate', {}, { deduplication: { id: 'größe' } })).id, 'unique')
+      await job?.retry()
+      const ran: string[] = []
+      worker = new Worker('prints', async ({ name }) => ran.push(name), { connection })
+      await eventually('the scheduler goes on', () => ran.filter((name) => name === 'tick').length > 1)
+      assert.equal(await queue.removeJobScheduler('often'), true)
+      await eventually('the prioritized job runs', () => ran.includes('card'))
+      assert.deepEqual(
+        ran.filter((name) => name !== 'tick'),
+        ['letter', 'card'],
+      )
+    } finally {
+      await worker?.close()
+      await queue.close()
+    }
+  },
+}
