@@ -9,10 +9,13 @@ test.each([
 ])('a 504 after 100 ms, with a deadline of %s ms, counts against the instance: %s', (deadline, counts) => {
   const policy = { sent: vi.fn(), count: vi.fn(), settled: vi.fn(), record: vi.fn() }
   const request = { headers: { 'althing-deadline-ms': deadline } }
-  new InstanceAttempt({ policy } as never, request as never, { id: 'a' } as never, {} as never, 0).answered(
-    504,
-    100,
-  )
+  new InstanceAttempt(
+    { policy } as never,
+    request as never,
+    { id: 'a' } as never,
+    { startedMs: 0 } as never,
+    0,
+  ).answered(504, 100)
   expect(policy.record.mock.calls).toEqual(counts ? [['a', 'failure', 'status 504', 100]] : [])
   expect(policy.settled.mock.calls).toMatchObject([['a', { tellsLatency: counts }, 100]])
 })
