@@ -25,7 +25,11 @@ async function run(cwd: string, ...args: readonly string[]) {
 
 async function running(cwd: string, ...args: readonly string[]): Promise<{ child: Child; url: string }> {
   const child = Child.command([...args, '--json'], { cwd })
-  const line = await eventually('it is ready', () => child.lines.find((each) => each.startsWith('{"url"')))
+  const line = await eventually('it is ready', () => {
+    const found = child.lines.find((each) => each.startsWith('{"url"'))
+    expect(found, child.errors).toBeDefined()
+    return found
+  })
   return { child, url: (JSON.parse(line) as { url: string }).url }
 }
 
