@@ -42,7 +42,9 @@ test.skipIf(postgresUnavailable() !== undefined)(
     onTestFinished(() => server.stop())
     await server.query('create role app login')
     await server.query('create database app owner app')
-    await runAll(examplesOf('docs/engines/postgres.md'), {
+    // postgres-jobs.test.ts runs the one with Kysely.
+    const examples = examplesOf('docs/engines/postgres.md').filter((code) => !code.includes('openShop'))
+    await runAll(examples, {
       // This server has no certificate.
       'db.example:5432/app?sslmode=require': `${server.address}/app`,
       'db1.example:5432,db2.example:5432': `${server.address},${server.address}`,
