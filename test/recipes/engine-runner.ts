@@ -40,7 +40,7 @@ export class EngineRunner implements BedRunner {
     } finally {
       await bed.end()
       await clear(own.store)
-      this.#free.push(own)
+      if (!(await hasQueues(own.store))) this.#free.push(own)
     }
   }
 
@@ -63,6 +63,14 @@ export class EngineRunner implements BedRunner {
     this.#all.push(own)
     return own
   }
+}
+
+/** PostgreSQL and Redis keep jobs beside the keys, where {@link clear} does not reach. */
+async function hasQueues(store: Store): Promise<boolean> {
+  const jobs = await store.openJobs?.()
+  const queues = (await jobs?.queues()) ?? []
+  await jobs?.close()
+  return queues.length > 0
 }
 
 async function clear(store: Store): Promise<void> {

@@ -1,4 +1,5 @@
 import { isAlthingError } from '../../src/core/contracts/errors.ts'
+import type { JobCommand, JobStore, Rate } from '../../src/core/contracts/job-store.ts'
 import type { CallOptions, LeaseGrant, Store } from '../../src/core/contracts/store.ts'
 import type { Clock, Timers, World } from '../../src/core/contracts/world.ts'
 import { overriding } from '../../src/core/block/test-bed.test-support.ts'
@@ -40,6 +41,36 @@ export class SlowTime {
     }
   }
 
+  /** The engine times delays and rates, as it does leases. */
+  #jobs(jobs: JobStore): JobStore {
+    const later = <Job extends { readonly delayMs?: number }>(job: Job): Job => ({
+      ...job,
+      delayMs: job.delayMs && job.delayMs * this.#slowness,
+    })
+    const slower = (rate?: Rate) => rate && { ...rate, perMs: rate.perMs * this.#slowness }
+    const slowed = (command: JobCommand): JobCommand => {
+      if (command.type === 'add') return { ...command, jobs: command.jobs.map(later) }
+      if (command.type === 'change') return { ...command, changes: command.changes.map(later) }
+      if (command.type !== 'configure' || command.limits === undefined) return command
+      const { concurrency, rate, perKey } = command.limits
+      return {
+        ...command,
+        limits: {
+          concurrency,
+          rate: slower(rate),
+          perKey: perKey && { ...perKey, rate: slower(perKey.rate) },
+        },
+      }
+    }
+    const run = jobs.run.bind(jobs)
+    jobs.run = (steps, call) =>
+      run(
+        steps.map((step) => ({ ...step, commands: step.commands.map(slowed) })),
+        call,
+      )
+    return jobs
+  }
+
   /** `store` itself lives in the time of the machine. */
   store(store: Store): Store {
     const patient = <Options extends CallOptions>(options?: Options): Options =>
@@ -60,6 +91,7 @@ export class SlowTime {
           return results.map((each) => (isAlthingError(each) ? each : told(each)))
         },
       }),
+      ...(store.openJobs && { openJobs: async () => this.#jobs((await store.openJobs?.()) as JobStore) }),
       revokeLease: (lease, options) => store.revokeLease(lease, patient(options)),
       leases: async (options) =>
         (await store.leases(patient(options))).map((status) => ({
