@@ -76,9 +76,9 @@ const onlyAgent = {
   load: {
     filter: { id: /world.http-agent\.ts$/ },
     handler: () => `import Base from 'undici/lib/dispatcher/agent.js'
-      import api from 'undici/lib/api/index.js'
+      import request from 'undici/lib/api/api-request.js'
       export class Agent extends Base {}
-      Object.assign(Agent.prototype, api)`,
+      Agent.prototype.request = request`,
   },
 }
 

@@ -1,2 +1,2 @@
-// The build bundles only this part of undici for applications: the whole has 850 kB.
+// The build bundles only this class and its method `request`: the whole has 850 kB.
 export { Agent } from 'undici'
