@@ -12,6 +12,11 @@ import { headerOf, type JobHeader } from './job-record.ts'
 import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 
+export interface Writes {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
 interface Entry {
   readonly id: string
   readonly kv: KeyValue
@@ -23,10 +28,7 @@ const readsMax = 64
 export const stepBytesMax = 256 * 1024
 
 /** For a transaction of the store. With an id that the caller chose, it fails where `add` would add nothing. */
-export async function inboxWrites(
-  link: QueueLink,
-  { job }: Addition,
-): Promise<{ readonly compare: readonly Compare[]; readonly then: readonly Operation[] }> {
+export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<Writes> {
   const key = link.keys.of('inbox', job.id)
   const compare = job.uniqueForMs === undefined ? [] : [isAbsent(key), await isIdFree(link, job.id)]
   return { compare, then: [{ op: 'put', key, value: Buffer.from(job.body) }] }

@@ -4,10 +4,10 @@ import { deleteKey, isAbsent } from '../../core/block/key-operations.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStep } from '../../core/contracts/job-store.ts'
 import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
-import type { WriteOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { emptyInbox, stepBytesMax } from './inbox.ts'
+import { emptyInbox, inboxWrites, queueLength, stepBytesMax, type Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { hasEnded } from './job-end.ts'
 import type { QueueLink } from './queue-link.ts'
@@ -30,6 +30,7 @@ export class JobIntake {
   oldProducer: OldProducer | undefined
   readonly #link: QueueLink
   readonly #batcher: Batcher<Adding>
+  #roleCheck: Promise<void> | undefined
 
   static of(link: QueueLink): JobIntake {
     const intake = intakes.get(link) ?? new JobIntake(link)
@@ -92,6 +93,38 @@ export class JobIntake {
     if (signal?.aborted === true) throw abortedError(signal)
     const jobs = additions.map(({ job }) => ({ ...job, replacesEnded: true }))
     return await this.#link.jobs.sql.add(transaction, this.#link.queue, jobs)
+  }
+
+  /** For a transaction of the user's, which cannot be tried again in another form. So the role must be known first. */
+  async writes(addition: Addition): Promise<Writes> {
+    if (this.#link.store.hasRole === true) await (this.#roleCheck ??= detached(() => this.#checkRole()))
+    return await (this.oldProducer?.writes(addition, {}) ?? inboxWrites(this.#link, addition))
+  }
+
+  /** Jobs that have not ended, as far as this process may see them. */
+  async length(call: CallOptions): Promise<number> {
+    if (this.oldProducer !== undefined) return await this.oldProducer.length(call)
+    return await queueLength(this.#link, call).catch((error: unknown) => {
+      if (!isAlthingError(error, 'permission-denied')) throw error
+      return new OldProducer(this.#link).length(call)
+    })
+  }
+
+  /** A transaction needs the permissions of both its branches, so one that takes the empty branch asks without writing. */
+  async #checkRole(): Promise<void> {
+    const { store, keys } = this.#link
+    const mayWrite = (key: string): Promise<boolean> =>
+      store.txn({ then: [], else: [deleteKey(key)] }).then(
+        () => true,
+        (error: unknown) => {
+          // The user's transaction will report the trouble.
+          if (!isAlthingError(error, 'permission-denied')) this.#roleCheck = undefined
+          return false
+        },
+      )
+    if (await mayWrite(keys.of('inbox', '0'))) return
+    if (this.#roleCheck !== undefined && (await mayWrite(`${keys.prefix}jobs/0`)))
+      this.oldProducer ??= new OldProducer(this.#link)
   }
 
   /** How many of the first share a step. An id that is taken would refuse the whole of an atomic one. */

@@ -18,7 +18,7 @@ import { dataText } from '../../core/messages/message.ts'
 import { checkedData } from '../../core/messages/types/checked-data.ts'
 import { declareType } from '../../core/messages/types/declared-types.ts'
 import type { MessageType } from '../../core/messages/types/message-type.ts'
-import { inboxWrites, isEmpty, queueLength } from './inbox.ts'
+import { isEmpty } from './inbox.ts'
 import { type Addition, additionOf } from './job-addition.ts'
 import { JobIntake } from './job-intake.ts'
 import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
@@ -166,7 +166,7 @@ export class Queue<Payload = unknown> {
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
     const addition = this.#prepared(await this.#encoded(data), options)
-    const writes = { id: options.id ?? addition.job.id, ...(await inboxWrites(this.#parts.link, addition)) }
+    const writes = { id: options.id ?? addition.job.id, ...(await this.#intake.writes(addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
@@ -336,8 +336,7 @@ export class Queue<Payload = unknown> {
   /** Waits while the queue is full. */
   async #takePlaces(count: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#jobsMax === undefined) return this.#assertOpen()
-    const { link } = this.#parts
-    const { world } = link
+    const { world } = this.#parts.link
     const endMs = world.clock.monotonicMs() + this.#waitTimeoutMs
     for (;;) {
       this.#assertOpen()
@@ -346,7 +345,7 @@ export class Queue<Payload = unknown> {
         this.#room.places -= count
         return
       }
-      const jobs = await queueLength(link, { signal })
+      const jobs = await this.#intake.length({ signal })
       const free = this.#jobsMax - jobs
       if (free >= count) {
         this.#room = {

@@ -81,6 +81,7 @@ export interface ClusterStoreOptions {
  */
 export class ClusterStore<Link = unknown> extends CommandStore implements Store {
   readonly capabilities: StoreCapabilities = clusterCapabilities
+  readonly hasRole: boolean
   readonly renewal?: RenewalSource
   readonly #world: World
   readonly #pool: EndpointPool
@@ -110,6 +111,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     this.#world = world
     this.#timeoutMs = options.timeoutMs ?? defaultTimeoutMs
     this.#options = options
+    this.hasRole = (options.credentials ?? options.node) !== undefined || world.network.isSecured === true
     this.#window = new CallWindow(world)
     this.#pool = this.#newPool(options.endpoints, options.group)
     this.#pool.onBusy = (excess) => this.#window.narrow(excess)

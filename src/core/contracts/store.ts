@@ -45,6 +45,8 @@ export interface Store {
   compact(revision: number, options?: CallOptions): Promise<{ readonly compactRevision: number }>
   /** Events of a range, in order. See {@link Watch}. Returns at once. */
   watch(request: WatchRequest): Watch
+  /** True where this client may have signed in, so that its role may allow only some keys. */
+  readonly hasRole?: boolean
   /** Where the engine can renew leases from a thread of its own, which a blocked event loop cannot stop. */
   readonly renewal?: RenewalSource
   /** Where the engine can pass messages on without storing them. */

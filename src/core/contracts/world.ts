@@ -57,6 +57,8 @@ export interface Random {
 
 /** Messages (frames) between processes. */
 export interface Network {
+  /** Its connections show a certificate or a secret. */
+  readonly isSecured?: boolean
   /** Listens on `host:port`; port 0 takes a free one. Rejects with `unavailable` when the address is taken. */
   listen(address: string, accept: (connection: Connection) => void): Promise<Listener>
   /** Rejects with `unavailable` (`details.isRefused` when the machine answers that nobody listens there), `timeout` or `aborted`. */

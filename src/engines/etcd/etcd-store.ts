@@ -69,6 +69,7 @@ export async function openEtcdStore(world: World, options: EtcdStoreOptions): Pr
 
 /** {@link Store} on etcd. What etcd does otherwise than the built-in engines is listed in `docs/engines/etcd.md`. */
 export class EtcdStore extends CommandStore implements Store {
+  readonly hasRole: boolean
   readonly renewal: RenewalSource
   #capabilities = etcdCapabilities
   readonly #world: World
@@ -84,6 +85,7 @@ export class EtcdStore extends CommandStore implements Store {
     super()
     const { endpoints, tls, user } = options
     this.#world = world
+    this.hasRole = (user ?? tls) !== undefined
     this.#endpoints = new Endpoints(world, grpc, endpoints, tls)
     this.#calls = new EtcdCalls(world, this.#endpoints, options)
     this.#reader = new RangeReader(this.#calls)

@@ -58,6 +58,7 @@ export const shardedCapabilities: StoreCapabilities = {
 /** {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
 export class ShardedStore implements Store {
   readonly capabilities = shardedCapabilities
+  readonly hasRole: boolean
   readonly renewal: RenewalSource | undefined
   readonly #world: World
   readonly #router: ShardRouter
@@ -71,6 +72,7 @@ export class ShardedStore implements Store {
     this.#router = router
     this.#home = home
     this.renewal = home.renewal
+    this.hasRole = home.hasRole
     this.#commands = new ShardCommands(router.link, world.random)
     this.#txns = new ShardTxns(router, this.#commands)
   }

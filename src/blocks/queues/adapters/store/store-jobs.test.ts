@@ -139,6 +139,18 @@ test("a leader runs steps with the caller's permissions", async () => {
     workers.open<number>('fed').process(({ data }) => 2 * data)
     expect([await first.result(), await (await fed.add(2, { id: 'a' })).result()]).toEqual([2, 4])
     expect((await fed.add(3, { id: 'a' })).isNew).toBe(false)
+
+    await using others = new QueueService({ world, store, accept: [] })
+    const bounded = others.open<number>('fed', { jobsMax: 1, waitTimeout: '100ms' })
+    const writes = await bounded.writes(4)
+    await store.txn({ compare: writes.compare, then: [...writes.then, putJson('mine/b', 1)] })
+    expect(await bounded.result(writes.id)).toBe(8)
+    expect((await store.txn(await bounded.writes(5, { id: 'a' }))).succeeded).toBe(false)
+    await using third = new QueueService({ world, store, accept: [] })
+    const late = third.open<number>('fed', { jobsMax: 1, waitTimeout: '100ms' })
+    await late.add(6, { delay: '1h' })
+    await sleep(world, 2_000)
+    await expect(late.add(7)).rejects.toMatchObject({ code: 'overloaded' })
   })
 })
 
