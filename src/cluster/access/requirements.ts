@@ -2,7 +2,9 @@ import type { ByteString } from '../../core/base/bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyRange, LeaseStatus, Operation } from '../../core/contracts/store.ts'
 import { assertClientKey } from '../../core/model/system-keys.ts'
+import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
+import { numberedRange, type Numbering } from '../../core/model/wide-txn.ts'
 import type { Right, RightSet } from './grants.ts'
 
 /** The keys of a lease, as applied; undefined: there is no such lease. */
@@ -18,6 +20,7 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
       for (const { key } of command.compare) needRange(rights, 'read', { key })
       for (const operation of command.then) authorizeOperation(rights, operation)
       for (const operation of command.else) authorizeOperation(rights, operation)
+      for (const numbering of command.numberings ?? []) authorizeNumbering(rights, command, numbering)
       return
     case 'grantLease':
       return needAny(rights, 'lease')
@@ -56,6 +59,17 @@ export function readableLeases(rights: RightSet, leases: readonly LeaseStatus[])
   return leases.map((lease) =>
     lease.keys.every(isReadable) ? lease : { ...lease, keys: lease.keys.filter(isReadable) },
   )
+}
+
+/** The caller needs its rights whatever number it draws. */
+function authorizeNumbering(rights: RightSet, txn: TxnMutation, { put, compare, then }: Numbering): void {
+  needRange(rights, 'read', { key: txn.then[put]?.key ?? '' })
+  for (const index of compare) needRange(rights, 'read', numberedRange(txn.compare[index]?.key ?? ''))
+  for (const operation of then.flatMap((index) => txn.then[index] ?? [])) {
+    const range = numberedRange(operation.key)
+    if (operation.op !== 'range') needRange(rights, 'write', range)
+    if (operation.op === 'range' || operation.previous === true) needRange(rights, 'read', range)
+  }
 }
 
 function authorizeOperation(rights: RightSet, operation: Operation): void {

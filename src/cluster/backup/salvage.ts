@@ -3,7 +3,7 @@
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
-import { decodeCommand } from '../../core/model/codec.ts'
+import { decodeClientCommand } from '../../core/model/codec.ts'
 import { writeSnapshot } from '../../core/model/snapshot.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
 import { runInSlices } from '../replication/in-slices.ts'
@@ -19,7 +19,7 @@ export async function salvageStore(world: World, host: StoreHost): Promise<Store
     yield* model.restoring(writeSnapshot(state))
     for (const data of rest) {
       try {
-        model.apply(host.mayHaveLiars ? decodeCommand(data) : decodeLoggedCommand(data))
+        model.apply(host.mayHaveLiars ? decodeClientCommand(data) : decodeLoggedCommand(data))
       } catch (error) {
         // A lying member may have ordered bytes that are no command. Replicas skip them too.
         if (!isAlthingError(error) || error.code === 'internal') throw error

@@ -22,6 +22,7 @@ import type {
   Store,
   StoreCapabilities,
   TxnReply,
+  TxnRequest,
   Watch,
   WatchRequest,
 } from '../../core/contracts/store.ts'
@@ -29,7 +30,7 @@ import type { ShardAdmin } from '../../core/contracts/shards.ts'
 import { nodeConsistency, readsOwnCopy } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Credentials } from '../access/access-control.ts'
-import { decodeCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
+import { decodeClientCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
 import {
@@ -38,6 +39,7 @@ import {
   validateRange,
   validateRenewals,
 } from '../../core/model/validate.ts'
+import type { Numbering } from '../../core/model/wide-txn.ts'
 import {
   decodeLeaseStatuses,
   decodeRangeReply,
@@ -150,6 +152,20 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     } finally {
       this.#window.leave()
     }
+  }
+
+  /**
+   * See `wide-txn.ts`. Rejects with `incompatible-peer` while a member could not apply it.
+   * @internal
+   */
+  async wideTxn(
+    request: TxnRequest,
+    numberings: readonly Numbering[] = [],
+    options: CallOptions = {},
+  ): Promise<TxnReply> {
+    const { compare = [], then = [], else: otherwise = [] } = request
+    const reply = await this.mutate({ type: 'txn', compare, then, else: otherwise, numberings }, options)
+    return unwrapReply(reply, 'txn').reply
   }
 
   keepLeaseAlive(lease: LeaseId, options: CallOptions = {}): Promise<LeaseGrant> {
@@ -383,7 +399,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
 
 function ownCopy(mutation: StoreMutation): StoreMutation {
   const bytes = encodeCommand({ session: 0, sequence: 0, acknowledged: 0, ...mutation })
-  return decodeCommand(bytes) as StoreMutation
+  return decodeClientCommand(bytes) as StoreMutation
 }
 
 /** A refusal of the store becomes the call's error here, so that the call can tell what it means for earlier attempts. */

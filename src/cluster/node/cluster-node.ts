@@ -1,3 +1,4 @@
+import { errorText } from '../../core/base/error-text.ts'
 import type { AccessControl } from '../access/access-control.ts'
 import { anonymous } from '../access/principal.ts'
 import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
@@ -183,6 +184,15 @@ export class ClusterNode {
   /** As the member told the cluster last, also while it is down. */
   doorsOf(member: NodeId): readonly DoorAddress[] {
     return this.#duties?.doors.of(member) ?? []
+  }
+
+  /** Throws `incompatible-peer` while a member is older than this version of the messages between nodes, or was never seen. */
+  assertAllSpeak(version: number): void {
+    try {
+      this.#duties?.membership.assertAllSpeak(version)
+    } catch (cause) {
+      throw new AlthingError('incompatible-peer', errorText(cause), { outcome: 'none', cause })
+    }
   }
 
   /** Throws `unavailable` while this node's state may not be the cluster's. */
@@ -410,6 +420,7 @@ export class ClusterNode {
       status: () => this.status(),
       roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
       assertServing: () => this.assertServing(),
+      assertAllSpeak: (version) => this.assertAllSpeak(version),
       admitPeer: (hello) => admission.admit(hello),
       catchUp: (done) => host.group.readBarrier(done),
     })

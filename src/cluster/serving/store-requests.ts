@@ -1,9 +1,10 @@
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { WatchBatch } from '../../core/contracts/store.ts'
-import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
+import { decodeClientCommand, decodeCommand, encodeCommand } from '../../core/model/codec.ts'
 import { isReadOnly } from '../../core/model/txn.ts'
 import type { StoreCommand, StoreMutation } from '../../core/model/types.ts'
 import { validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
+import { widePeerVersion } from '../../core/model/wide-txn.ts'
 import {
   decodeRangeRequest,
   encodeLeaseStatuses,
@@ -37,12 +38,14 @@ export class StoreRequests {
   mutate(request: OwnedRequest): void {
     const { body, ref } = request
     if (!(body instanceof Uint8Array)) throw malformed('command')
-    const asked = decodeCommand(body)
+    const asked = decodeClientCommand(body)
     const command = this.#access.clientCommand(asked, ref)
     if (isMutation(command)) validateMutation(command)
     const data = command === asked ? body : encodeCommand(command)
     const run = (): void => {
       const host = this.#gate.host
+      if (command.type === 'txn' && command.numberings !== undefined)
+        this.#gate.assertAllSpeak(widePeerVersion)
       const check = (): void => this.#access.authorizeCommand(command, ref, host.model)
       this.#gate.whenAllowed(request.id, check, () =>
         host.mutate(data, command, (error, reply) => {

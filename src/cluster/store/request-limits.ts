@@ -3,6 +3,7 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { type Compare, type Operation, storeLimits } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
+import { wideLimits } from '../../core/model/wide-txn.ts'
 
 /** The sizes of a request that an operator may set tighter than `storeLimits` has them. */
 export interface RequestLimits {
@@ -27,11 +28,12 @@ export function requestLimits(given: Partial<RequestLimits>): RequestLimits | un
 
 /** `too-large` for a transaction over one of the limits, naming the field. It is well formed otherwise. */
 export function checkRequest(
-  txn: Pick<Extract<StoreCommand, { type: 'txn' }>, 'compare' | 'then' | 'else' | 'isBulk'>,
-  limits: RequestLimits,
+  txn: Pick<Extract<StoreCommand, { type: 'txn' }>, 'compare' | 'then' | 'else' | 'isBulk' | 'numberings'>,
+  given: RequestLimits,
 ): AlthingError | undefined {
   // A bulk holds a model's records for many callers. Its maker checks what each of them has sent.
   if (txn.isBulk === true) return undefined
+  const limits = txn.numberings === undefined ? given : widened(given)
   const lists = { compare: txn.compare, then: txn.then, else: txn.else } as const
   let bytes = 0
   for (const [name, list] of Object.entries(lists)) {
@@ -49,6 +51,14 @@ export function checkRequest(
   return bytes > limits.txnBytesMax
     ? tooLarge('the transaction', `${bytes} bytes`, limits.txnBytesMax)
     : undefined
+}
+
+/** Only the limits that the operator has tightened hold for a wide transaction. */
+function widened(given: RequestLimits): RequestLimits {
+  const limits = { ...given }
+  for (const name of Object.keys(wideLimits) as (keyof typeof wideLimits)[])
+    if (given[name] === storeLimits[name]) limits[name] = wideLimits[name]
+  return limits
 }
 
 function sizesOf(part: Compare | Operation): { readonly key: number; readonly value: number } {

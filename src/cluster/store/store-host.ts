@@ -9,9 +9,10 @@ import type {
   WatchEvent,
   WatchRequest,
 } from '../../core/contracts/store.ts'
+import { storeLimits } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { decodeLoggedCommand } from '../../core/model/bulk-txn.ts'
-import { decodeCommand, encodeCommand } from '../../core/model/codec.ts'
+import { decodeClientCommand, encodeCommand } from '../../core/model/codec.ts'
 import { touchesSystemKeys } from '../../core/model/system-keys.ts'
 import { SnapshotReader } from '../../core/model/snapshot-reader.ts'
 import { StoreModel } from '../../core/model/store-model.ts'
@@ -343,7 +344,7 @@ export class StoreHost implements GroupCopy {
   /** Bytes that are no command mean damage, and stop the node. Where a liar may have ordered them, all members pass them over alike. */
   #decode({ index, data }: CommittedCommand): StoreCommand | AlthingError {
     try {
-      const decode = this.mayHaveLiars ? decodeCommand : decodeLoggedCommand
+      const decode = this.mayHaveLiars ? decodeClientCommand : decodeLoggedCommand
       return decode(data, index <= this.#replayedIndex ? 'views' : 'copies')
     } catch (error) {
       if (!this.mayHaveLiars || !isAlthingError(error)) throw error
@@ -358,7 +359,7 @@ export class StoreHost implements GroupCopy {
     const { reply, change } = this.model.applyWithChange(command)
     if (change !== undefined) {
       if (this.group.isLeaderReady) this.#leases.follow(change)
-      if (command.type === 'txn' && command.isBulk === true)
+      if (command.type === 'txn' && (command.isBulk ?? command.then.length > storeLimits.txnOperationsMax))
         this.#history.noteBulk(change.revision, change.events.length)
       this.watches.publish(change)
       if (touchesSystemKeys(change.events)) this.#tellSystemListeners(change.events)

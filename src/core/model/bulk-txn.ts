@@ -3,7 +3,7 @@ import { BinaryReader, BinaryWriter, readList, type ValuesAre, writeList } from 
 import { type Compare, type Operation, storeLimits } from '../contracts/store.ts'
 import {
   bytesExpected,
-  decodeCommand,
+  decodeClientCommand,
   readCompare,
   readOperation,
   writeCompare,
@@ -39,9 +39,9 @@ export function encodeBulkTxn(compare: readonly Compare[], then: readonly Operat
   return writer.finish()
 }
 
-/** As `decodeCommand`, for bytes from a trusted leader. */
+/** As `decodeClientCommand`, for bytes from a trusted leader. */
 export function decodeLoggedCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
-  if (bytes[0] !== bulkFormat) return decodeCommand(bytes, values)
+  if (bytes[0] !== bulkFormat) return decodeClientCommand(bytes, values)
   const reader = new BinaryReader(bytes, 'a bulk transaction', values)
   reader.byte()
   const command = bulkTxn(readList(reader, readCompare), readList(reader, readOperation))

@@ -1,4 +1,11 @@
-import { BinaryReader, BinaryWriter, type ValuesAre } from '../contracts/binary.ts'
+import {
+  BinaryReader,
+  BinaryWriter,
+  readList,
+  readNumbers,
+  type ValuesAre,
+  writeNumbers,
+} from '../contracts/binary.ts'
 import type { Compare, CompareOp, KeyRange, LeaseId, Operation, RangeRequest } from '../contracts/store.ts'
 import {
   commandForms,
@@ -10,6 +17,7 @@ import {
 } from './command-forms.ts'
 import type { SessionStamp, StoreCommand, StoreMutation } from './types.ts'
 import { validateCount } from './validate.ts'
+import { type Numbering, wideLimits } from './wide-txn.ts'
 
 /**
  * The form of a command in the replicated log:
@@ -18,9 +26,10 @@ import { validateCount } from './validate.ts'
  *
  * A log is read by later versions of the program: a change of the form takes a new format byte, and the old one stays readable. Format 2 is format 1
  * with more types; a command is written in the oldest format that has its type, so that what members of the previous version can read is written so that they can.
- * Format 3 is in `bulk-txn.ts`.
+ * Format 3 is in `bulk-txn.ts`. Format 4 is a wide transaction: that of format 1, followed by its numberings.
  */
 const formats = [1, 2]
+const wideFormat = 4
 
 const txnCode = 2
 const formedTypes = typesByCode(0)
@@ -57,7 +66,7 @@ export function encodeMutation(mutation: StoreMutation, stamp: SessionStamp): Ui
 function beginCommand(command: StoreCommand | StoreMutation): BinaryWriter {
   const writer = new BinaryWriter(bytesExpected(command))
   const { type } = command
-  writer.byte(formatOf(type))
+  writer.byte(type === 'txn' && command.numberings !== undefined ? wideFormat : formatOf(type))
   writer.byte(type === 'txn' ? txnCode : commandForms[type].codes[0])
   return writer
 }
@@ -75,6 +84,18 @@ export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): 
   const command = type === 'txn' ? readTxn(reader) : readFormed(reader, type)
   reader.end()
   return command
+}
+
+/** As {@link decodeCommand}, for the log of a cluster's store, which alone takes wide transactions. */
+export function decodeClientCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
+  if (bytes[0] !== wideFormat) return decodeCommand(bytes, values)
+  const reader = new BinaryReader(bytes, 'a wide transaction', values)
+  reader.byte()
+  if (reader.byte() !== txnCode) throw reader.corrupt('is no transaction')
+  const txn = readTxn(reader, wideLimits.txnOperationsMax)
+  const numberings = readList(reader, readNumbering)
+  reader.end()
+  return { ...txn, numberings }
 }
 
 function formatOf(type: StoreCommand['type']): number {
@@ -95,16 +116,27 @@ function writeTxn(writer: BinaryWriter, txn: Extract<StoreMutation, { type: 'txn
   writeList(writer, txn.compare, (compare) => writeCompare(writer, compare))
   writeList(writer, txn.then, (operation) => writeOperation(writer, operation))
   writeList(writer, txn.else, (operation) => writeOperation(writer, operation))
+  if (txn.numberings === undefined) return
+  writeList(writer, txn.numberings, ({ put, from, compare, then }) => {
+    writer.uint(put)
+    writer.uint(from)
+    writeNumbers(writer, compare)
+    writeNumbers(writer, then)
+  })
+}
+
+function readNumbering(reader: BinaryReader): Numbering {
+  return { put: reader.uint(), from: reader.uint(), compare: readNumbers(reader), then: readNumbers(reader) }
 }
 
 /** Without a copy of the stamp: nearly every command is one of these. */
-function readTxn(reader: BinaryReader): StoreCommand {
+function readTxn(reader: BinaryReader, entriesMax?: number): Extract<StoreCommand, { type: 'txn' }> {
   const session = reader.uint()
   const sequence = reader.uint()
   const acknowledged = reader.uint()
-  const compare = readEntries(reader, 'compare', compareBytesMin, readCompare)
-  const then = readEntries(reader, 'then', operationBytesMin, readOperation)
-  const otherwise = readEntries(reader, 'else', operationBytesMin, readOperation)
+  const compare = readEntries(reader, 'compare', compareBytesMin, readCompare, entriesMax)
+  const then = readEntries(reader, 'then', operationBytesMin, readOperation, entriesMax)
+  const otherwise = readEntries(reader, 'else', operationBytesMin, readOperation, entriesMax)
   return { session, sequence, acknowledged, type: 'txn', compare, then, else: otherwise }
 }
 
@@ -232,9 +264,10 @@ function readEntries<T>(
   field: string,
   bytesEach: number,
   read: (reader: BinaryReader) => T,
+  entriesMax?: number,
 ): T[] {
   const count = reader.count(bytesEach)
-  validateCount(field, count)
+  validateCount(field, count, entriesMax)
   const list: T[] = []
   for (let i = 0; i < count; i++) list.push(read(reader))
   return list

@@ -37,6 +37,7 @@ import type {
   StoreReply,
 } from './types.ts'
 import { validateMutation, validateRange } from './validate.ts'
+import { withNumbers } from './wide-txn.ts'
 
 const ownerKeyLengthMax = 256
 const hashedPerStep = 4_096
@@ -302,6 +303,8 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader 
   }
 
   #txn(txn: TxnMutation): Applied {
+    // Its numbers may make it write a key twice, so it is validated again.
+    if (txn.numberings?.[0] !== undefined) return this.#mutate(withNumbers(txn, this.#keys))
     const { reply, record } = this.#txnReply(txn)
     const change = record === undefined ? undefined : this.#change(record)
     return { reply: { ok: true, type: 'txn', reply }, change }

@@ -10,6 +10,7 @@ import type {
 } from '../contracts/store.ts'
 import type { ErrorJson } from '../contracts/errors.ts'
 import type { Fields, mutationForms, unstampedForms, ValuesOf } from './command-forms.ts'
+import type { Numbering } from './wide-txn.ts'
 
 /**
  * A command of the store model: what the replicated log holds. `session` and `sequence` make a retry harmless: the model keeps the reply of
@@ -51,6 +52,8 @@ export type StoreMutation =
       readonly else: readonly Operation[]
       /** Made and checked by a leader; see `bulk-txn.ts`. */
       readonly isBulk?: true
+      /** Present, if only empty, in a wide transaction; see `wide-txn.ts`. */
+      readonly numberings?: readonly Numbering[]
     }
   | FormedCommand<typeof mutationForms>
 

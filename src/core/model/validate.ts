@@ -5,6 +5,9 @@ import { storeLimits } from '../contracts/store.ts'
 import { mutationForms } from './command-forms.ts'
 import { rangeEnd } from './key-space.ts'
 import type { StoreMutation } from './types.ts'
+import { validateNumberings, wideLimits } from './wide-txn.ts'
+
+type TxnLimits = Readonly<Record<keyof typeof wideLimits, number>>
 
 const notByteString = /[^\u0000-\u00ff]/
 const compareOps: readonly unknown[] = ['=', '!=', '<', '>']
@@ -75,33 +78,34 @@ export function validateKeyRange(range: KeyRange, field: string): void {
 }
 
 function validateTxn(txn: Extract<StoreMutation, { type: 'txn' }>): void {
-  validateList('compare', txn.compare)
-  validateList('then', txn.then)
-  validateList('else', txn.else)
+  const limits = txn.numberings === undefined ? storeLimits : wideLimits
+  validateList('compare', txn.compare, limits)
+  validateList('then', txn.then, limits)
+  validateList('else', txn.else, limits)
   let bytes = 0
   for (let i = 0; i < txn.compare.length; i++)
-    bytes += validateCompare(txn.compare[i] as Compare, `compare[${i}]`)
-  bytes += validateBranch(txn.then, 'then') + validateBranch(txn.else, 'else')
-  if (bytes > storeLimits.txnBytesMax) throw tooLarge('the transaction', bytes, storeLimits.txnBytesMax)
+    bytes += validateCompare(txn.compare[i] as Compare, `compare[${i}]`, limits)
+  bytes += validateBranch(txn.then, 'then', limits) + validateBranch(txn.else, 'else', limits)
+  if (bytes > limits.txnBytesMax) throw tooLarge('the transaction', bytes, limits.txnBytesMax)
+  if (txn.numberings !== undefined) validateNumberings(txn)
 }
 
-function validateList(field: string, list: readonly unknown[]): void {
+function validateList(field: string, list: readonly unknown[], limits: TxnLimits): void {
   if (!Array.isArray(list)) throw invalidArgument(field, list, 'an array')
-  validateCount(field, list.length)
+  validateCount(field, list.length, limits.txnOperationsMax)
 }
 
 /** Checks the number of entries in a list of a transaction. Throws `too-large`. */
-export function validateCount(field: string, count: number): void {
-  if (count <= storeLimits.txnOperationsMax) return
-  throw refusal(
-    'too-large',
-    `${field} has ${count} entries, but at most ${storeLimits.txnOperationsMax} are allowed`,
-    { field, limit: storeLimits.txnOperationsMax },
-  )
+export function validateCount(field: string, count: number, limit = storeLimits.txnOperationsMax): void {
+  if (count <= limit) return
+  throw refusal('too-large', `${field} has ${count} entries, but at most ${limit} are allowed`, {
+    field,
+    limit,
+  })
 }
 
 /** Returns the bytes that count against the limit of a transaction. */
-function validateCompare(compare: Compare, field: string): number {
+function validateCompare(compare: Compare, field: string, limits: TxnLimits): number {
   validateObject(compare, field)
   validateBytes(`${field}.key`, compare.key)
   if (!compareOps.includes(compare.op))
@@ -113,16 +117,16 @@ function validateCompare(compare: Compare, field: string): number {
     validateInteger(`${field}.value`, compare.value, 0)
     return compare.key.length
   }
-  validateValue(`${field}.value`, compare.value)
+  validateValue(`${field}.value`, compare.value, limits)
   return compare.key.length + compare.value.byteLength
 }
 
-function validateBranch(operations: readonly Operation[], branch: string): number {
+function validateBranch(operations: readonly Operation[], branch: string, limits: TxnLimits): number {
   let bytes = 0
   let writes = 0
   for (let i = 0; i < operations.length; i++) {
     const operation = operations[i] as Operation
-    bytes += validateOperation(operation, `${branch}[${i}]`)
+    bytes += validateOperation(operation, `${branch}[${i}]`, limits)
     if (operation.op !== 'range') writes++
   }
   if (writes > 1 && !areFewDistinctPuts(operations)) validateWrittenOnce(operations, branch)
@@ -137,7 +141,7 @@ function areFewDistinctPuts(operations: readonly Operation[]): boolean {
   )
 }
 
-function validateOperation(operation: Operation, field: string): number {
+function validateOperation(operation: Operation, field: string, limits: TxnLimits): number {
   validateObject(operation, field)
   switch (operation.op) {
     case 'range':
@@ -148,7 +152,7 @@ function validateOperation(operation: Operation, field: string): number {
       validateBytes(`${field}.key`, operation.key)
       if (operation.key.length === 0)
         throw invalidArgument(`${field}.key`, operation.key, 'at least one byte')
-      validateValue(`${field}.value`, operation.value)
+      validateValue(`${field}.value`, operation.value, limits)
       if (operation.lease !== undefined && operation.lease !== 'keep') {
         validateInteger(`${field}.lease`, operation.lease, 0)
       }
@@ -208,11 +212,9 @@ function validateBytes(field: string, bytes: ByteString): void {
   if (notByteString.test(bytes)) throw invalidArgument(field, bytes, 'a byte string (characters 0 to 255)')
 }
 
-function validateValue(field: string, value: Uint8Array): void {
+function validateValue(field: string, value: Uint8Array, { valueBytesMax }: TxnLimits): void {
   if (!(value instanceof Uint8Array)) throw invalidArgument(field, value, 'a Uint8Array')
-  if (value.byteLength > storeLimits.valueBytesMax) {
-    throw tooLarge(field, value.byteLength, storeLimits.valueBytesMax)
-  }
+  if (value.byteLength > valueBytesMax) throw tooLarge(field, value.byteLength, valueBytesMax)
 }
 
 export function tooLarge(field: string, bytes: number, limit: number): AlthingError {

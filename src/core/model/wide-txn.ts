@@ -1,0 +1,108 @@
+/**
+ * A client's transaction with room for the largest request of etcd or ZooKeeper, and with sequence numbers that are drawn when it is applied. Unlike a bulk
+ * transaction, it has a session and replies, and every replica validates it.
+ */
+import type { ByteString } from '../base/bytes.ts'
+import { jsonBytes, objectFromBytes } from '../base/json-bytes.ts'
+import { invalidArgument, refusal } from '../contracts/errors.ts'
+import type { KeyRange, KeyValue } from '../contracts/store.ts'
+import type { TxnKeys, TxnMutation } from './txn.ts'
+
+/** With the encoding of each entry, it stays within one frame of the transport. */
+export const wideLimits = {
+  valueBytesMax: 4 * 1024 * 1024,
+  txnOperationsMax: 192 * 1024,
+  txnBytesMax: 13 * 1024 * 1024,
+} as const
+
+/** Members can apply a wide transaction from this version of the messages between nodes. */
+export const widePeerVersion = 6
+
+/** The value of a counter's key. `at` is the version of the key that it was made for. Each later version with the same value counts one more. */
+export interface Counter {
+  readonly cversion: number
+  readonly next: number
+  readonly at?: number
+}
+
+/** A transaction is planned on some count. If the counter has moved on since, its put and the numbered keys move by as much. */
+export interface Numbering {
+  /** The place in `then` of the put of the counter. */
+  readonly put: number
+  /** The count that the transaction was planned on. */
+  readonly from: number
+  /** Places of the entries whose keys are numbered. The number is the key's last ten digits. */
+  readonly compare: readonly number[]
+  readonly then: readonly number[]
+}
+
+const lastNumber = /\d{10}(?=\D*$)/
+
+/** Throws `corrupt`. */
+export function counterFrom(kv: Pick<KeyValue, 'key' | 'value'> | undefined): Counter {
+  if (kv === undefined) return { cversion: 0, next: 0 }
+  const { cversion, next, at = 0, ...rest } = objectFromBytes<Counter>(kv.value) ?? {}
+  if ([cversion, next, at].every(Number.isSafeInteger))
+    return { ...rest, cversion, next, ...(at === 0 ? {} : { at }) } as Counter
+  throw refusal('corrupt', `${kv.key} is no counter of children`, { key: kv.key })
+}
+
+/** The next number that the counter gives. Throws `corrupt`. */
+export function countOf(kv: KeyValue | undefined): number {
+  const { next, at } = counterFrom(kv)
+  return kv === undefined || at === undefined ? next : next + kv.version - at
+}
+
+/** Also for a path. */
+export function renumbered(key: ByteString, by: number): ByteString {
+  return key.replace(lastNumber, (digits) => String(Number(digits) + by).padStart(10, '0'))
+}
+
+/** Holds every key that a numbered one can become. */
+export function numberedRange(key: ByteString): KeyRange {
+  const stem = key.slice(0, Math.max(0, key.search(lastNumber)))
+  return { key: `${stem}0`, end: `${stem}:` }
+}
+
+/** Throws `invalid-argument`. The lists must be valid. */
+export function validateNumberings(txn: TxnMutation): void {
+  const taken = new Set<string>()
+  const take = (list: 'compare' | 'then', index: number, isFit: boolean): void => {
+    if (!isFit || taken.has(list + index))
+      throw invalidArgument('numberings', `${list}[${index}]`, 'a numbered key or a counter, named once')
+    taken.add(list + index)
+  }
+  for (const numbering of txn.numberings ?? []) {
+    take('then', numbering.put, txn.then[numbering.put]?.op === 'put')
+    for (const list of ['compare', 'then'] as const)
+      for (const index of numbering[list]) {
+        const entry = txn[list][index]
+        take(list, index, entry !== undefined && !('end' in entry) && lastNumber.test(entry.key))
+      }
+  }
+}
+
+/** The valid transaction with the numbers that its counters give now. Throws `corrupt`. */
+export function withNumbers(txn: TxnMutation, keys: Pick<TxnKeys, 'get'>): TxnMutation {
+  const compare = [...txn.compare]
+  const then = [...txn.then]
+  for (const numbering of txn.numberings ?? []) {
+    const put = then[numbering.put]
+    if (put?.op !== 'put') continue
+    const current = keys.get(put.key)
+    const by = Math.max(0, countOf(current) - numbering.from)
+    const { cversion, next } = counterFrom(put)
+    const value = jsonBytes({ cversion: cversion + by, next: next + by, at: (current?.version ?? 0) + 1 })
+    then[numbering.put] = { ...put, value }
+    renumber(compare, numbering.compare, by)
+    renumber(then, numbering.then, by)
+  }
+  return { ...txn, compare, then, numberings: [] }
+}
+
+function renumber(list: { readonly key: ByteString }[], places: readonly number[], by: number): void {
+  for (const index of places) {
+    const entry = list[index]
+    if (entry !== undefined) list[index] = { ...entry, key: renumbered(entry.key, by) }
+  }
+}
