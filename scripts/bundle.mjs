@@ -8,6 +8,7 @@ import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints, forwards } from './entry-points.mjs'
+import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
 import { filesBelow, inTree } from './tree.mjs'
@@ -177,24 +178,21 @@ await build({
   output: { file: inTree(`dist/${pageClient}.js`), format: 'esm', minify: true },
 })
 
+const programText = (target) =>
+  `#!/usr/bin/env node\nimport { createRequire } from 'node:module'\nawait createRequire(import.meta.url)('${target}')\n`
+
 // `import` and `require` lead to the same chunk, so a process has one copy of every class.
 for (const chunk of output.filter((each) => each.isEntry)) {
   const { name, fileName, exports } = chunk
   const target = path.posix.relative(path.posix.dirname(name), fileName)
   const text = isProgram(chunk)
-    ? `#!/usr/bin/env node\nimport { createRequire } from 'node:module'\nawait createRequire(import.meta.url)('${target}')\n`
+    ? programText(target)
     : `import chunk from '${target}'\nexport const { ${exports.join(', ')} } = chunk\n`
   mkdirSync(path.dirname(inTree('dist', name)), { recursive: true })
   writeFileSync(inTree('dist', `${name}.js`), text)
   if (name.endsWith('/index'))
     writeFileSync(inTree('dist', `${name}.cjs`), `module.exports = require('${target}')\n`)
 }
-
-// The command starts as CommonJS, which spares it the start of Node's loader of ES modules.
-const command = output.find(({ name }) => name === 'src/cli/main').fileName
-writeFileSync(inTree('dist/src/cli/main.cjs'), `#!/usr/bin/env node\nrequire('../../${command}')\n`, {
-  mode: 0o755,
-})
 
 // Browsers load `althing/client` as it is, so it stays an ES module.
 await build({
@@ -216,3 +214,6 @@ for (const { file, target } of forwards) {
 const written = new Set(output.map(({ fileName }) => path.join('dist', fileName)))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))
+
+await bundleCommand(output.find(({ name }) => name === 'src/cli/main').fileName)
+writeFileSync(inTree('dist/src/cli/main.js'), programText('./main.cjs'))

@@ -166,10 +166,14 @@ function alone(samples: Samples): Figure[] {
     ),
     goal: { must: 1 },
   })
+  const bareMs = column(samples['bare'], 'ms')
   return [
     bounded("import and open('memory:')", column(samples['embedded'], 'readyMs'), 80),
-    bounded('althing get', column(samples['get'], 'ms'), 200),
+    {
+      ...figure('althing get, beside Node.js alone', 'ms', column(samples['get'], 'ms'), bareMs),
+      goal: { must: 0.5 },
+    },
     bounded('althing dev', column(samples['dev'], 'ms'), 500),
-    figure('Node.js alone', 'ms', column(samples['bare'], 'ms')),
+    figure('Node.js alone', 'ms', bareMs),
   ]
 }

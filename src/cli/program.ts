@@ -1,9 +1,7 @@
-import { Command } from 'commander'
+import type { Command } from 'commander'
 import type { Block } from '../blocks/declaration.ts'
 import { declared } from '../blocks/declared.ts'
-import { version } from '../world/version.ts'
-import { usageFailure } from './report.ts'
-import { checkTypedValues } from './typed-values.ts'
+import { emptyProgram } from './frame.ts'
 
 type Register = (program: Command) => void | Promise<void>
 
@@ -73,15 +71,7 @@ export interface ProgramOptions {
 
 /** The whole command, or as much of it as one call needs. */
 export async function createProgram({ asJson = false, called = '' }: ProgramOptions = {}): Promise<Command> {
-  const program = new Command('althing')
-  program
-    .description('Run a cluster, use its store, and test distributed systems.')
-    .version(version)
-    // The help of a command is longer than a terminal is high: it would push the mistake out of sight.
-    .configureOutput({ outputError: (text, write) => write(usageFailure(text, asJson)) })
-    // Wrong usage is 2 everywhere, as with our own refusals; commander alone would say 1.
-    .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
-    .hook('preAction', checkTypedValues)
+  const program = emptyProgram(asJson)
   for (const register of await registersFor(called)) await register(program)
   for (const command of program.commands) command.helpGroup(headingOf(command.name()))
   return program.commandsGroup('More:').helpCommand(true)

@@ -4,12 +4,14 @@ import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import { invalidArgument, refusal } from '../core/contracts/errors.ts'
 import type { World } from '../core/contracts/world.ts'
-import { type Althing, open, type OpenOptions } from '../blocks/althing.ts'
+import type { Althing, OpenOptions } from '../blocks/althing.ts'
 import { tlsOf } from '../engines/open/client-security.ts'
 import { runningPlaces, urlOf } from '../server/cluster-note.ts'
-import { quietWorld } from '../engines/open/open-engine.ts'
+import { openCluster, quietWorld } from '../engines/open/open-engine.ts'
 import { isRefusal } from './refusal.ts'
 import { withSlowProgress } from './progress.ts'
+import type { Store } from '../core/contracts/store.ts'
+import { parseClusterUrl } from '../engines/open/cluster-url.ts'
 
 /** What every command that talks to a store takes. */
 export interface TargetOptions {
@@ -138,29 +140,56 @@ export function withCluster<T>(
 }
 
 /** Opens the store, does the work, and closes it, whatever comes of it. Says so when it takes longer than a second. */
-export async function withStore<T>(
+export function withStore<T>(
   options: TargetOptions,
   work: (althing: Althing, url: string) => Promise<T>,
   openOptions: StoreOptions = {},
 ): Promise<T> {
+  return withOpened(options, (url, world, found) => openStore(url, world, { ...openOptions, ...found }), work)
+}
+
+/** {@link withStore} for work on bare keys. On a cluster it loads only the client, and no block. */
+export function withRawStore<T>(
+  options: TargetOptions,
+  work: (raw: Store, url: string) => Promise<T>,
+): Promise<T> {
+  return withOpened(options, openRaw, ({ raw }, url) => work(raw, url))
+}
+
+async function withOpened<Opened extends { close(): Promise<void> }, T>(
+  options: TargetOptions,
+  open: (url: string, world: World, found: StoreOptions) => Promise<Opened>,
+  work: (opened: Opened, url: string) => Promise<T>,
+): Promise<T> {
   const world = commandWorld()
-  const opened = async (): Promise<{ althing: Althing; url: string }> => {
+  const find = async (): Promise<{ opened: Opened; url: string }> => {
     const { url, ...found } = await findTarget(world, options)
-    const mustExist = options.onlyReads
-    return { althing: await openStore(url, world, { ...openOptions, ...found, mustExist }), url }
+    return { opened: await open(url, world, { ...found, mustExist: options.onlyReads }), url }
   }
   const isShown = options.json !== true
-  const { althing, url } = await withSlowProgress(world.timers, 'Looking for the store', isShown, opened)
+  const { opened, url } = await withSlowProgress(world.timers, 'Looking for the store', isShown, find)
   try {
-    return await work(althing, url)
+    return await work(opened, url)
   } finally {
-    await althing.close()
+    await opened.close()
   }
 }
 
+async function openRaw(
+  url: string,
+  world: World,
+  options: StoreOptions,
+): Promise<Pick<Althing, 'raw' | 'close'>> {
+  if (!url.startsWith('althing://') || parseClusterUrl(url).shards !== undefined)
+    return await openStore(url, undefined, options)
+  const { store } = await openCluster(url, { ...options, world }, {})
+  return { raw: store, close: () => store.close() }
+}
+
 /** A folder is opened in a world of its own: that of the command is the current folder. */
-export function openStore(url: string, world: World, options: StoreOptions = {}): Promise<Althing> {
-  return open(url, url.startsWith('file:') ? options : { ...options, world })
+export async function openStore(url: string, world?: World, options: StoreOptions = {}): Promise<Althing> {
+  const { open } = await import('../blocks/althing.ts')
+  return await open(url, url.startsWith('file:') ? options : { ...options, world })
 }
 
 /** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */

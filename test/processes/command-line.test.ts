@@ -1,8 +1,18 @@
 // The command as a person types it, against a cluster that the command itself runs.
-import { existsSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Child, isAlive, killAllChildren } from './support/child.ts'
+import { built, Child, isAlive, killAllChildren } from './support/child.ts'
 import { descendants } from './support/descendants.ts'
 import { eventually } from './support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
@@ -52,6 +62,54 @@ async function endInOrder(child: Child): Promise<readonly number[]> {
   await child.ending()
   return family
 }
+
+describe('the small bundle of put, get and del', () => {
+  const inCopy = (path: string) => join(folder, 'copy', path)
+  const cache = () => inCopy('src/cli/get.cache')
+
+  function call(script: string, args: string, env = {}) {
+    const options = { env: { ALTHING_URL: url, ...env }, encoding: 'utf8' } as const
+    const { status, stdout, stderr } = spawnSync(process.execPath, [script, ...args.split(' ')], options)
+    // A busy machine adds lines that tell of progress.
+    return { status, stdout, stderr: stderr.replaceAll(/.* \.\.\.\n/g, '') }
+  }
+  const get = (env = {}) => call(inCopy('src/cli/main.cjs'), 'get small', env)
+  const found = { status: 0, stdout: 'value', stderr: '' }
+
+  // The copy has no other file of the package, so these calls cannot load one.
+  beforeAll(() => {
+    for (const file of ['src/cli/main.cjs', 'chunks/key-commands.cjs']) cpSync(built(file), inCopy(file))
+    expect(call(inCopy('src/cli/main.cjs'), 'put small value').status).toBe(0)
+  })
+
+  test.each(['get --help', 'del a --prefx', 'get absent --json', 'put a b --url memory:'])(
+    '`%s` answers as the whole command does',
+    (args) => {
+      const whole = readdirSync(built('chunks')).find((file) => file.startsWith('src-cli-main'))
+      expect(call(built('src/cli/main.cjs'), args)).toEqual(call(built(`chunks/${whole}`), args))
+    },
+  )
+
+  test('saves its bytecode once, and replaces a damaged cache', () => {
+    expect(get()).toEqual(found)
+    const { ino } = statSync(cache())
+    expect(get()).toEqual(found)
+    expect(statSync(cache()).ino).toBe(ino)
+    const damaged = readFileSync(cache()).fill(0xff, 1000)
+    writeFileSync(cache(), damaged)
+    expect(get()).toEqual(found)
+    expect(readFileSync(cache()).equals(damaged)).toBe(false)
+  })
+
+  test('works where the cache is turned off or cannot be written, and leaves nothing', () => {
+    rmSync(cache(), { force: true })
+    expect(get({ NODE_DISABLE_COMPILE_CACHE: '1' })).toEqual(found)
+    expect(existsSync(cache())).toBe(false)
+    mkdirSync(cache())
+    expect(get()).toEqual(found)
+    expect(readdirSync(inCopy('src/cli')).toSorted()).toEqual(['get.cache', 'main.cjs', 'put.cache'])
+  })
+})
 
 describe('put, get and del', () => {
   test('write, read and delete a key', async () => {

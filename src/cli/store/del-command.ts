@@ -5,7 +5,7 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { keyRange, prefixKeyRange } from '../../server/http/store/key-range.ts'
 import { addCommand } from '../command-form.ts'
 import { print } from '../output.ts'
-import { withStore } from '../target.ts'
+import { withRawStore } from '../target.ts'
 
 /** `althing del KEY` */
 export function registerDelCommand(program: Command): void {
@@ -18,7 +18,7 @@ export function registerDelCommand(program: Command): void {
     },
     run: async ({ key, prefix, yes, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)
-      const reply = await withStore(options, async ({ raw }, url) => {
+      const reply = await withRawStore(options, async (raw, url) => {
         if (key === '' && yes !== true && options.json !== true) await confirmEveryKey(url)
         return await raw.txn({ then: [{ op: 'delete', ...range }] })
       })

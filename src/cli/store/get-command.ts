@@ -7,7 +7,7 @@ import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { formatItems, formatValue } from './format-items.ts'
 import { print, write } from '../output.ts'
-import { withStore } from '../target.ts'
+import { withRawStore } from '../target.ts'
 
 const takes = {
   '<key>': '',
@@ -41,7 +41,7 @@ async function get({ key, prefix: isPrefix = false, ...options }: Typed<typeof t
   }
   if (read.maxStalenessMs !== undefined && read.consistency !== 'eventual')
     throw invalidArgument('--max-staleness', options.maxStaleness, 'given only with --consistency eventual')
-  const reply = await withStore(options, ({ raw }) => raw.range(request, read))
+  const reply = await withRawStore(options, (raw) => raw.range(request, read))
   const items = reply.kvs.map((kv) => keyValueView(kv))
   if (isPrefix) {
     const { count, more } = reply

@@ -7,7 +7,7 @@ import { wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { readInput } from '../read-input.ts'
-import { withStore } from '../target.ts'
+import { withRawStore } from '../target.ts'
 
 const help = `
 To write a value that begins with a dash: althing put KEY -- -x
@@ -35,7 +35,7 @@ async function put({ key, value: given, ifRevision, ...options }: Typed<typeof t
   const value = await readInput(given, storeLimits.valueBytesMax)
   const lease = wholeNumber('--lease', options.lease)
   const compare = revisionCompare(bytes, ifRevision)
-  const reply = await withStore(options, ({ raw }) =>
+  const reply = await withRawStore(options, (raw) =>
     raw.txn({ compare, then: [{ op: 'put', key: bytes, value, lease }] }),
   )
   if (!reply.succeeded) throw refusal('conflict', `${key} was not written: its revision is not ${ifRevision}`)

@@ -174,7 +174,11 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
   return { store: await startLocalStore(place, adapters), world: place.world }
 }
 
-async function openCluster(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {
+export async function openCluster(
+  url: string,
+  options: EngineOptions,
+  adapters: EngineAdapters,
+): Promise<Engine> {
   const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
   const world = worldOf(options)
   const credentials = credentialsOf(options)
