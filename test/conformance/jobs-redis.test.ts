@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import { prefixRange } from '../../src/core/base/bytes.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
 import type { JobStore } from '../../src/core/contracts/job-store.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -52,6 +53,34 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     await server.kill()
     await server.restart()
     await completed()
+  })
+
+  test('the short path of a single add leaves what the general one does', async () => {
+    const { server, s } = await start()
+    const play = async (scene: Scene, isAtomic: boolean) => {
+      const inbox = prefixRange(`${scene.queue}/inbox/`)
+      const add = (id: string) =>
+        scene.step({ commands: [scene.adding({ id, body: `é${id}` })], unlessKeysIn: inbox, isAtomic })
+      const added = [await add('b'), await add('a')]
+      await add('b')
+      await scene.add({ id: 'urgent', priority: 1 }, 'c')
+      await add('d')
+      await scene.store.txn({ then: [putJson(inbox.key, 1)] })
+      const refused = await add('e')
+      const events = scene.jobs.events(scene.queue, { after: '0-0' })
+      const told = []
+      for await (const batch of events)
+        if (batch.kind === 'events' && told.push(...batch.events.map((e) => ({ ...e, position: '' }))) >= 5)
+          break
+      const { counts, totals } = await scene.status()
+      const jobs = (await scene.claim()).jobs.map((job) => ({ ...job, version: 0, delivery: 0, atMs: 0 }))
+      return { added, refused, told, counts, totals, jobs: jobs.map((job) => ({ ...job, fence: 0 })) }
+    }
+    const general = await play(new Scene(s.store, s.jobs, 'other'), true)
+    expect(idsOf(general.jobs)).toEqual(['urgent', 'b', 'a', 'c', 'd'])
+    expect(await play(s, false)).toEqual(general)
+    // The first add creates the queue, on the general path.
+    expect(await server.command('info', 'commandstats')).toContain('cmdstat_hsetnx:calls=3,')
   })
 
   test('a delivery from before a loss of data cannot end a new job of its id', async () => {

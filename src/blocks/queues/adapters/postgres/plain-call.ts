@@ -2,6 +2,7 @@
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
+import { isPlainJob } from '../plain-job.ts'
 import { heldEndState, jobsPerPart } from './job-steps.ts'
 
 /** The arguments of `run_plain_jobs` behind the queue. `undefined` unless the steps are at most an end, an add and a claim, in this order. */
@@ -46,12 +47,5 @@ function endValues(ends: readonly JobChange[] | undefined): unknown[] {
 }
 
 function arePlain(jobs: readonly JobToAdd[]): boolean {
-  return jobs.length > 0 && jobs.length <= jobsPerPart && jobs.every(isPlain)
-}
-
-function isPlain(job: JobToAdd): boolean {
-  for (const field in job)
-    if (field !== 'id' && field !== 'body' && field !== 'state' && job[field as keyof JobToAdd] !== undefined)
-      return false
-  return job.id !== undefined && (job.state ?? 'waiting') === 'waiting'
+  return jobs.length > 0 && jobs.length <= jobsPerPart && jobs.every(isPlainJob)
 }

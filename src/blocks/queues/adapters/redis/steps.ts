@@ -10,6 +10,7 @@ import { boundArgs, bytesOf, flag, txnArgs } from '../../../../engines/redis/com
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
+import { isPlainJob } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
 import { runScript } from './scripts/run.ts'
 
@@ -53,10 +54,16 @@ export function stepArgs(step: JobStep): RedisArgument[] | AlthingError {
   }
   return [
     json,
-    `${shareOf(step) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}`,
+    `${shareOf(step) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainAdd(step) ? 'p' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
+}
+
+/** See `scripts/plain-add.ts`. */
+function isPlainAdd({ commands: [command, ...others] }: JobStep): boolean {
+  const job = command?.type === 'add' && command.jobs.length === 1 ? command.jobs[0] : undefined
+  return job !== undefined && others.length === 0 && job.body !== '' && isPlainJob(job)
 }
 
 function sentForm(command: JobCommand): object {

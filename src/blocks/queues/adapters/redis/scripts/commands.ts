@@ -1,3 +1,5 @@
+import { eventFormat } from './layout.ts'
+
 /** The commands of the queue contract. Each takes the queue and the command as JSON has it, and returns what `replies.ts` reads. */
 export const commands = String.raw`
 local commands = {}
@@ -8,7 +10,7 @@ end
 
 local function emit(q, id, from, to, attempts, text)
   q.isChanged = true
-  q.events[#q.events + 1] = pack('>sBBds', id, stateCodes[from] or 0, stateCodes[to] or 0, attempts, text or '')
+  q.events[#q.events + 1] = pack('${eventFormat}', id, stateCodes[from] or 0, stateCodes[to] or 0, attempts, text or '')
 end
 
 -- Enters a job in the indexes and counts of its state (1), or takes it out (-1).

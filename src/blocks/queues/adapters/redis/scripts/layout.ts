@@ -1,6 +1,10 @@
 import { storedStates } from '../../../../../core/contracts/job-store.ts'
 import { jobRecordStart } from '../../../../../engines/redis/scripts/job-keys.ts'
 
+export const recordFormat = `${jobRecordStart}sBi4ddddddI4I4bB`
+export const eventFormat = '>sBBds'
+export const eventBytesMax = 4 * 1024 * 1024
+
 /**
  * A queue's keys begin with `{STORE}:queues/NAME/`, so they share the store's slot. `{STORE}:queues` lists the names.
  *
@@ -23,7 +27,7 @@ local pack, unpackStruct, sub, min, max = struct.pack, struct.unpack, string.sub
 local states = { '${storedStates.join("', '")}' }
 local stateCodes = { ${storedStates.map((state, i) => `${state} = ${i + 1}`).join(', ')}, removed = ${storedStates.length + 1} }
 local ended = { completed = true, cancelled = true, dead = true }
-local recordFormat = '${jobRecordStart}sBi4ddddddI4I4bB'
+local recordFormat = '${recordFormat}'
 -- Lua's unpack has a small stack.
 local argumentsMax, pageBytesMax = 2000, 4194304
 local queues, jobsSeen = {}, 0

@@ -4,13 +4,32 @@ import { reading } from '../../../../../engines/redis/scripts/reading.ts'
 import { room, sessionMs, writing } from '../../../../../engines/redis/scripts/writing.ts'
 import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
-import { layout } from './layout.ts'
+import { eventBytesMax, layout } from './layout.ts'
+import { plainAdd } from './plain-add.ts'
 import { rates, turns } from './turns.ts'
 
-const main = String.raw`
+const begin = String.raw`
 local SESSION = KEYS[11]
-local jobsMax, eventBytesMax, eventBytesWhenFull = 4096, 4194304, 65536
-local isFull, readTxn, refusalOfTxn
+enter(true)
+local channel, sequence, mustRemember = take(), takeNumber(), take() == '1'
+local last = tonumber(call('HGET', SESSION, 'sequence') or '0')
+if last == sequence then return cmsgpack.unpack(call('HGET', SESSION, 'answer')) end
+if last > sequence then fail('ALTHINGLATE', 'batch ' .. digits(sequence) .. ' came after batch ' .. digits(last)) end
+readClock()
+-- Neither command changes anything. The first tells whether the memory is full, and after the second every write is let in.
+local unused = string.sub(META, 1, -5) .. 'queues/'
+local isFull = isOutOfMemory(redis.pcall('SET', unused, '', 'XX'))
+if isFull then call('DEL', unused) end
+
+local function remember(answer)
+  call('HSET', SESSION, 'sequence', digits(sequence), 'answer', cmsgpack.pack(answer))
+  call('PEXPIRE', SESSION, '${sessionMs}')
+end
+`
+
+const main = String.raw`
+local jobsMax, eventBytesMax, eventBytesWhenFull = 4096, ${eventBytesMax}, 65536
+local readTxn, refusalOfTxn
 
 local function jobsAreAsExpected(step)
   for _, command in ipairs(step) do
@@ -96,15 +115,6 @@ local function storeQueue(q)
   return true
 end
 
-enter(true)
-local channel, sequence, mustRemember = take(), takeNumber(), take() == '1'
-local last = tonumber(call('HGET', SESSION, 'sequence') or '0')
-if last == sequence then return cmsgpack.unpack(call('HGET', SESSION, 'answer')) end
-if last > sequence then fail('ALTHINGLATE', 'batch ' .. digits(sequence) .. ' came after batch ' .. digits(last)) end
-readClock()
--- Neither command changes anything. The first tells whether the memory is full, and after the second every write is let in.
-isFull = isOutOfMemory(redis.pcall('SET', QUEUES .. '/', '', 'XX'))
-if isFull then call('DEL', QUEUES .. '/') end
 local before, answer = revision, {}
 while at < #ARGV and jobsSeen < jobsMax do
   local replies = {}
@@ -119,10 +129,7 @@ if revision > before then
   call('HSET', META, 'revision', digits(revision))
   redis.pcall('PUBLISH', channel, digits(revision))
 end
-if mustRemember or revision > before then
-  call('HSET', SESSION, 'sequence', digits(sequence), 'answer', cmsgpack.pack(answer))
-  call('PEXPIRE', SESSION, '${sessionMs}')
-end
+if mustRemember or revision > before then remember(answer) end
 return answer
 `
 
@@ -132,4 +139,16 @@ return answer
  * KEYS[11]: the session. ARGV: store, channel, batch, whether to remember a batch that changes nothing, and for each call the number of steps and the steps of `steps.ts`.
  * -> for each step of each call { 0, replies... } or a refusal
  */
-export const runScript = script('runJobs', prelude, timekeeping, room, layout, rates, turns, commands, main)
+export const runScript = script(
+  'runJobs',
+  prelude,
+  timekeeping,
+  room,
+  begin,
+  plainAdd,
+  layout,
+  rates,
+  turns,
+  commands,
+  main,
+)
