@@ -35,3 +35,27 @@ test('a producer sheds steady overload at once, keeps order, and takes a burst',
     expect(stored.flat()).toEqual(stored.flat().sort((a, b) => a - b))
     await Promise.all(numbers(0, 300).map(() => topic.publish(data)))
   }))
+
+test('at ten times its capacity, a producer sheds its backlog before the buffer holds only late calls', () =>
+  withTopics(async (_, app) => {
+    let end = 0
+    // Two messages fill a batch: 100 messages a second. The buffer holds three seconds of them.
+    const codec = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+    const topic = serviceWith(app, () => ({
+      append: async (_partition, { records }) => {
+        await pause(app.world, 20)
+        end += records.length
+        return { offset: end - records.length } as never
+      },
+    })).topic<Uint8Array>('load', { partitions: 1, codec })
+    const data = new Uint8Array(450_000)
+    const stored: number[] = []
+    const calls = await offer(app.world, [[1_000, 5_000]], async (index) => {
+      stored[(await topic.publish(data, { timeoutMs: 2_000 })).offset ?? 0] = index
+    })
+    const steady = calls.filter(({ atMs }) => atMs >= 2_000)
+    expect(steady.length - failed(steady).length).toBeGreaterThan(0.85 * 300)
+    expect(steady.filter(({ tookMs }) => tookMs > 250)).toEqual([])
+    expect(failed(calls).filter(({ result }) => result !== 'overloaded none')).toEqual([])
+    expect(stored.flat()).toEqual(stored.flat().sort((a, b) => a - b))
+  }))

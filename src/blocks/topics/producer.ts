@@ -90,6 +90,8 @@ export class Producer {
     // Its turn may come after it has failed.
     if (isLate) messages.catch(() => {})
     if (this.#bytes >= bufferBytesMax) {
+      // Otherwise the backlog would seem level, and stand for longer than its callers wait.
+      this.#sheds(call, [...this.#backlogs.keys()])
       const text = `${bufferBytesMax} bytes wait to be published to '${this.#parts.topic}'; await earlier calls`
       return call.fail(refusal('overloaded', text, { limit: bufferBytesMax }))
     }
@@ -165,17 +167,31 @@ export class Producer {
     }
   }
 
-  /** A call is shed whole, and only on arrival: accepted messages keep their order. */
+  /** Calls are shed whole, the newest first, so the others keep their order. */
   #sheds({ timeoutMs }: PublishCall, partitions: readonly number[]): boolean {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs
     const isFull = partitions.some((partition) => {
-      const backlog = this.#backlogs.get(partition)
-      const waiting = this.#lanes.get(partition)?.length ?? 0
-      return backlog?.detector.arrived(nowMs, waiting, deadlineMs) === true
+      const { detector } = this.#backlogs.get(partition) ?? {}
+      const lane = this.#lanes.get(partition) ?? []
+      if (detector?.arrived(nowMs, lane.length, deadlineMs) !== true) return false
+      if (lane.length > 2 * detector.room) this.#shorten(lane, Math.ceil(detector.room), nowMs)
+      return true
     })
     if (isFull) this.#place.countShed(nowMs)
     return isFull
+  }
+
+  /** Sheds the backlog that grew before overload was certain. A call that has begun, or that begins within the room, stays. */
+  #shorten(lane: Queued[], room: number, nowMs: number): void {
+    const kept = lane[room - 1]?.call
+    for (let last = lane.at(-1); last && last.call !== kept && last.call.sent === 0; last = lane.at(-1)) {
+      lane.pop()
+      this.#bytes -= last.outgoing.bytes
+      this.#place.waiting -= 1
+      if (!last.call.isOver) this.#place.countShed(nowMs)
+      last.call.fail(this.#overloaded)
+    }
   }
 
   #countBatch(partition: number, taken: number, left: number): void {
@@ -184,7 +200,6 @@ export class Producer {
     const nowMs = this.#parts.world.clock.monotonicMs()
     const backlog = this.#backlogs.get(partition) ?? {
       detector: new OverloadDetector(),
-
       takenMs: nowMs,
     }
     this.#place.waitedMs += left * (nowMs - backlog.takenMs)
