@@ -69,9 +69,9 @@ export class Inbox {
     this.#count(waiting, 1)
     if (this.#bytes > bytesMax) {
       place?.countShed(atMs)
-      return this.#drop(waiting)
-    }
-    this.#add(waiting)
+      this.#drop(waiting)
+    } else this.#add(waiting)
+    // A message that did not fit counts too, or a full inbox would never seem to grow.
     if (this.#backlog?.arrived(atMs, ahead, atMs + worthMs(message.header), message.header.from) === true) {
       const all = [...emptied(this.#waiting), ...emptied(this.#surplus)]
       const shed = this.#backlog.shed(atMs, all, (each) => each.message.header.from)
