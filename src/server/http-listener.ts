@@ -57,7 +57,8 @@ export class HttpListener {
           )
     if (options.asksForBodies === true) server.on('checkContinue', handler)
     return new Promise((resolve, reject) => {
-      server.listen(port, host, () =>
+      // With the default backlog of 511, a burst of connections loses packets and waits a second for each.
+      server.listen({ port, host, backlog: 4_096 }, () =>
         resolve(new HttpListener(server, formatAddress(host, (server.address() as AddressInfo).port))),
       )
       if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax

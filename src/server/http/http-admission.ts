@@ -14,6 +14,8 @@ const refusalHeaders = {
   'retry-after': '1',
   'x-content-type-options': 'nosniff',
 }
+/** Shed requests share their error. */
+const refusalBodies = new WeakMap<AlthingError, string>()
 
 type Fetch = (request: Request, bindings: object) => Response | Promise<Response>
 
@@ -67,7 +69,8 @@ export function admittedListener(
 }
 
 function refuse(outgoing: ServerResponse, error: AlthingError): void {
-  const body = JSON.stringify({ error })
+  const body = refusalBodies.get(error) ?? JSON.stringify({ error })
+  refusalBodies.set(error, body)
   outgoing.writeHead(httpStatusOf[error.code], {
     'content-length': Buffer.byteLength(body),
     ...refusalHeaders,
