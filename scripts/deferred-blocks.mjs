@@ -12,7 +12,7 @@ const fieldQuery = /\?field=(\w+)\.ts$/
 const declaredCall = /\bdeclared\('(\w+)'\)/g
 
 /** Every `open()` reads these small tables, so files of their own would only slow it down. */
-const alwaysUsed = ['adapters']
+const alwaysUsed = ['adapters', 'reserve']
 
 /** The JavaScript of a `block.ts` with only `field`, and its imports deferred. */
 export function withOnly(field, file, source) {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { entryPoints } from '../scripts/entry-points.mjs'
+import { blockNameViolations } from './architecture/block-names.ts'
 import { importCycles } from './architecture/cycles.ts'
 import { forbiddenUses } from './architecture/forbidden.ts'
 import { linesMax, longFunctions } from './architecture/function-length.ts'
@@ -32,6 +33,11 @@ describe('the architecture', () => {
 
   test.each(['actors', 'streams'])('%s can be removed with its line in the list', (block) => {
     expect(usersOf(block, library)).toEqual(['src/blocks/list.ts'])
+  })
+
+  test('the cluster, the server and the command know no block by name', () => {
+    const blocks = library.flatMap(({ path }) => /^src\/blocks\/([^/]+)\/block\.ts$/.exec(path)?.[1] ?? [])
+    expect(blockNameViolations(library, blocks)).toEqual([])
   })
 
   test('apps use the published exports only', () => {

@@ -15,6 +15,8 @@ import type { EngineAdapters } from '../engines/engine-adapters.ts'
 import type { BlockBackup } from '../server/backup/block-backup.ts'
 import type { JobMover } from '../server/migration/job-mover.ts'
 import type { LogMover, TopicMoverOptions } from '../server/migration/log-mover.ts'
+import type { ReservedKeys } from '../core/contracts/store-reserve.ts'
+import type { Store } from '../core/contracts/store.ts'
 
 type ByName<Value> = Readonly<Record<string, Value>>
 
@@ -74,6 +76,8 @@ export interface Block {
   }
   /** For backup, migration, quotas and `doctor`. */
   readonly data: ByName<() => BlockData>
+  /** Its keys that a full store must still take. */
+  readonly reserve?: ByName<ReservedKeys>
   /** HTTP routes, commands and the console's client follow from these. */
   readonly operations?: ByName<() => Promise<BlockOperations>>
   /** Parts of the `Desk` on which operations run. One block supplies each. */
@@ -90,6 +94,8 @@ export interface Block {
   readonly background?: ByName<() => ServerModule>
   /** For `doctor` and the health page. */
   readonly findings?: ByName<(members: readonly MemberAnswer[]) => Finding[]>
+  /** For `doctor` on a cluster: what only a client can find out. `quotaBytes`: the quota of each group. */
+  readonly storeFindings?: ByName<(store: Store, quotaBytes: number) => Promise<Finding[]>>
   /** For `doctor`, by the URL scheme of a server that only this block uses. Each exports a `CheckServer`. */
   readonly serverChecks?: ByName<() => ServerModule>
   /** Recognises the block's consensus groups by their names. */

@@ -9,6 +9,8 @@ import {
 import { ClusterNode } from '../cluster/node/cluster-node.ts'
 import { checkProtocol, clusterProtocolOf } from '../cluster/node/cluster-protocol.ts'
 import { openNodeFolder } from '../cluster/node/node-folder.ts'
+import { withReserve } from '../cluster/store/store-admission.ts'
+import { declaredAdapters } from './declared-adapters.ts'
 
 /**
  * One member of a cluster: its share of the log on its disk, its copies of groups, and the socket that peers and clients come to. Rejects with
@@ -26,7 +28,8 @@ export async function openClusterNode(options: ClusterNodeOptions): Promise<Clus
     const beginning = kept?.restored.initialConfiguration ?? firstConfiguration(options)
     const protocol = clusterProtocolOf(options, beginning)
     const own = kept ?? (await storage.createGroup(ownGroup, beginning))
-    const node = new ClusterNode({ ...options, directory }, folder, beginning, protocol, [
+    const store = withReserve(options.store ?? {}, declaredAdapters())
+    const node = new ClusterNode({ ...options, directory, store }, folder, beginning, protocol, [
       ...Object.values(declared('node')),
       ...Object.values(declared('nodeCalls')),
     ])

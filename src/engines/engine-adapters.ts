@@ -16,6 +16,7 @@ import type { ClientFactory } from './redis/library.ts'
 import type { Place } from './redis/place.ts'
 import type { RedisConnection } from './redis/redis-connection.ts'
 import type { PartitionOptions } from '../cluster/storage/storage.ts'
+import type { ReserveShare } from '../core/contracts/store-reserve.ts'
 
 /** Blocks implement an engine's optional contracts through these. Each loads its code when it is called. */
 export interface EngineAdapters<Link = unknown> extends ClientAdapters<Link> {
@@ -67,6 +68,7 @@ export interface RedisAccess {
   readonly connection: RedisConnection
   readonly place: Place
   readonly timeoutMs: number
+  readonly reserveShare: ReserveShare
   /** Frees the store's history on a full server. */
   makeRoom(): void
 }

@@ -10,6 +10,7 @@ import { InProcessLine } from '../world/in-process-connection.ts'
 import { NodeNetwork } from '../world/network.ts'
 import { CallerStores } from './http/access/caller-stores.ts'
 import { openClusterStore } from '../blocks/open-stores.ts'
+import { openExistingShards } from '../blocks/declared-adapters.ts'
 
 export interface NodeStoresOptions {
   readonly world: World
@@ -49,10 +50,8 @@ export class NodeStores {
   }
 
   /** A sharded store that exists, with a caller's rights. The caller closes it. */
-  async openSharded(principal: PrincipalRef, name: string): Promise<Store> {
-    const { openShardedStore } = await import('../blocks/open-sharded-store.ts')
-    const place = this.#as({ principal, credentials: this.credentials })
-    return await openShardedStore(this.#world, { ...place, shards: { name }, mustExist: true })
+  openSharded(principal: PrincipalRef, name: string): Promise<Store> {
+    return openExistingShards(this.#world, this.#as({ principal, credentials: this.credentials }), name)
   }
 
   #as(speaker: NodeSpeaker): ClusterStoreOptions {

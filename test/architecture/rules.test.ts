@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { blockNameViolations } from './block-names.ts'
 import { importCycles } from './cycles.ts'
 import { forbiddenUses } from './forbidden.ts'
 import { longFunctions } from './function-length.ts'
@@ -42,6 +43,17 @@ describe('the rules themselves', () => {
     ['cli/program.ts', '../blocks/locks/cli/lock-command.ts'],
   ])('%s may not import %s', (file, target) => {
     expect(layerViolations([source(`src/${file}`, `import '${target}'`)])).toHaveLength(1)
+  })
+
+  test.each([
+    ['cluster/store/reserve.ts', "const key = '/althing/topics/'", 1],
+    ['server/mover.ts', 'const call = `locks.list`', 1],
+    ['cluster/audit.ts', 'const quiet = /x|^locks\\./', 1],
+    ['cli/backup.ts', "import '../blocks/open-sharded-store.ts'", 1],
+    ['cli/backup.ts', "import '../blocks/declared.ts'", 0],
+    ['server/doctor.ts', "const key = '/althing/doctor/'", 0],
+  ])('a block that %s names is found: %s', (file, text, count) => {
+    expect(blockNameViolations([source(`src/${file}`, text)], ['locks', 'topics'])).toHaveLength(count)
   })
 
   test('a rejection that is expected in a repeated attempt is found', () => {

@@ -12,6 +12,9 @@ export const actors = {
     },
   },
   data: { actors: () => actorInventory },
+  reserve: {
+    actors: { start: ['actors/*/(receipts|results)/'], upkeep: ['actors/*/(parts|live/|figures/|gates/)'] },
+  },
   operations: { actors: () => import('./actor-operations.ts') },
   workloads: { actors: () => import('./sim/actors.ts') },
   metrics: { actors: (): ServerModule => import('./server/actor-metrics.ts') },

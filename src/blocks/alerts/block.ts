@@ -1,8 +1,10 @@
 import type { Block } from '../declaration.ts'
 import type { ServerModule } from '../late-parts.ts'
+import type { BlockData } from '../../core/contracts/block-data.ts'
 
 export const alerts = {
-  data: {},
+  data: { alerts: (): BlockData => ({ keys: [{ prefix: '/althing/alerts/', lifetime: 'durable' }] }) },
+  reserve: { alerts: { upkeep: ['alerts/'] } },
   operations: { alerts: () => import('./server/alert-operations.ts') },
   http: { alerts: (): ServerModule => import('./server/alerts-plugin.ts') },
   commandGroups: { alerts: { heading: 'See what happens:' } },

@@ -11,6 +11,7 @@ export const cache = {
     },
   },
   data: { caches: () => cacheInventory },
+  reserve: { cache: { upkeep: ['caches/changes$'] } },
   operations: { caches: () => import('./cache-operations.ts') },
   workloads: { cache: () => import('./sim/cache.ts') },
   metrics: { cache: (): ServerModule => import('./server/cache-metrics.ts') },

@@ -2,6 +2,12 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
 export const cacheInventory: BlockData = {
+  plain: {
+    prefix: 'c/',
+    storePrefix: '/althing/caches/entries/',
+    left: 'cached values',
+    isStaleInStore: true,
+  },
   toFree: 'althing caches clear NAME',
   keys: [
     { prefix: '/althing/caches/changes', lifetime: 'durable' },

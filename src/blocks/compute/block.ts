@@ -12,6 +12,12 @@ export const compute = {
     },
   },
   data: { compute: () => computeInventory },
+  reserve: {
+    compute: {
+      runs: ['compute/live/runs/'],
+      upkeep: ['compute/(scheduler|live/(workers|tasks)/|ended/|expiry/)'],
+    },
+  },
   operations: { compute: () => import('./compute-operations.ts') },
   workloads: { compute: () => import('./sim/compute.ts'), 'map-reduce': () => import('./sim/map-reduce.ts') },
   metrics: { compute: (): ServerModule => import('./server/compute-metrics.ts') },

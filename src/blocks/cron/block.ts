@@ -10,6 +10,9 @@ export const cron = {
     },
   },
   data: { cron: () => cronInventory },
+  reserve: {
+    cron: { runs: ['cron/runs/'], start: ['cron/schedules/', 'cron-history/'], upkeep: ['cron/clocks/'] },
+  },
   operations: { cron: () => import('./cron-operations.ts') },
   workloads: { cron: () => import('./sim/cron.ts') },
 } satisfies Block

@@ -11,6 +11,7 @@ export const discovery = {
     },
   },
   data: { discovery: () => discoveryInventory },
+  reserve: { discovery: { start: ['services/'] } },
   operations: { service: () => import('./service-operations.ts') },
   workloads: { discovery: () => import('./sim/discovery.ts') },
   background: { discovery: (): ServerModule => import('./server/node-services.ts') },

@@ -11,6 +11,7 @@ export const elections = {
     },
   },
   data: { elections: () => electionInventory },
+  reserve: { elections: { upkeep: ['elections/'] } },
   operations: { elections: () => import('./election-operations.ts') },
   workloads: { election: () => import('./sim/election.ts') },
   http: { elections: (): ServerModule => import('./server/live-elections.ts') },

@@ -21,6 +21,7 @@ export const files = {
   node: { files: (): NodePlugin => ({ start: (cluster) => new BlockDuties(cluster) }) },
   backup: { files: (): BlockBackup => fileBackup },
   data: { files: () => fileInventory },
+  reserve: { files: { upkeep: ['files/(swept|[glqst]/)'] } },
   operations: { files: () => import('./file-operations.ts') },
   workloads: { files: () => import('./sim/files.ts') },
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },

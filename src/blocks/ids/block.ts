@@ -12,6 +12,7 @@ export const ids = {
     },
   },
   data: { ids: () => idInventory },
+  reserve: { ids: { start: ['ids/'] } },
   workloads: { ids: () => import('./sim/ids.ts') },
   commands: {
     id: { load: async (): LateCommand => (await import('./cli/id-command.ts')).registerIdCommand },

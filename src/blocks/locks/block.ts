@@ -12,6 +12,7 @@ export const locks = {
     },
   },
   data: { locks: () => lockInventory },
+  reserve: { locks: { upkeep: ['locks/', 'audit/locks/'] } },
   operations: { locks: () => import('./lock-operations.ts') },
   workloads: {
     lock: () => import('./sim/lock.ts'),

@@ -8,6 +8,7 @@ import { queueInventory } from './queue-inventory.ts'
 import { queueRequirements, QueueService } from './queue-service.ts'
 import { QueueDuty } from './server/queue-duty.ts'
 import { QueueMover } from './server/queue-mover.ts'
+import { queueReserve } from './queue-reserve.ts'
 
 export const queues = {
   services: {
@@ -20,6 +21,7 @@ export const queues = {
   nodeCalls: { queues: (): NodePlugin => ({ start: (cluster) => new QueueDuty(cluster) }) },
   movers: { jobs: (options: TopicMoverOptions): JobMover => new QueueMover(options) },
   data: { queues: () => queueInventory },
+  reserve: { queues: queueReserve },
   operations: { queues: () => import('./queue-operations.ts') },
   workloads: { queue: () => import('./sim/queue.ts') },
   metrics: { queues: (): ServerModule => import('./server/queue-metrics.ts') },

@@ -2,6 +2,7 @@ import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
 export const resilienceInventory: BlockData = {
+  plain: { prefix: 'r/', storePrefix: '/althing/resilience/limits/', left: 'the counts of rate limits' },
   keys: [
     { prefix: '/althing/resilience/', lifetime: 'process' },
     { prefix: '/althing/resilience/limits/', lifetime: 'expiring', decode: recordIn },

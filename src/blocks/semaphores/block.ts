@@ -11,6 +11,7 @@ export const semaphores = {
     },
   },
   data: { semaphores: () => semaphoreInventory },
+  reserve: { semaphores: { upkeep: ['semaphores/', 'audit/semaphores/'] } },
   operations: { semaphores: () => import('./semaphore-operations.ts') },
   workloads: { semaphore: () => import('./sim/semaphore.ts') },
   http: { semaphores: (): ServerModule => import('./server/live-semaphores.ts') },

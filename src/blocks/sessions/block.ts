@@ -12,6 +12,7 @@ export const sessions = {
     },
   },
   data: { sessions: () => sessionInventory },
+  reserve: { sessions: { start: ['sessions/ended/'] } },
   operations: { sessions: () => import('./session-operations.ts') },
   workloads: { sessions: () => import('./sim/sessions.ts') },
   metrics: { sessions: (): ServerModule => import('./server/session-metrics.ts') },

@@ -1,6 +1,12 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
 
 export const sessionInventory: BlockData = {
+  plain: {
+    prefix: 'live/',
+    storePrefix: '/althing/sessions/',
+    untilMs: (value) => objectFromBytes<{ untilMs: number }>(value)?.untilMs ?? 0,
+  },
   toFree: 'end sessions, or wait until they expire',
   keys: [
     { prefix: '/althing/sessions/', lifetime: 'expiring' },

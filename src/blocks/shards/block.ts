@@ -6,6 +6,7 @@ import { shardPlugin } from './server/shard-duties.ts'
 import { storeOfGroup } from './server/shard-calls.ts'
 import type { BlockBackup } from '../../server/backup/block-backup.ts'
 import { shardBackup } from './server/shard-backup.ts'
+import { shardFindings } from './server/shard-findings.ts'
 
 export const shards = {
   services: {
@@ -24,6 +25,7 @@ export const shards = {
   },
   operations: { shards: () => import('./shard-operations.ts') },
   metrics: { shards: (): ServerModule => import('./server/shard-metrics.ts') },
+  storeFindings: { shards: (store, quotaBytes) => shardFindings(store, quotaBytes) },
   groupFamilies: {
     shards: (group) => {
       const store = storeOfGroup(group)

@@ -12,6 +12,7 @@ export const streams = {
     },
   },
   data: { streams: () => streamInventory },
+  reserve: { streams: { upkeep: ['streams/jobs/*/(job|pause)$'] } },
   operations: { streams: () => import('./stream-operations.ts') },
   workloads: { streams: () => import('./sim/streams.ts') },
   metrics: { streams: (): ServerModule => import('./server/stream-metrics.ts') },

@@ -23,6 +23,7 @@ export const topics = {
   backup: { topics: (): BlockBackup => topicBackup },
   movers: { log: (options: TopicMoverOptions): LogMover => new TopicMover(options) },
   data: { topics: () => topicInventory },
+  reserve: { topics: { upkeep: ['topics/*/groups/'] } },
   operations: { topics: () => import('./topic-operations.ts') },
   workloads: {
     log: () => import('./sim/log.ts'),

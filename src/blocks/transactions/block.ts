@@ -12,6 +12,12 @@ export const transactions = {
     },
   },
   data: { transactions: () => transactionInventory },
+  reserve: {
+    transactions: {
+      inFlight: ['transactions/(open|idempotency/running|branches/undecided)/'],
+      upkeep: ['transactions/relays/'],
+    },
+  },
   operations: { transactions: () => import('./transaction-operations.ts') },
   workloads: { transactions: () => import('./sim/transactions.ts') },
   metrics: { transactions: (): ServerModule => import('./server/transaction-metrics.ts') },

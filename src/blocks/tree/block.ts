@@ -10,5 +10,6 @@ export const tree = {
     },
   },
   data: { tree: () => treeInventory },
+  reserve: { tree: { upkeep: ['tree/children/'] } },
   workloads: { tree: () => import('./sim/tree.ts') },
 } satisfies Block

@@ -9,7 +9,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { withKnownAges } from '../../server/diagnosis/finding-ages.ts'
 import type { Finding, Severity } from '../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
-import { shardFindings, withContents } from '../../server/diagnosis/space-findings.ts'
+import { withContents } from '../../server/diagnosis/space-findings.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
@@ -18,6 +18,7 @@ import { openNode } from '../open-node.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
 import { commandWorld, targetUrl, withStore } from '../target.ts'
+import { declared } from '../../blocks/declared.ts'
 
 const takes = {
   '--data <folder>': ['measure the speed of the disk in this folder', './data'],
@@ -73,9 +74,11 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   const quotaBytes = leaderAmong(members)?.operations?.store.quotaBytes
   if (quotaBytes === undefined) return findings
   return await withSlowProgress(world.timers, 'Counting keys', isShown, async () => {
-    const shards = await readStore(url, world, (store) => shardFindings(store, quotaBytes))
+    const ofBlocks = await readStore(url, world, (store) =>
+      Promise.all(Object.values(declared('storeFindings')).map((find) => find(store, quotaBytes))),
+    )
     const explained = await Promise.all(findings.map((finding) => explainQuota(url, world, finding)))
-    return bySeverity([...explained, ...(shards ?? [])])
+    return bySeverity([...explained, ...(ofBlocks ?? []).flat()])
   })
 }
 

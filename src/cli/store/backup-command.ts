@@ -3,7 +3,6 @@ import { basename, dirname } from 'node:path'
 import type { Command } from 'commander'
 import { formatBytes } from '../../core/contracts/byte-size.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { writeBackupFile } from '../../server/backup/backup-file.ts'
@@ -26,7 +25,7 @@ import { print, write } from '../output.ts'
 import { countingProgress } from '../progress.ts'
 import { addressesOf, commandWorld, targetUrl } from '../target.ts'
 import { registerVerifyCommand } from './verify-command.ts'
-import { openShardedStore } from '../../blocks/open-sharded-store.ts'
+import { openExistingShards } from '../../blocks/declared-adapters.ts'
 
 const takes = {
   '<file>': 'file to write, or - for standard output',
@@ -96,6 +95,7 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
       const newest = serializable ? await nodeOf(group) : undefined
       groups.push({ group, node: newest ?? (await nodeAt(address)) })
     }
+    const client = { endpoints: addressesOf(url), credentials: credentialsOf({}), timeoutMs: callTimeoutMs }
     const bytes = takeBackup({
       groups,
       all,
@@ -104,7 +104,7 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
       withoutMessages: options.withoutMessages === true,
       withoutBlobs: options.withoutBlobs === true,
       nodeOf,
-      openSharded: (name) => openSharded(world, url, name),
+      openSharded: (name) => openExistingShards(world, client, name),
       serializable,
       onProgress: progress.show,
     })
@@ -131,11 +131,6 @@ function waitingForLeaders(world: World, node: NodeClient): CalledNode {
         ? retry(world, () => node.operate(name, argument), { ...leaderWait, mayRepeat })
         : node.operate(name, argument),
   }
-}
-
-function openSharded(world: World, url: string, name: string): Promise<Store> {
-  const cluster = { endpoints: addressesOf(url), credentials: credentialsOf({}), timeoutMs: callTimeoutMs }
-  return openShardedStore(world, { ...cluster, shards: { name }, mustExist: true })
 }
 
 async function save(

@@ -13,9 +13,9 @@ import { InProcessLine } from '../../world/in-process-connection.ts'
 import { makeFolder } from './restored-folder.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
-import { openShardedStore } from '../../blocks/open-sharded-store.ts'
 import type { StoreState } from '../../core/model/snapshot.ts'
 import { declaredBackups } from '../../server/backup/declared-backups.ts'
+import { openExistingShards } from '../../blocks/declared-adapters.ts'
 
 export interface ReadStore extends Pick<Awaited<ReturnType<typeof readBack>>, 'holdings' | 'problems'> {
   readonly store: string
@@ -49,10 +49,8 @@ export async function trialRestore(
   try {
     for (const { id, name, state } of plan.groups)
       await readStore(name, openClusterStore(world, { ...client, group: id === 1 ? undefined : name }), state)
-    for (const { store: name } of backup.shards) {
-      const store = await openShardedStore(world, { ...client, shards: { name }, mustExist: true })
-      await readStore(name, store)
-    }
+    for (const name of declaredBackups().flatMap((each) => each.storesIn?.(backup) ?? []))
+      await readStore(name, await openExistingShards(world, client, name))
   } finally {
     await node.close()
   }

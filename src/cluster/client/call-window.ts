@@ -1,6 +1,11 @@
 import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
-import { isBlockKey, reserveShare, reserveShares } from '../../core/contracts/store-reserve.ts'
+import {
+  isBlockKey,
+  type ReserveShare,
+  reserveShares,
+  withoutBlocks,
+} from '../../core/contracts/store-reserve.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { StoreMutation } from '../../core/model/types.ts'
@@ -15,9 +20,11 @@ const minWindow = 4
 export class CallWindow {
   readonly #world: World
   readonly #queue: AdmissionQueue
+  readonly #reserveShare: ReserveShare
   #narrowUntilMs = 0
 
-  constructor(world: World) {
+  constructor(world: World, reserveShare = withoutBlocks) {
+    this.#reserveShare = reserveShare
     this.#world = world
     this.#queue = new AdmissionQueue(world, {
       place: 'store',
@@ -45,7 +52,7 @@ export class CallWindow {
     let refused: unknown
     const ticket = queue.wait({
       caller: blockOf(subject),
-      isFinishing: typeof subject !== 'string' && finishesWork(subject),
+      isFinishing: typeof subject !== 'string' && this.finishesWork(subject),
       deadlineMs,
       start: () => settle?.resolve(),
       refuse: (error) => {
@@ -74,16 +81,19 @@ export class CallWindow {
     if (excess > 0) this.#queue.concurrency = Math.max(minWindow, this.#queue.running - excess)
   }
 
+  /** Ends a job, releases a lock or frees room. Deletes of the user's keys do not count: they must not overtake puts. */
+  finishesWork(mutation: StoreMutation): boolean {
+    if (mutation.type !== 'txn') return mutation.type !== 'grantLease'
+    const first = mutation.then[0]
+    return (
+      (first?.op === 'delete' && isBlockKey(first.key)) ||
+      this.#reserveShare(mutation) === reserveShares.finish
+    )
+  }
+
   close(error: AlthingError): void {
     this.#queue.refuseAll(error)
   }
-}
-
-/** Ends a job, releases a lock or frees room. Deletes of the user's keys do not count: they must not overtake puts. */
-export function finishesWork(mutation: StoreMutation): boolean {
-  if (mutation.type !== 'txn') return mutation.type !== 'grantLease'
-  const first = mutation.then[0]
-  return (first?.op === 'delete' && isBlockKey(first.key)) || reserveShare(mutation) === reserveShares.finish
 }
 
 /** Each block is a caller of its own, so a flood of puts starves no election in the same process. */

@@ -7,11 +7,13 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterStore } from './cluster-client.ts'
 import type { EndpointPool } from './endpoint-pool.ts'
+import type { ReserveShare } from '../../core/contracts/store-reserve.ts'
 
 /** The parts of a cluster's client that an adapter may use. */
 export interface ClientParts {
   readonly world: World
   readonly timeoutMs: number
+  readonly reserveShare: ReserveShare
   /** New connections, which close with the store. Throws `closed`. */
   openPool(): EndpointPool
   /** A new client of the default store. The caller closes it. */
@@ -20,6 +22,8 @@ export interface ClientParts {
 
 /** Blocks implement the optional contracts of a cluster's store through these. */
 export interface ClientAdapters<Link = unknown> {
+  /** By the keys that the blocks declare. */
+  readonly reserveShare?: ReserveShare
   clusterLog?(client: ClientParts): Promise<Log>
   /** `pool` has the store's own connections, to its group. */
   clusterJobs?(client: ClientParts, store: Store, pool: EndpointPool): Promise<JobStore>

@@ -52,13 +52,14 @@ import { allLeases, type LeasePage } from '../store/lease-pages.ts'
 import { unwrapReply } from '../store/unwrap-reply.ts'
 import { problemOfWatch } from '../store/watch-validation.ts'
 import { callCluster } from './call.ts'
-import { CallWindow, finishesWork } from './call-window.ts'
+import { CallWindow } from './call-window.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { CommandStamps } from './command-stamps.ts'
 import { clusterCapabilities } from './cluster-capabilities.ts'
 import { EndpointPool, type NodeSpeaker } from './endpoint-pool.ts'
 import { decodeRenewals, type Method, malformed, methods } from './protocol.ts'
 import { type ClientAdapters, type ClientParts, noAdapter } from './client-adapters.ts'
+import { withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
 export interface ClusterStoreOptions {
   /** `host:port` of one or more nodes. */
@@ -114,7 +115,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     this.#timeoutMs = options.timeoutMs ?? defaultTimeoutMs
     this.#options = options
     this.hasRole = (options.credentials ?? options.node) !== undefined || world.network.isSecured === true
-    this.#window = new CallWindow(world)
+    this.#window = new CallWindow(world, adapters.reserveShare)
     this.#pool = this.#newPool(options.endpoints, options.group)
     this.#pool.onBusy = (excess) => this.#window.narrow(excess)
     if (renewal !== undefined) this.renewal = renewal
@@ -253,6 +254,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     return {
       world: this.#world,
       timeoutMs: this.#timeoutMs,
+      reserveShare: this.#adapters.reserveShare ?? withoutBlocks,
       openPool: () => this.#anotherPool(),
       openDefaultStore: () =>
         new ClusterStore(
@@ -382,7 +384,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     isLocal = false,
   ): Promise<T> {
     const timeoutMs = options.timeoutMs ?? this.#timeoutMs
-    const isNewWork = (): boolean => mutation === undefined || !finishesWork(mutation)
+    const isNewWork = (): boolean => mutation === undefined || !this.#window.finishesWork(mutation)
     const request = {
       method,
       body,

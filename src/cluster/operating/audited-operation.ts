@@ -3,8 +3,8 @@ import { withoutSecrets } from '../access/audit-log.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
 import { type Caller, isByInvitation } from './operator-calls.ts'
 
-/** What operators ask for again and again to look at, and what is told of traces: it changes no data, and has no line in the audit log unless it is refused. */
-const looks = /\.(list|status|describe|check|read|hash|health|metrics)$|^telemetry\./
+/** What operators ask for again and again to look at: it changes no data, and has no line in the audit log unless it is refused. */
+const looks = /\.(list|status|describe|check|read|hash|health|metrics)$/
 
 /**
  * Does what an operator asks for, between two lines of the audit log. Rejects with `unavailable` (outcome none) when the first cannot be written: nothing is done then.

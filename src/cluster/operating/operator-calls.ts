@@ -58,9 +58,18 @@ export const itself: Caller = { name: 'cluster', remoteAddress: '' }
  */
 export class OperatorCalls {
   readonly #calls = new Map<string, OperatorCall>()
+  readonly #unaudited = new Set<string>()
 
-  register(calls: Readonly<Record<string, OperatorCall>>): void {
-    for (const [name, call] of Object.entries(calls)) this.#calls.set(name, call)
+  /** `isAudited` false: the calls are frequent and change no data, so only their refusals reach the audit log. */
+  register(calls: Readonly<Record<string, OperatorCall>>, { isAudited = true } = {}): void {
+    for (const [name, call] of Object.entries(calls)) {
+      this.#calls.set(name, call)
+      if (!isAudited) this.#unaudited.add(name)
+    }
+  }
+
+  isAudited(name: string): boolean {
+    return !this.#unaudited.has(name)
   }
 
   get names(): readonly string[] {

@@ -246,7 +246,8 @@ export class ClientSession {
     const { remoteAddress } = this.#connection
     const caller = { name: who, remoteAddress, isForwarded: (request.flags & forwardedFlag) !== 0 }
     this.#operationsUnderWay++
-    auditedOperation(this.access.control.audit, { name, argument, caller }, () => work(caller))
+    const audit = this.#options.operators.isAudited(name) ? this.access.control.audit : undefined
+    auditedOperation(audit, { name, argument, caller }, () => work(caller))
       .then(
         (answer) => this.replies.reply(request.id, undefined, () => answer),
         (error: unknown) => this.replies.fail(request.id, asAlthingError(error)),

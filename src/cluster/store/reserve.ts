@@ -1,4 +1,9 @@
-import { isBlockKey, reserveShare, reserveShares, reserveSize } from '../../core/contracts/store-reserve.ts'
+import {
+  isBlockKey,
+  type ReserveShare,
+  reserveShares,
+  reserveSize,
+} from '../../core/contracts/store-reserve.ts'
 import type { KeyValue, Operation } from '../../core/contracts/store.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
 import type { TxnMutation } from '../../core/model/txn.ts'
@@ -11,12 +16,14 @@ type Lookup = (key: string) => KeyValue | undefined
 /** Admits transactions to the reserve of a full store or shard; see `store-reserve.ts`. */
 export class Reserve {
   readonly #get: Lookup
+  readonly #shareOf: ReserveShare
   #quotaBytes = 0
   /** Where the reserve begins: at the quota, unless the store was found far above it, as after lowering the quota. */
   #floorBytes = 0
   #lowDiskBytesLeft = lowDiskBytes
 
-  constructor(get: Lookup) {
+  constructor(get: Lookup, shareOf: ReserveShare) {
+    this.#shareOf = shareOf
     this.#get = get
   }
 
@@ -28,7 +35,7 @@ export class Reserve {
       this.#floorBytes = usedBytes > quotaBytes + reserveBytes ? usedBytes : quotaBytes
     }
     this.#floorBytes = Math.max(quotaBytes, Math.min(this.#floorBytes, usedBytes))
-    const share = reserveShare(txn)
+    const share = this.#shareOf(txn)
     if (share > 0 && usedBytes + addedBytes <= this.#floorBytes + share * reserveBytes) return true
     return share !== reserveShares.start && this.#shrinks(txn)
   }
@@ -36,7 +43,7 @@ export class Reserve {
   /** Every write lengthens the log, so no work starts, and the rest has a fixed budget. */
   admitsOnLowDisk(txn: TxnMutation, dataBytes: number): boolean {
     if (this.#shrinks(txn)) return true
-    if (reserveShare(txn) < reserveShares.finish || dataBytes > this.#lowDiskBytesLeft) return false
+    if (this.#shareOf(txn) < reserveShares.finish || dataBytes > this.#lowDiskBytesLeft) return false
     this.#lowDiskBytesLeft -= dataBytes
     return true
   }

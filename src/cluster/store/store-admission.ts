@@ -8,6 +8,7 @@ import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import { checkRequest, type RequestLimits, requestLimits } from './request-limits.ts'
 import { Reserve } from './reserve.ts'
+import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
 /** Bounds that the leader keeps by refusing commands before they enter the log. They decide no reply of the model, so nodes may differ in them for a while. */
 export interface StoreBounds {
@@ -19,6 +20,8 @@ export interface StoreBounds {
   readonly keysPerLeaseMax: number
   /** Sizes of requests, within those of `storeLimits`. */
   readonly request: Partial<RequestLimits>
+  /** Set when the store is opened, from the keys that the blocks declare. */
+  readonly reserveShare?: ReserveShare
 }
 
 export const storeBounds: StoreBounds = {
@@ -74,7 +77,7 @@ export class StoreAdmission {
 
   constructor(model: StoreModel, bounds: Partial<StoreBounds> = {}) {
     this.#model = model
-    this.#reserve = new Reserve((key) => model.get(key))
+    this.#reserve = new Reserve((key) => model.get(key), bounds.reserveShare ?? withoutBlocks)
     this.#bounds = checkStoreBounds(bounds)
     this.#limits = requestLimits(this.#bounds.request)
   }
@@ -192,4 +195,12 @@ export function validateQuota(bytes: number): void {
 function validateBound(field: string, value: number, max: number): void {
   if (Number.isSafeInteger(value) && value >= 1 && value <= max) return
   throw invalidArgument(field, value, `an integer from 1 to ${max}`)
+}
+
+/** A store's options, with the reserve for the blocks that it is opened with. */
+export function withReserve<Options extends { readonly bounds?: Partial<StoreBounds> }>(
+  options: Options,
+  { reserveShare }: Pick<StoreBounds, 'reserveShare'>,
+): Options {
+  return { ...options, bounds: { ...options.bounds, reserveShare } }
 }

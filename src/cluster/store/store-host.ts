@@ -30,6 +30,7 @@ import { type RequestLimits, requestLimits } from './request-limits.ts'
 import { SpaceWarning } from './space-warning.ts'
 import { StoreAdmission, type StoreBounds, type StoreSpace, validateQuota } from './store-admission.ts'
 import { WatchHub, type WatchHubBounds, type Watcher, type WatchSink } from './watch-hub.ts'
+import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
 export type Consistency = 'linearizable' | 'serializable'
 
@@ -62,6 +63,7 @@ export class StoreHost implements GroupCopy {
   readonly mayHaveLiars: boolean
   /** Set where the operator has tightened them. */
   readonly requestLimits: RequestLimits | undefined
+  readonly reserveShare: ReserveShare
   readonly #world: World
   readonly #replayedIndex: number
   readonly #admission: StoreAdmission
@@ -88,6 +90,7 @@ export class StoreHost implements GroupCopy {
     this.model = model
     this.watches = new WatchHub(world, model, options)
     this.#admission = new StoreAdmission(model, options.bounds)
+    this.reserveShare = options.bounds?.reserveShare ?? withoutBlocks
     this.requestLimits = requestLimits(options.bounds?.request ?? {})
     this.#spaceWarning = new SpaceWarning(world.logger)
     this.group = start.replicate(

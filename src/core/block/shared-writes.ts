@@ -2,7 +2,6 @@ import { detached } from '../base/async-context.ts'
 import { flattened } from '../base/flattened.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import { addsWork } from '../contracts/store-reserve.ts'
 import type { Compare, Operation, Store } from '../contracts/store.ts'
 import { limitsOf } from '../contracts/store.ts'
 
@@ -17,6 +16,8 @@ interface DueWrite extends QueueWrite {
 
 /** More would wait for the disk, and not share a transaction. */
 const inFlightMax = 3
+type AddsWork = (operations: readonly Operation[]) => boolean
+
 const bytesMax = 256 * 1024
 
 /**
@@ -26,11 +27,13 @@ const bytesMax = 256 * 1024
 export class SharedWrites {
   readonly #store: Store
   readonly #operationsMax: number
+  readonly #addsWork: AddsWork
   #due: DueWrite[] = []
   #inFlight = 0
   #isFlushing = false
 
-  constructor(store: Store) {
+  constructor(store: Store, addsWork: AddsWork) {
+    this.#addsWork = addsWork
     this.#store = store
     this.#operationsMax = limitsOf(store.capabilities).txnOperationsMax
   }
@@ -81,7 +84,7 @@ export class SharedWrites {
     try {
       const { succeeded, revision } = await this.#store.txn({
         compare: flattened(group, ({ compare }) => compare),
-        then: flattened(newWorkFirst(group), ({ then }) => then),
+        then: flattened(newWorkFirst(group, this.#addsWork), ({ then }) => then),
       })
       const writtenAt = succeeded ? revision : undefined
       if (succeeded || group.length === 1) for (const { isWritten } of group) isWritten.resolve(writtenAt)
@@ -98,7 +101,7 @@ export class SharedWrites {
 }
 
 /** Otherwise a new job would enter the reserve of a full store together with the end of another. */
-function newWorkFirst(group: readonly DueWrite[]): readonly DueWrite[] {
+function newWorkFirst(group: readonly DueWrite[], addsWork: AddsWork): readonly DueWrite[] {
   const at = group.findIndex(({ then }) => addsWork(then))
   return at <= 0 ? group : [...group.slice(at), ...group.slice(0, at)]
 }

@@ -50,6 +50,20 @@ export interface Rewrite {
   readonly lease?: LeaseId
 }
 
+/** Data that a block keeps in an engine's plain keys where there are such, and else in store keys. */
+export type PlainData = { readonly prefix: string; readonly storePrefix: string } & (
+  | {
+      /** A migration copies each value to a store key of the same name, which lives until this time. */
+      untilMs(value: Uint8Array): number
+    }
+  | {
+      /** A migration leaves it behind, and says so in these words. */
+      readonly left: string
+      /** Store keys that were copied have missed changes since the old store began to use plain keys. */
+      readonly isStaleInStore?: boolean
+    }
+)
+
 /** What data a block has, and where. Backup, migration, quotas and `doctor` work from this. */
 export interface BlockData {
   /** The last family that matches a key describes it. */
@@ -58,6 +72,7 @@ export interface BlockData {
   readonly topics?: string
   /** Prefix of the keys of its blobs. */
   readonly blobs?: ByteString
+  readonly plain?: PlainData
   /** As {@link KeyFamily.rewrite}, for records that span several keys. */
   readonly rewrites?: (move: Move) => AsyncIterable<Rewrite>
   /** How an operator frees its room in a full store. `doctor` prints it. */

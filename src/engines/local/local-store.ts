@@ -37,7 +37,7 @@ import { closedError, CommandStore } from '../../cluster/store/command-store.ts'
 import { defaultTimeoutMs, withDeadline } from '../../cluster/store/deadline.ts'
 import { allLeases } from '../../cluster/store/lease-pages.ts'
 import { ownBatch, ownKeyValue, ownTxnReply } from '../../cluster/store/own-copies.ts'
-import type { StoreBounds } from '../../cluster/store/store-admission.ts'
+import { type StoreBounds, withReserve } from '../../cluster/store/store-admission.ts'
 import type { Callback } from '../../cluster/store/group-copy.ts'
 import { StoreHost } from '../../cluster/store/store-host.ts'
 import { LocalBroadcast } from './local-broadcast.ts'
@@ -67,9 +67,10 @@ export interface LocalStoreOptions {
 
 /** `openLocalStore` with the given adapters. */
 export async function startLocalStore(
-  options: LocalStoreOptions,
-  { localLog, localBlobs, localJobs }: EngineAdapters,
+  given: LocalStoreOptions,
+  { localLog, localBlobs, localJobs, reserveShare }: EngineAdapters,
 ): Promise<LocalStore> {
+  const options = withReserve(given, { reserveShare })
   const { world, directory } = options
   const node =
     directory === undefined

@@ -7,6 +7,7 @@ import { type NatsRenewalEngine, renewalEntry } from './renewal-thread.ts'
 import { NatsStore } from './nats-store.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
+import { withReserve } from '../../cluster/store/store-admission.ts'
 
 export type { NatsStore, NatsStoreOptions }
 
@@ -14,7 +15,7 @@ export type { NatsStore, NatsStoreOptions }
 export async function connectNats(
   world: World,
   options: NatsStoreOptions,
-  { natsLog }: EngineAdapters,
+  { natsLog, reserveShare }: EngineAdapters,
 ): Promise<NatsStore> {
   const checked = checkNatsOptions(options)
   const { log, connection, capabilities, ownsConnection, access } = await openNatsLog(world, checked)
@@ -22,7 +23,7 @@ export async function connectNats(
   const { timeoutMs, streams } = checked
   const subject = streams.broadcastSubject
   return await NatsStore.open(world, log, {
-    ...options,
+    ...withReserve(options, { reserveShare }),
     timeoutMs,
     capabilities,
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),

@@ -17,6 +17,7 @@ import { type RenewalEngine, renewalEntry } from './renewal-thread.ts'
 import { capabilitiesOf, evictedKeys, readSettings, weaknessesOf } from './server-settings.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
+import { withoutBlocks } from '../../core/contracts/store-reserve.ts'
 
 export type { RedisStoreOptions }
 /** A store in Redis or Valkey; see `docs/engines/redis.md`. */
@@ -84,7 +85,14 @@ function storeOn(
   const { partitions } = founding
   const capabilities = capabilitiesOf(settings, server)
   const calls = new Calls<ScriptCall, unknown>(world, connection, timeoutMs)
-  const commands = new RedisCommands({ calls, place, keepBytes, inspect: () => inspect(opening, partitions) })
+  const { reserveShare = withoutBlocks } = adapters
+  const commands = new RedisCommands({
+    calls,
+    place,
+    keepBytes,
+    reserveShare,
+    inspect: () => inspect(opening, partitions),
+  })
   const engine = { name: place.name, identity: connection.identity, mayBeginAnew: !capabilities.fencing }
   const renewal =
     config && renewalOf(renewalEntry, { ...engine, config, timeoutMs, founding } satisfies RenewalEngine)
@@ -93,8 +101,15 @@ function storeOn(
     store.makeRoom()
   }
   const openJobs = async (): Promise<JobStore> => {
-    const jobs = await (adapters.redisJobs?.({ world, factory, connection, place, timeoutMs, makeRoom }) ??
-      noAdapter('queues'))
+    const jobs = await (adapters.redisJobs?.({
+      world,
+      factory,
+      connection,
+      place,
+      timeoutMs,
+      makeRoom,
+      reserveShare,
+    }) ?? noAdapter('queues'))
     if (founding.isGuarded) jobs.run = () => Promise.reject(evicts(server, 'jobs'))
     return jobs
   }

@@ -1,6 +1,6 @@
 import { type ByteString, byteStringFromBytes } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import { reserveShare, reserveShares } from '../../core/contracts/store-reserve.ts'
+import { type ReserveShare, reserveShares, withoutBlocks } from '../../core/contracts/store-reserve.ts'
 import {
   type LeaseId,
   type LeaseStatus,
@@ -56,6 +56,7 @@ export interface RedisCommandsOptions {
   readonly keepBytes?: number | undefined
   /** Looks whether the server still keeps what the capabilities say. Never rejects. */
   readonly inspect?: () => Promise<void>
+  readonly reserveShare?: ReserveShare
 }
 
 /** The commands of a store in Redis or Valkey: keys with one hash tag, changed only by scripts. */
@@ -64,6 +65,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly gets: Batches<ByteString, RangeReply, ScriptCall, unknown>
   readonly broadcasts: Batches<Uint8Array, unknown, ScriptCall, unknown>
   readonly #place: Place
+  readonly #reserveShare: ReserveShare
   readonly #keepBytes: string
   readonly #run: RunScript
   readonly #changes: ChangesReader
@@ -72,7 +74,14 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   /** A write was refused, and the history has not been purged since. */
   isFull = false
 
-  constructor({ calls, place, keepBytes = -1, inspect = () => Promise.resolve() }: RedisCommandsOptions) {
+  constructor({
+    calls,
+    place,
+    keepBytes = -1,
+    inspect = () => Promise.resolve(),
+    reserveShare = withoutBlocks,
+  }: RedisCommandsOptions) {
+    this.#reserveShare = reserveShare
     this.#keepBytes = String(keepBytes)
     this.writes = writeBatches(place, calls.world.random, this.#keepBytes)
     this.gets = getBatches(place)
@@ -89,7 +98,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
       mutation.type === 'txn'
         ? [...mutation.then, ...mutation.else].some(({ op }) => op === 'put')
         : mutation.type === 'grantLease'
-    const share = mutation.type === 'txn' ? reserveShare(mutation) : reserveShares.upkeep
+    const share = mutation.type === 'txn' ? this.#reserveShare(mutation) : reserveShares.upkeep
     return { args: [String(share), ...commandArgs(mutation)], grows }
   }
 

@@ -26,6 +26,8 @@ export interface BlockBackup extends BackupListing {
   save(store: BegunStore, options: TakeBackupOptions): BlockSaving | undefined
   check(fileName: string): BlockCheck
   plan(restore: RestoreStart): BlockRestore
+  /** The names of the stores that it saved, which a trial restore reads too. */
+  storesIn?(backup: VerifiedBackup): readonly string[]
   /** What a trial restore cannot or need not read in a store. `state` is absent unless the store is one group. */
   unreadIn?(
     store: { readonly name: string; readonly state: StoreState | undefined },

@@ -14,7 +14,6 @@ export const declaredData: Readonly<Record<DataOwner | keyof Declared<'services'
   system: {
     keys: [
       { prefix: '/althing/accepted/', lifetime: 'process' },
-      { prefix: '/althing/alerts/', lifetime: 'durable' },
       { prefix: '/althing/doctor/', lifetime: 'process' },
       { prefix: '/althing/etcd/', lifetime: 'expiring', isRenewable: true },
       { prefix: '/althing/fencing/', lifetime: 'durable' },

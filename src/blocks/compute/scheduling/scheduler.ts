@@ -24,6 +24,7 @@ import { Pool } from './pool.ts'
 import { ServiceKeeper } from './service-keeper.ts'
 import { Stragglers } from './stragglers.ts'
 import { jobUpkeep, type Now, runUpkeep, stopping } from './upkeep.ts'
+import { addsJob } from '../../queues/queue-reserve.ts'
 
 export interface SchedulerParts {
   readonly store: Store
@@ -68,7 +69,7 @@ class SchedulerTerm {
     this.#parts = parts
     this.#hold = hold
     this.#over = anySignal([signal, hold.lost, this.#end.signal])
-    this.#writes = new SharedWrites(parts.store)
+    this.#writes = new SharedWrites(parts.store, addsJob)
     // Wall clocks differ and are set. Waits count from when this scheduler first sees a record.
     this.#pool = new Pool(() => parts.world.clock.monotonicMs())
     this.#services = new ServiceKeeper(this.#pool, () => randomId(parts.world))

@@ -3,9 +3,14 @@ import { lateModule } from '../../../core/base/late-module.ts'
 import type { ClientParts } from '../../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../../../engines/engine-adapters.ts'
 
-export async function shardLink({ world, openPool, timeoutMs }: ClientParts): Promise<ShardLink> {
+export async function shardLink({
+  world,
+  openPool,
+  timeoutMs,
+  reserveShare,
+}: ClientParts): Promise<ShardLink> {
   const { ShardLink } = await lateModule(() => import('./shard-link.ts'))
-  return new ShardLink(world, openPool(), timeoutMs)
+  return new ShardLink(world, openPool(), timeoutMs, reserveShare)
 }
 
 export const shardAdapters: EngineAdapters = {

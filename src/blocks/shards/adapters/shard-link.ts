@@ -9,6 +9,7 @@ import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
 import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { methods } from '../../../cluster/client/protocol.ts'
 import { type PlacedMap, type ShardPlace, shardVerbs, shardMethod } from '../server/shard-calls.ts'
+import type { ReserveShare } from '../../../core/contracts/store-reserve.ts'
 
 export interface ShardCall extends CallOptions {
   /** A `change` may be sent again and again; a `change-once` is not sent again once it may have been applied. */
@@ -33,10 +34,12 @@ export class ShardLink {
   readonly timeoutMs: number
   readonly #world: World
   readonly #pool: EndpointPool
+  readonly #reserveShare: ReserveShare | undefined
   readonly #windows = new Map<number, CallWindow>()
   readonly #shards = new Map<number, Copies>()
 
-  constructor(world: World, pool: EndpointPool, timeoutMs: number) {
+  constructor(world: World, pool: EndpointPool, timeoutMs: number, reserveShare?: ReserveShare) {
+    this.#reserveShare = reserveShare
     this.#world = world
     this.#pool = pool
     pool.onBusy = (excess, address) => this.#narrow(excess, address)
@@ -130,7 +133,7 @@ export class ShardLink {
 
   /** Each shard has its own, so one that is hot or down holds up no other. */
   windowOf(shard: number): CallWindow {
-    if (!this.#windows.has(shard)) this.#windows.set(shard, new CallWindow(this.#world))
+    if (!this.#windows.has(shard)) this.#windows.set(shard, new CallWindow(this.#world, this.#reserveShare))
     return this.#windows.get(shard) as CallWindow
   }
 

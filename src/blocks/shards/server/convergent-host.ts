@@ -37,7 +37,7 @@ export class ConvergentHost implements ShardCopy {
   readonly #machine: ConvergentMachine
   readonly #meter: CallMeter
   readonly #quota = new ShardQuota({
-    quotaBytes: () => this.#options.home().space.quotaBytes,
+    home: () => this.#options.home(),
     size: () => this.#state,
     // A call has one operation, so none both puts and deletes.
     get: () => undefined,

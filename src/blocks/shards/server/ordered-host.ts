@@ -51,7 +51,7 @@ export class OrderedHost implements ShardCopy {
   readonly #reaper: LeaseReaper
   #model: ShardModel
   readonly #quota = new ShardQuota({
-    quotaBytes: () => this.#options.home().space.quotaBytes,
+    home: () => this.#options.home(),
     size: () => ({ keys: this.#model.keys.tree.size, bytes: this.#model.keys.bytes }),
     get: (key) => this.#model.keys.get(key),
   })

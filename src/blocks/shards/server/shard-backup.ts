@@ -57,6 +57,7 @@ export const shardBackup: BlockBackup = {
       })),
     ),
   }),
+  storesIn: ({ shards }) => shards.map(({ store }) => store),
   savedIn: ({ shards }) => ({ shards }),
   restoredFrom: ({ shards }, from) => ({ shards: from === 1 ? shards : [] }),
   save({ answer }, options) {

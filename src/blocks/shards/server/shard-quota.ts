@@ -3,9 +3,11 @@ import type { KeyValue } from '../../../core/contracts/store.ts'
 import { countedBytes, versionBytes } from '../../../core/model/store-size.ts'
 import type { TxnMutation } from '../../../core/model/txn.ts'
 import { Reserve } from '../../../cluster/store/reserve.ts'
+import type { StoreHost } from '../../../cluster/store/store-host.ts'
 
 interface ShardContent {
-  quotaBytes(): number
+  /** Group 1, whose quota and reserve apply to each shard. */
+  home(): StoreHost
   size(): { readonly keys: number; readonly bytes: number }
   get(key: string): KeyValue | undefined
 }
@@ -19,7 +21,10 @@ export class ShardQuota {
 
   constructor(shard: ShardContent) {
     this.#shard = shard
-    this.#reserve = new Reserve((key) => shard.get(key))
+    this.#reserve = new Reserve(
+      (key) => shard.get(key),
+      (txn) => shard.home().reserveShare(txn),
+    )
   }
 
   refuseGrowth(reason: string | undefined): void {
@@ -33,7 +38,7 @@ export class ShardQuota {
     for (const each of [...txn.then, ...txn.else]) if (each.op === 'put') added += versionBytes(each)
     if (added === 0) return 0
     const bytes = countedBytes(this.#shard.size())
-    const quotaBytes = this.#shard.quotaBytes()
+    const quotaBytes = this.#shard.home().space.quotaBytes
     const reason = this.#refusedFor
     if (reason !== undefined && !this.#reserve.admitsOnLowDisk(txn, added)) throw refusal('no-space', reason)
     const inFlight = this.#bytesInFlight + added

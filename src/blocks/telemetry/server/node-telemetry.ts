@@ -72,7 +72,7 @@ export class NodeTelemetry {
     this.#others = new OtherMembers(options)
     registerLogCalls(options.logs, this.#others, node.operators)
     registerFigureCalls(options.figures, this.#others, node.operators)
-    node.operators.register(this.#calls())
+    node.operators.register(this.#calls(), { isAudited: false })
   }
 
   /** Has the spans kept where they belong. Those of a node that does not answer are kept here. */

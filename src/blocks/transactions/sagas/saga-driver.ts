@@ -19,6 +19,7 @@ import { digestOf } from '../digest.ts'
 import { Journal, type JournalParts } from './journal.ts'
 import { queueOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
+import { addsJob } from '../../queues/queue-reserve.ts'
 
 export interface SagaOptions {
   /** How many this process drives at a time. Those that wait do not count. Default 100. */
@@ -54,7 +55,7 @@ export class SagaDriver {
       store,
       world,
       reads: new SharedReads(store, world),
-      writes: new SharedWrites(store),
+      writes: new SharedWrites(store, addsJob),
       cancelJob: (queue, id) => this.queue(queue).cancel(id),
       wake: (queue, path, delayMs) =>
         this.queue(queue).writes(path, {

@@ -55,7 +55,7 @@ export class RedisJobs implements JobStore {
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
-    const encoded = steps.map(stepArgs)
+    const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0

@@ -1,7 +1,7 @@
 import { flattened } from '../../../../core/base/flattened.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
-import { reserveShare, reserveShares } from '../../../../core/contracts/store-reserve.ts'
+import { keysUnder, type ReserveShare, reserveShares } from '../../../../core/contracts/store-reserve.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import type { Random } from '../../../../core/contracts/world.ts'
 import { validateMutation } from '../../../../core/model/validate.ts'
@@ -13,8 +13,9 @@ import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import { isPlainJob } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
 import { runScript } from './scripts/run.ts'
+import { queueReserve } from '../../queue-reserve.ts'
 
-const unmovedKeys = /^\/althing\/queues\/[^/]+\/(inbox|jobs|done|dead)\//
+const unmovedKeys = keysUnder(queueReserve.unmoved)
 
 /** The server does nothing else during a step. */
 export const atomicJobsMax = 50_000
@@ -42,7 +43,7 @@ export function stepBatches(
 }
 
 /** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
-export function stepArgs(step: JobStep): RedisArgument[] | AlthingError {
+export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgument[] | AlthingError {
   const { commands, isAtomic = false, unlessKeysIn } = step
   const txn = step.txn && ({ ...step.txn, type: 'txn', else: [] } as const)
   const json = JSON.stringify(commands.map(sentForm))
@@ -54,7 +55,7 @@ export function stepArgs(step: JobStep): RedisArgument[] | AlthingError {
   }
   return [
     json,
-    `${shareOf(step) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainAdd(step) ? 'p' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainAdd(step) ? 'p' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
@@ -99,7 +100,7 @@ function tooLarge(what: string, limit: number): AlthingError {
 }
 
 /** How much of a full server's reserve the step may use. `undefined`: it only frees room. */
-function shareOf({ commands, txn }: JobStep): number | undefined {
+function shareOf({ commands, txn }: JobStep, reserveShare: ReserveShare): number | undefined {
   const has = (type: JobCommand['type']): boolean => commands.some((command) => command.type === type)
   const changes = (test: (change: JobChange) => boolean): boolean =>
     commands.some((command) => command.type === 'change' && command.changes.some(test))

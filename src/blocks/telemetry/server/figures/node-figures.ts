@@ -14,20 +14,23 @@ export function registerFigureCalls(
   others: OtherMembers,
   operators: OperatorCalls,
 ): void {
-  operators.register({
-    'telemetry.figures.add': async (argument) => {
-      const { body, format } = checkedDocument('body', otlpBody, argument)
-      const { taken, rejected } = decodeFigures(body, format)
-      for (const { name, service, labels, by } of taken) totals.add({ name, service, labels }, by)
-      return rejected
+  operators.register(
+    {
+      'telemetry.figures.add': async (argument) => {
+        const { body, format } = checkedDocument('body', otlpBody, argument)
+        const { taken, rejected } = decodeFigures(body, format)
+        for (const { name, service, labels, by } of taken) totals.add({ name, service, labels }, by)
+        return rejected
+      },
+      'telemetry.figures.list': async (argument) => {
+        const { isHere = false } = checkedDocument('question', listForm, argument)
+        if (isHere) return totals.all as unknown as Plain
+        const theirs = await others.ask<FigureTotal>('telemetry.figures.list', { isHere: true })
+        return summed([...totals.all, ...theirs]) as unknown as Plain
+      },
     },
-    'telemetry.figures.list': async (argument) => {
-      const { isHere = false } = checkedDocument('question', listForm, argument)
-      if (isHere) return totals.all as unknown as Plain
-      const theirs = await others.ask<FigureTotal>('telemetry.figures.list', { isHere: true })
-      return summed([...totals.all, ...theirs]) as unknown as Plain
-    },
-  })
+    { isAudited: false },
+  )
 }
 
 /** The most frequent first. */

@@ -16,15 +16,18 @@ export function registerLogCalls(store: LogStore, others: OtherMembers, operator
     const theirs = await others.ask<LogLine>('telemetry.logs.find', { question, isHere: true })
     return newestFirst([...store.find(question), ...theirs]).slice(0, question.limit)
   }
-  operators.register({
-    'telemetry.logs.add': async (argument) => {
-      const { body, format } = checkedDocument('body', otlpBody, argument)
-      store.add(decodeLogs(body, format))
-      return 0
+  operators.register(
+    {
+      'telemetry.logs.add': async (argument) => {
+        const { body, format } = checkedDocument('body', otlpBody, argument)
+        store.add(decodeLogs(body, format))
+        return 0
+      },
+      'telemetry.logs.find': async (argument) => {
+        const { question, isHere = false } = checkedDocument('question', findForm, argument)
+        return (isHere ? store.find(question) : await find(question)) as unknown as Plain
+      },
     },
-    'telemetry.logs.find': async (argument) => {
-      const { question, isHere = false } = checkedDocument('question', findForm, argument)
-      return (isHere ? store.find(question) : await find(question)) as unknown as Plain
-    },
-  })
+    { isAudited: false },
+  )
 }
