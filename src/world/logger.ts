@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import type pino from 'pino'
+import { isError } from '../core/base/any-realm.ts'
 import { visibleJson } from '../core/base/visible-text.ts'
 import { currentTrace } from '../core/contracts/tracing.ts'
 import type { Logger, LogLevel } from '../core/contracts/world.ts'
@@ -47,7 +48,7 @@ function plainFields(fields: Readonly<Record<string, unknown>>): Record<string, 
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [
       name,
-      value instanceof Error ? loadPino().stdSerializers.err(value) : value,
+      isError(value) ? loadPino().stdSerializers.err(value) : value,
     ]),
   )
 }

@@ -1,3 +1,4 @@
+import { isError } from '../core/base/any-realm.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import { tlsReason } from './tls-reasons.ts'
 
@@ -75,6 +76,6 @@ function codeOf(error: unknown): string {
 
 /** Of several addresses behind one name each has failed: such an error has no text of its own. */
 function textOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error)
+  if (!isError(error)) return String(error)
   return error.message === '' ? codeOf(error) || error.name : error.message
 }

@@ -7,6 +7,7 @@
 //
 // Both proofs and the key of the connection come from the host's secret, which travels only through the store.
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { isError } from '../../core/base/any-realm.ts'
 import { overloaded } from '../../core/admission/overloaded.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -140,7 +141,7 @@ interface WireError {
 
 /** An error keeps its name, its message, and those of its own fields that are JSON. */
 export function errorJson(error: unknown): string {
-  const name = error instanceof Error ? error.name : 'Error'
+  const name = isError(error) ? error.name : 'Error'
   const message = errorText(error).slice(0, 10_000)
   try {
     const fields = typeof error === 'object' ? { ...error } : {}

@@ -1,10 +1,12 @@
+import { isError } from './any-realm.ts'
+
 /** The message of a failure, whatever was thrown. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  return isError(error) ? error.message : String(error)
 }
 
 /** The stack trace of an error, fit to be stored. In the simulator it has no frames: see `World.isSimulated`. */
 export function stackOf(error: unknown, world: { readonly isSimulated?: boolean }): string | undefined {
-  if (!(error instanceof Error)) return undefined
+  if (!isError(error)) return undefined
   return (world.isSimulated === true ? String(error) : error.stack)?.slice(0, 8_000)
 }

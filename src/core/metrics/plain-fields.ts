@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { isError } from '../base/any-realm.ts'
 import { failureText } from '../base/failure-text.ts'
 import type { AttributeValue } from '../contracts/tracing.ts'
 
@@ -24,7 +25,7 @@ function plainValue(value: unknown): AttributeValue {
 
 export function textOf(value: unknown): string {
   if (typeof value === 'string') return value
-  if (value instanceof Error) return failureText(value)
+  if (isError(value)) return failureText(value)
   if (typeof value !== 'object') return String(value)
   try {
     return JSON.stringify(value, readable) ?? String(value)
@@ -35,7 +36,7 @@ export function textOf(value: unknown): string {
 
 /** JSON writes errors, maps and sets as `{}`, and throws at a bigint. */
 function readable(_: string, value: unknown): unknown {
-  if (value instanceof Error) return failureText(value)
+  if (isError(value)) return failureText(value)
   if (value instanceof Map || value instanceof Set) return [...value]
   return typeof value === 'bigint' ? String(value) : value
 }

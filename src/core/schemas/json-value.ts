@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { isPlainObject } from '../base/any-realm.ts'
 import type { JsonValue } from '../base/json-value.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 
@@ -26,9 +27,9 @@ export function jsonValue(field: string, value: unknown, depth = 0): JsonValue {
 }
 
 function jsonContainer(field: string, value: object, depth: number): JsonValue {
-  if (Array.isArray(value)) return value.map((item, i) => jsonValue(`${field}.${i}`, item, depth + 1))
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype !== Object.prototype && prototype !== null)
+  // `map` alone would give an array of the caller's realm, which `equalJson` tells from ours.
+  if (Array.isArray(value)) return [...value.map((item, i) => jsonValue(`${field}.${i}`, item, depth + 1))]
+  if (!isPlainObject(value))
     throw invalidArgument(field, Object.prototype.toString.call(value), 'a JSON value')
   return Object.fromEntries(
     Object.entries(value).map(([name, item]) => [name, jsonValue(`${field}.${name}`, item, depth + 1)]),

@@ -4,6 +4,7 @@ import {
   type PostgresConfig,
   type PostgresPool,
 } from './library.ts'
+import { isError } from '../../core/base/any-realm.ts'
 import { standbyError } from './postgres-errors.ts'
 
 /** How to connect: what a thread can be told, too. */
@@ -39,7 +40,7 @@ function clientsOfPrimary(
 
     override connect(callback: (error?: Error | null) => void): void {
       super.connect((error) => {
-        if (error instanceof Error) this.#passOn(error, callback)
+        if (isError(error)) this.#passOn(error, callback)
         else void this.#meet(callback)
       })
     }

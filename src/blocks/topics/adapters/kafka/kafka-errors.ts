@@ -1,4 +1,5 @@
 import { protocolErrors } from '@platformatic/kafka'
+import { isError } from '../../../../core/base/any-realm.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
 import {
   AlthingError,
@@ -65,7 +66,7 @@ interface ClientError extends Error {
 export function kafkaError(error: unknown): AlthingError {
   if (isAlthingError(error)) return error
   let root = error as ClientError
-  while (root.cause instanceof Error) root = root.cause
+  while (isError(root.cause)) root = root.cause
   const failed = root.errors?.find(({ apiCode }) => apiCode !== kafkaCodes.notAttempted) ?? root.errors?.[0]
   if (failed?.apiCode !== undefined) return brokerError(failed.apiCode, failed.serverErrorMessage)
   const [code, outcome]: Meaning =

@@ -1,0 +1,13 @@
+// Jest runs code in a realm of its own. What Node.js makes (the errors of `fs`, the results of `structuredClone` and
+// `response.json()`) has other prototypes there, so `instanceof Error` and `=== Object.prototype` fail.
+
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]'
+}
+
+/** An object literal, or an object without a prototype. */
+export function isPlainObject(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) return true
+  return Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype as object, 'isPrototypeOf')
+}
