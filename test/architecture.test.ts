@@ -14,13 +14,14 @@ import {
 } from './architecture/layers.ts'
 import { nameViolations } from './architecture/names.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
-import { readSources } from './architecture/source-tree.ts'
+import { isTest, readSources } from './architecture/source-tree.ts'
 import { machineTraces, trackedFiles } from './architecture/tracked-text.ts'
 
 const library = readSources(['src'])
 const apps = readSources(['apps'])
 const webConsole = readSources(['console'])
 const all = [...library, ...apps, ...webConsole, ...readSources(['bench', 'test'])]
+const plainListen = /\.listen\((port\b|\d|\{ (host|port)\b)/
 
 describe('the architecture', () => {
   test('imports follow the direction of the layers', () => {
@@ -63,6 +64,13 @@ describe('the architecture', () => {
 
   test('only the worlds touch time, randomness, sockets, files and threads', () => {
     expect(forbiddenUses(library)).toEqual([])
+  })
+
+  test('every listener says whether the workers of node:cluster share its port', () => {
+    const plain = library.filter(({ path, syntax }) => !isTest(path) && plainListen.test(syntax.text))
+    expect(plain.map(({ path }) => `${path}: pass ownPort or sharedPort of world/listen-options.ts`)).toEqual(
+      [],
+    )
   })
 
   test('files and folders are named in kebab-case, for what they hold', () => {

@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
+import { ownPort } from '../world/listen-options.ts'
 
 /** So many TCP ports of 127.0.0.1 that nobody listened on just now; the first is `preferred` where that is free. */
 export async function freePorts(count: number, preferred = 0): Promise<number[]> {
@@ -13,6 +14,6 @@ function listen(port: number): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', reject)
-    server.listen(port, '127.0.0.1', () => resolve(server))
+    server.listen(ownPort('127.0.0.1', port), () => resolve(server))
   })
 }

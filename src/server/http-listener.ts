@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import { formatAddress, parseAddress } from '../core/contracts/address.ts'
 import type { Logger } from '../core/contracts/world.ts'
+import { sharedPort } from '../world/listen-options.ts'
 import { listenFailure } from '../world/system-errors.ts'
 import { ServerCertificate } from './server-certificate.ts'
 
@@ -58,7 +59,7 @@ export class HttpListener {
     if (options.asksForBodies === true) server.on('checkContinue', handler)
     return new Promise((resolve, reject) => {
       // With the default backlog of 511, a burst of connections loses packets and waits a second for each.
-      server.listen({ port, host, backlog: 4_096 }, () =>
+      server.listen({ ...sharedPort(host, port), backlog: 4_096 }, () =>
         resolve(new HttpListener(server, formatAddress(host, (server.address() as AddressInfo).port))),
       )
       if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax

@@ -12,6 +12,7 @@ import type {
 } from '../core/contracts/world.ts'
 import { NodeConnection } from './connection.ts'
 import { speaksTls } from './framing.ts'
+import { ownPort } from './listen-options.ts'
 import { dialReason, listenFailure } from './system-errors.ts'
 import type { TransportSecurity } from './transport-security.ts'
 
@@ -113,7 +114,7 @@ class NodeListener implements Listener {
   async listen(host: string, port: number): Promise<void> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', (error) => reject(listenFailure(formatAddress(host, port), error)))
-      this.#server.listen({ host, port }, resolve)
+      this.#server.listen(ownPort(host, port), resolve)
     })
     // Such an error (too many open files) concerns one connection; the listener goes on.
     this.#server.on('error', (error) => {

@@ -153,7 +153,7 @@ export class ConfigService extends Service {
       schema: options.schema,
       staleAfterMs,
       pullEveryMs,
-      localCopy: localCopy === undefined ? undefined : new LocalCopyFile(world.disk, localCopy),
+      localCopy: localCopy === undefined ? undefined : new LocalCopyFile(world, localCopy),
       reporter: options.report === false ? undefined : new InstanceReporter({ ...own, keeper: this.keeper }),
       onClose: () => {
         this.held.delete(reader)

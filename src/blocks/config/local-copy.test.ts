@@ -5,6 +5,7 @@ import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { eventually, simulate, sleep, TestBed } from '../../core/block/test-bed.test-support.ts'
 import { ConfigService } from './config.ts'
 import type { ConfigReader, ConfigState } from './config-types.ts'
+import { LocalCopyFile } from './local-copy.ts'
 
 const by = { author: 'ada' }
 const localCopy = 'copies/api.json'
@@ -66,6 +67,19 @@ describe('local copy', () => {
       )
     })
   })
+
+  test('workers that share its path do not disturb each other', () =>
+    simulate(async ({ world }) => {
+      const failures: unknown[] = []
+      const files = [1, 2, 3].map(() => new LocalCopyFile(world, localCopy))
+      const records = { global: undefined, service: undefined }
+      for (const [i, file] of files.entries())
+        file.write({ service: 'api', records, confirmedAtMs: 1_000 ** i }, (error) => failures.push(error))
+      await Promise.all(files.map((file) => file.settled()))
+      expect(failures).toEqual([])
+      expect(await files[0]?.read('api')).toMatchObject({ service: 'api' })
+      expect(await world.disk.list('copies')).toEqual(['api.json'])
+    }))
 
   test('damaged, it is refused and named, and the store is waited for', async () => {
     await withService(async ({ bed, config, world, reader, disk }) => {

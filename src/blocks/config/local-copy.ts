@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Disk } from '../../core/contracts/world.ts'
+import { randomId } from '../../core/block/names.ts'
+import type { World } from '../../core/contracts/world.ts'
 import { folderOf, replaceFile } from '../../core/contracts/replace-file.ts'
 import { type ConfigRecord, decodeRecord } from './config-record.ts'
 
@@ -21,13 +22,13 @@ const head = 'althing config copy 1 '
  * checksum.
  */
 export class LocalCopyFile {
-  readonly #disk: Disk
+  readonly #world: Pick<World, 'disk' | 'random'>
   readonly #path: string
   #writing: Promise<void> = Promise.resolve()
   #next: LocalCopy | undefined
 
-  constructor(disk: Disk, path: string) {
-    this.#disk = disk
+  constructor(world: Pick<World, 'disk' | 'random'>, path: string) {
+    this.#world = world
     this.#path = path
   }
 
@@ -35,7 +36,7 @@ export class LocalCopyFile {
   async read(service: string): Promise<LocalCopy | undefined> {
     let bytes: Uint8Array
     try {
-      bytes = await this.#disk.read(this.#path)
+      bytes = await this.#world.disk.read(this.#path)
     } catch (error) {
       if (isAlthingError(error, 'not-found')) return undefined
       throw error
@@ -66,8 +67,15 @@ export class LocalCopyFile {
     const body = jsonBytes(copy)
     const bytes = Buffer.concat([bytesFromText(`${head}${checksum(body)}\n`), body])
     const folder = folderOf(this.#path)
-    if (folder !== '.') await this.#disk.makeDirectory(folder)
-    await replaceFile(this.#disk, this.#path, bytes)
+    if (folder !== '.') await this.#world.disk.makeDirectory(folder)
+    // The workers of one application share the path.
+    const temporary = `${this.#path}.${randomId(this.#world)}.tmp`
+    try {
+      await replaceFile(this.#world.disk, this.#path, bytes, temporary)
+    } catch (error) {
+      await this.#world.disk.remove(temporary)
+      throw error
+    }
   }
 
   #decode(bytes: Uint8Array): LocalCopy {

@@ -57,7 +57,7 @@ test('a program may change a value, which reaches neither the next version nor t
     hosts.push('stray')
     await set({ pool: 2 })
     expect(reader.get('hosts')).toEqual(['a'])
-    const copy = await new LocalCopyFile(world.disk, 'copy').read('api')
+    const copy = await new LocalCopyFile(world, 'copy').read('api')
     expect(copy?.records.global?.stable.values['hosts']).toEqual({ value: ['a'] })
   }))
 
@@ -77,7 +77,7 @@ test('a removed scope leaves the reader and its local copy', () =>
     await config.remove('api')
     await settle(world)
     expect(reader.get('pool')).toBe(1)
-    expect((await new LocalCopyFile(world.disk, 'copy').read('api'))?.records).toEqual({
+    expect((await new LocalCopyFile(world, 'copy').read('api'))?.records).toEqual({
       global: expect.anything(),
     })
   }))

@@ -4,6 +4,7 @@ import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { formatAddress, parseAddress } from '../../core/contracts/address.ts'
 import type { ConnectionIdentity, Logger } from '../../core/contracts/world.ts'
 import { handshakesMax } from '../../world/network.ts'
+import { ownPort } from '../../world/listen-options.ts'
 import { dialReason, listenFailure } from '../../world/system-errors.ts'
 import { handshakeMsMax, shownIdentity } from '../../world/transport-security.ts'
 import { type CertificateFiles, ServerCertificate } from '../../server/server-certificate.ts'
@@ -55,7 +56,7 @@ export class DoorListener {
     await new Promise<void>((resolve, reject) => {
       // For good: an error of one connection later on must not end the process.
       server.on('error', (cause) => reject(listenFailure(options.address, cause)))
-      server.listen(port, host, resolve)
+      server.listen(ownPort(host, port), resolve)
     })
     listener.#address = formatAddress(host, (server.address() as AddressInfo).port)
     return listener

@@ -1,15 +1,20 @@
 import type { Disk } from './world.ts'
 
-/** After a crash at any point the file holds its former content or `bytes`, whole. Durable when resolved. One writer at a time. */
-export async function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {
-  const file = await disk.open(`${path}.tmp`, { create: true })
+/** After a crash at any point the file holds its former content or `bytes`, whole. Durable when resolved. Concurrent writers each need their own `temporary`. */
+export async function replaceFile(
+  disk: Disk,
+  path: string,
+  bytes: Uint8Array,
+  temporary = `${path}.tmp`,
+): Promise<void> {
+  const file = await disk.open(temporary, { create: true })
   try {
     await file.truncate(0)
     await file.writeDurably(0, [bytes])
   } finally {
     await file.close()
   }
-  await disk.rename(`${path}.tmp`, path)
+  await disk.rename(temporary, path)
   await disk.syncDirectory(folderOf(path))
 }
 

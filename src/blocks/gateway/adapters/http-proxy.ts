@@ -18,6 +18,7 @@ import { Http2Clients } from './http2.ts'
 import { InstanceConnections } from './instances.ts'
 import { NodeLogger } from '../../../world/logger.ts'
 import { ServerCertificates } from './server-certificates.ts'
+import { sharedPort } from '../../../world/listen-options.ts'
 import { listenFailure } from '../../../world/system-errors.ts'
 import { NodeTimers } from '../../../world/timers.ts'
 
@@ -100,7 +101,7 @@ class NodeHttpProxyServer implements HttpProxyServer {
     return new Promise((resolve, reject) => {
       const onError = (cause: Error): void => reject(listenFailure(formatAddress(host, port), cause))
       server.once('error', onError)
-      server.listen({ host, port, backlog: 4_096 }, () => {
+      server.listen({ ...sharedPort(host, port), backlog: 4_096 }, () => {
         server.off('error', onError)
         const bound = server.address() as AddressInfo
         const boundHost = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
