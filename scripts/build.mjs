@@ -19,7 +19,7 @@ async function run(title, script, args = []) {
 /** Removes what an earlier build made of sources that are gone. */
 function prune() {
   for (const folder of compiledFolders) {
-    for (const file of filesBelow(path.join('dist', folder))) {
+    for (const file of filesBelow(`dist/${folder}`)) {
       const ending = emitted.find((each) => file.endsWith(each))
       const source = file.slice('dist/'.length)
       const exists =

@@ -3,7 +3,11 @@ import path from 'node:path'
 
 /** The packages that these modules are from, each with its licence. */
 export function licencesOf(modules) {
-  const folders = new Set(modules.flatMap((id) => id.match(/^.*\/node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? []))
+  const folders = new Set(
+    modules.flatMap(
+      (id) => id.replaceAll(path.sep, '/').match(/^.*\/node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? [],
+    ),
+  )
   const licences = [...folders].toSorted().map((folder) => {
     const { name, version } = JSON.parse(readFileSync(path.join(folder, 'package.json'), 'utf8'))
     const file = readdirSync(folder).find((each) => /^licen[cs]e/i.test(each))

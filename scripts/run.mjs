@@ -1,15 +1,24 @@
 // Runs commands and reports them in the one form that all scripts share.
 import { spawn } from 'node:child_process'
+import path from 'node:path'
 import { root } from './tree.mjs'
 
 export const seconds = (ms) => `${(ms / 1000).toFixed(1)} s`
 
 const clearLine = '\r\u001b[K'
 
+/** On Windows `npm` is a batch file, which only a shell runs. An npm script knows the program behind it. */
+function start(command, args, options) {
+  if (command !== 'npm' || process.platform !== 'win32') return spawn(command, args, options)
+  const beside = path.join(path.dirname(process.execPath), 'node_modules/npm/bin/npm-cli.js')
+  const { npm_execpath: running = '' } = process.env
+  return spawn(process.execPath, [running.endsWith('npm-cli.js') ? running : beside, ...args], options)
+}
+
 /** Runs a command with its output shown as it comes. Resolves with the exit code. */
 export function show(command, args, options = {}) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd: root, stdio: 'inherit', ...options })
+    const child = start(command, args, { cwd: root, stdio: 'inherit', ...options })
     child.once('error', reject)
     child.once('exit', (code, signal) => resolve(signal === null ? code : 128))
   })
@@ -18,7 +27,7 @@ export function show(command, args, options = {}) {
 /** Runs a command and keeps its output. Resolves with the exit code and the output; never rejects. */
 export function capture(command, args, options = {}) {
   return new Promise((resolve) => {
-    const child = spawn(command, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'], ...options })
+    const child = start(command, args, { cwd: root, stdio: ['ignore', 'pipe', 'pipe'], ...options })
     const chunks = []
     child.stdout.on('data', (chunk) => chunks.push(chunk))
     child.stderr.on('data', (chunk) => chunks.push(chunk))

@@ -5,6 +5,8 @@ import { inTree, root } from './tree.mjs'
 
 const repeatedWithinMs = 1_000
 const parentPollMs = 500
+/** On Windows the child shares our console and hears Ctrl-C itself. A signal from here would kill it at once. */
+const hasGroups = process.platform !== 'win32'
 
 await prepareOrExit()
 
@@ -13,13 +15,13 @@ await prepareOrExit()
 const child = spawn(process.execPath, [inTree('dist/src/cli/main.js'), 'demo', ...process.argv.slice(2)], {
   cwd: root,
   stdio: 'inherit',
-  detached: true,
+  detached: hasGroups,
 })
 
 let lastSignalMs = Number.NEGATIVE_INFINITY
 function passOn(signal) {
   const nowMs = performance.now()
-  if (nowMs - lastSignalMs > repeatedWithinMs) child.kill(signal)
+  if (hasGroups && nowMs - lastSignalMs > repeatedWithinMs) child.kill(signal)
   lastSignalMs = nowMs
 }
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, passOn)
@@ -37,7 +39,7 @@ child.once('error', (error) => {
   process.exit(1)
 })
 child.once('exit', (code, signal) => {
-  endGroup(child.pid)
+  if (hasGroups) endGroup(child.pid)
   process.exit(signal === null ? code : 1)
 })
 

@@ -5,6 +5,8 @@ import { fileURLToPath } from 'node:url'
 
 export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)))
 export const inTree = (...parts) => path.join(root, ...parts)
+/** The path from the root, with `/` on every system. */
+export const treePath = (file) => path.relative(root, file).replaceAll(path.sep, '/')
 
 export const buildStamp = inTree('dist', '.built')
 
@@ -24,6 +26,7 @@ const buildInputs = [
   'scripts/common-js.mjs',
   'scripts/deferred-blocks.mjs',
   'scripts/entry-points.mjs',
+  'scripts/lean-packages.mjs',
   'scripts/licences.mjs',
 ]
 
@@ -35,7 +38,7 @@ export function filesBelow(folder) {
   return readdirSync(absolute, { withFileTypes: true })
     .filter((entry) => entry.name !== 'node_modules')
     .flatMap((entry) => {
-      const inside = path.join(folder, entry.name)
+      const inside = path.posix.join(folder, entry.name)
       return entry.isDirectory() ? filesBelow(inside) : [inside]
     })
 }

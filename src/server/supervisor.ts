@@ -50,10 +50,13 @@ interface Supervised {
 const graceMs = 8_000
 const errorTailMax = 4_096
 
+/** Windows has no signals between processes: `kill` ends a process at once, whatever the signal. */
+const hasSignals = process.platform !== 'win32'
+
 /** Loaded into each process first: it ends in good order when the supervisor is gone, however that ended, for its standard input closes then. */
 const endWithSupervisor = `data:text/javascript,${encodeURIComponent(
   `import { isMainThread } from 'node:worker_threads'
-   if (isMainThread) process.stdin.on('end', () => process.kill(process.pid, 'SIGINT')).resume().unref()`,
+   if (isMainThread) process.stdin.on('end', () => process.emit('SIGINT', 'SIGINT') || process.kill(process.pid, 'SIGINT')).resume().unref()`,
 )}`
 
 /**
@@ -122,6 +125,8 @@ export class Supervisor {
   pause(name: string): void {
     const supervised = this.#find(name)
     if (supervised.state !== 'running') throw new AlthingError('conflict', `${name} is ${supervised.state}`)
+    if (!hasSignals)
+      throw new AlthingError('conflict', `${name} cannot be paused on Windows: kill it instead`)
     this.#signal(supervised, 'SIGSTOP')
     supervised.state = 'paused'
   }
@@ -172,7 +177,8 @@ export class Supervisor {
   async #end(supervised: Supervised): Promise<void> {
     if (supervised.state === 'stopped') return
     if (supervised.state === 'paused') this.#signal(supervised, 'SIGCONT')
-    this.#signal(supervised, 'SIGTERM')
+    if (hasSignals) this.#signal(supervised, 'SIGTERM')
+    else supervised.child?.stdin?.destroy()
     const timer = this.#world.timers.after(graceMs, () => this.#signal(supervised, 'SIGKILL'))
     await supervised.exited
     timer.cancel()
@@ -217,6 +223,7 @@ export class Supervisor {
       env: { ...process.env, ...env },
       // A group of its own: Ctrl-C on the terminal reaches only us, and we end them in order.
       detached: true,
+      windowsHide: true,
     })
     supervised.child = child
     supervised.state = 'running'

@@ -72,7 +72,8 @@ class NodeDatagramSocket implements DatagramSocket {
     }
     if (this.#closing !== undefined) return
     const { host, port } = parseAddress(to)
-    if (this.#socket.getSendQueueSize() + packet.byteLength > datagramQueueBytesMax) {
+    // Deno cannot say how much is waiting.
+    if ((this.#socket.getSendQueueSize?.() ?? 0) + packet.byteLength > datagramQueueBytesMax) {
       this.#droppedCount++
       return
     }

@@ -4,6 +4,7 @@ import path from 'node:path'
 import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import type { Disk, DiskFile } from '../core/contracts/world.ts'
 import { NodeFile } from './file.ts'
+import { renameEntry, syncFolder } from './folder-entries.ts'
 import { lockDirectory } from './folder-lock.ts'
 import { expandHome } from './home-folder.ts'
 import { makeFolder } from './make-folder.ts'
@@ -47,7 +48,7 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return translated(from, () => fs.rename(this.#resolve(from), this.#resolve(to)))
+    return translated(from, () => renameEntry(this.#resolve(from), this.#resolve(to)))
   }
 
   remove(name: string): Promise<void> {
@@ -86,15 +87,6 @@ async function removeEntry(full: string): Promise<void> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_FS_EISDIR') throw error
     await fs.rmdir(full)
-  }
-}
-
-async function syncFolder(full: string): Promise<void> {
-  const handle = await fs.open(full, constants.O_RDONLY)
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
   }
 }
 

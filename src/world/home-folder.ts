@@ -2,12 +2,14 @@ import { homedir } from 'node:os'
 import { isAbsolute } from 'node:path'
 import { invalidArgument } from '../core/contracts/errors.ts'
 
+const homePattern = process.platform === 'win32' ? /^~([^/\\]*)([/\\].*)?$/s : /^~([^/]*)(\/.*)?$/s
+
 /**
  * A path as people write it: `~` at its start is their home folder. A shell replaces it only where a word begins, so not in `--data=~/x`, and nothing replaces it in a variable of a service
  * file or in a program. Throws `invalid-argument` where there is no such folder.
  */
 export function expandHome(path: string): string {
-  const [, user, rest = ''] = /^~([^/]*)(\/.*)?$/s.exec(path) ?? []
+  const [, user, rest = ''] = homePattern.exec(path) ?? []
   // `~$report.xlsx` and `~lock` are names of files.
   if (user === undefined || (user !== '' && rest === '')) return path
   if (user !== '') throw invalidArgument('path', path, `whole, or ./${path} for a folder of that name`)

@@ -12,6 +12,8 @@ import {
 } from '../core/contracts/world.ts'
 import { spawnReason } from './spawn-reason.ts'
 
+const hasGroups = process.platform !== 'win32'
+
 export class NodeProbes implements Probes {
   async tcp(address: string, options: ProbeOptions): Promise<void> {
     const { host, port } = parseAddress(address)
@@ -53,7 +55,8 @@ export class NodeProbes implements Probes {
         stdio: ['ignore', 'pipe', 'pipe'],
         env: { PATH: process.env['PATH'] ?? '/usr/bin:/bin' },
         // A process group of its own, so that what it starts ends with it.
-        detached: true,
+        detached: hasGroups,
+        windowsHide: true,
       })
       const text = new HeadOfText()
       child.once('error', (cause) => {
@@ -119,7 +122,7 @@ class HeadOfText {
 function killGroup(pid: number | undefined): void {
   if (pid === undefined) return
   try {
-    process.kill(-pid, 'SIGKILL')
+    process.kill(hasGroups ? -pid : pid, 'SIGKILL')
   } catch {
     // It has ended, with all its children.
   }

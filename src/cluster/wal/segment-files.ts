@@ -73,6 +73,7 @@ export async function renewSegment(
     }
     await to.write(markOffset, [encodeMark(mark)])
     await to.sync()
+    await from.close()
     await disk.rename(`${path}.tmp`, path)
     return to
   } catch (error) {

@@ -215,7 +215,7 @@ export interface Disk {
   list(directory: string): Promise<string[]>
   /** Makes the folder and its parents. */
   makeDirectory(path: string): Promise<void>
-  /** Atomic; replaces `to`. Durable only after {@link Disk.syncDirectory} of the folder. */
+  /** Atomic; replaces `to`, which Windows refuses while it is open. Durable only after {@link Disk.syncDirectory} of the folder. */
   rename(from: string, to: string): Promise<void>
   /** Removes a file, or a folder that is empty. Does nothing when it is missing. Durable only after {@link Disk.syncDirectory}. */
   remove(path: string): Promise<void>

@@ -1,0 +1,75 @@
+// A folder's lock on Windows: the file `LOCK`, held open without sharing. Nobody else can read it then, so `LOCK.pid` names the holder.
+import { closeSync, constants, openSync } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import path from 'node:path'
+import type { LockMethod } from './lock-method.ts'
+
+/** libuv's UV_FS_O_EXLOCK, which Node.js passes on but does not name. */
+const withoutSharing = 0x1000_0000
+const attemptsMax = 10
+const retryMs = 30
+
+export const windowsLock: LockMethod = {
+  async take(directory) {
+    // A virus scanner or `holder` may have the file open for a moment.
+    for (let attempt = 1; attempt <= attemptsMax; attempt++) {
+      const descriptor = openLock(directory, constants.O_RDWR | constants.O_CREAT | withoutSharing)
+      if (descriptor !== undefined) return await hold(directory, descriptor)
+      await new Promise((resolve) => setTimeout(resolve, retryMs))
+    }
+    return { holder: await namedHolder(directory) }
+  },
+
+  async holder(directory) {
+    return isLocked(directory) ? await namedHolder(directory) : undefined
+  },
+}
+
+async function hold(directory: string, descriptor: number): Promise<{ release(): Promise<void> }> {
+  try {
+    if (!isLocked(directory))
+      throw new Error(
+        'this runtime or file system cannot lock a file: use Node.js and a folder on a local disk',
+      )
+    await fs.writeFile(pidFile(directory), `${process.pid}\n`)
+  } catch (error) {
+    closeSync(descriptor)
+    throw error
+  }
+  const release = async (): Promise<void> => {
+    await fs.rm(pidFile(directory), { force: true }).catch(() => {})
+    closeSync(descriptor)
+  }
+  let released: Promise<void> | undefined
+  return { release: () => (released ??= release()) }
+}
+
+function isLocked(directory: string): boolean {
+  try {
+    const descriptor = openLock(directory, constants.O_RDONLY)
+    if (descriptor !== undefined) closeSync(descriptor)
+    return descriptor === undefined
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false
+    throw error
+  }
+}
+
+/** `undefined` while someone else has it. A plain descriptor, because garbage collection would close a `FileHandle`. */
+function openLock(directory: string, flags: number): number | undefined {
+  try {
+    return openSync(path.join(directory, 'LOCK'), flags)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EBUSY') return undefined
+    throw error
+  }
+}
+
+/** 0 in the moment before the holder has written its id. */
+async function namedHolder(directory: string): Promise<number> {
+  return Number(await fs.readFile(pidFile(directory), 'utf8').catch(() => '')) || 0
+}
+
+function pidFile(directory: string): string {
+  return path.join(directory, 'LOCK.pid')
+}
