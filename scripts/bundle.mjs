@@ -1,7 +1,7 @@
 // Bundles the package, so that Node.js reads a few files at the start and not hundreds. The code goes to `dist/chunks`,
 // with the packages that it uses and their licences. Each entry point in `dist/src` becomes a small file that loads its
 // chunk. The other modules there are for this repository's tests and tools, and are not published.
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
@@ -11,9 +11,7 @@ import { entryPoints, forwards } from './entry-points.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
-import { filesBelow, inTree } from './tree.mjs'
-
-const { peerDependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
+import { filesBelow, inTree, treePath } from './tree.mjs'
 
 /** Started as processes or threads, by their path. */
 const started =
@@ -53,7 +51,7 @@ const ownUrls = {
   transform: {
     filter: { code: 'import.meta.url' },
     handler: (code, id) => {
-      const place = path.relative(inTree(), id).replace(/\.ts$/, '.js')
+      const place = treePath(id).replace(/\.ts$/, '.js')
       const url = `new URL(${JSON.stringify(`../${place.replaceAll('\0', '')}`)}, ${ownUrl}).href`
       return code.replaceAll('import.meta.url', url)
     },
@@ -76,15 +74,6 @@ const lateRequires = {
 const onlyRequests = {
   name: 'only-requests',
   resolveId: { filter: { id: /^undici$/ }, handler: () => inTree('scripts/undici-requests.mjs') },
-}
-
-/** Users' bundlers refuse an import of a package that is not installed, unless it has a `catch`. */
-const optionalImports = {
-  name: 'optional-imports',
-  renderChunk: (code) =>
-    code.replace(/\bimport\("((?:@[\w-]+\/)?[\w-]+)[^"]*"\)/g, (whole, name) =>
-      name in peerDependencies ? `${whole}.catch((error) => Promise.reject(error))` : whole,
-    ),
 }
 
 const isProgram = (chunk) => chunk.isEntry && chunk.exports.length === 0
@@ -145,7 +134,7 @@ const graph = await rolldown({
   platform: 'node',
   resolve: { alias },
   external: staysOutside,
-  plugins: [deferredBlocks, onlyRequests, leanPackages, lateRequires, ownUrls, optionalImports, finalForm],
+  plugins: [deferredBlocks, onlyRequests, leanPackages, lateRequires, ownUrls, finalForm],
 })
 const { output } = await graph.write({
   dir: inTree('dist'),
@@ -194,13 +183,16 @@ for (const chunk of output.filter((each) => each.isEntry)) {
     writeFileSync(inTree('dist', `${name}.cjs`), `module.exports = require('${target}')\n`)
 }
 
-// Browsers load `althing/client` as it is, so it stays an ES module.
-await build({
-  input: inTree(`${client}.ts`),
-  platform: 'browser',
-  output: { file: inTree(`dist/${client}.js`), format: 'esm' },
-})
-writeFileSync(inTree(`dist/${client}.cjs`), "module.exports = require('./index.js')\n")
+// Browsers load `althing/client` as it is, so it stays an ES module. Only loaders that cannot require one get the other file.
+for (const [ending, format] of [
+  ['js', 'esm'],
+  ['cjs', 'cjs'],
+])
+  await build({
+    input: inTree(`${client}.ts`),
+    platform: 'browser',
+    output: { file: inTree(`dist/${client}.${ending}`), format },
+  })
 
 for (const { file, target } of forwards) {
   mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })
@@ -211,7 +203,7 @@ for (const { file, target } of forwards) {
   )
 }
 
-const written = new Set(output.map(({ fileName }) => path.join('dist', fileName)))
+const written = new Set(output.map(({ fileName }) => `dist/${fileName}`))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))
 writeFileSync(inTree('dist/chunks/licenses.txt'), licencesOf(output.flatMap(({ moduleIds }) => moduleIds)))
 

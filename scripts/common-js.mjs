@@ -5,6 +5,7 @@ import { edited } from './edited.mjs'
 
 const loadNow = /__loadNow\(import\(("[^"]+")\)(?:\.then\(((?:[^()]|\((?:[^()]|\(\))*\))*)\))?\)/g
 const loadLater = /\bimport\(("\.\/[^"]+\.cjs")\)/g
+const loadOutside = /\bimport\(("[^".][^"]*")\)/g
 
 /** `simulate` replaces these functions while it runs, so each call looks them up. */
 const replaceable = /^node:(crypto random|dgram createSocket|fs\/promises (?!constants))/
@@ -14,6 +15,13 @@ const required = ({ raw, value }) =>
   value.startsWith('node:')
     ? `(globalThis.process.getBuiltinModule?.(${raw}) ?? require(${raw}))`
     : `require(${raw})`
+
+/** Jest's default loader has no `import()`. Users' bundlers accept a package that is not installed only inside `try`. */
+function lateRequire(raw) {
+  const value = JSON.parse(raw)
+  const result = value.startsWith('node:') ? required({ raw, value }) : `{ default: require(${raw}) }`
+  return `(async () => { try { return ${result}; } catch (error) { throw error; } })()`
+}
 
 function importText({ specifiers, source }) {
   const module = required(source)
@@ -65,6 +73,7 @@ export function asCommonJs(code, { isProgram = false } = {}) {
       then === undefined ? `(require(${file}))` : `((${then})(require(${file})))`,
     )
     .replace(loadLater, 'Promise.resolve().then(() => require($1))')
+    .replace(loadOutside, (_, raw) => lateRequire(raw))
   const [left] = /__loadNow.*/.exec(text) ?? []
   if (left !== undefined) throw new Error(`a deferred import has no chunk of its own: ${left}`)
   return `"use strict";\n${isProgram ? `module.exports = (async () => {\n${text}\n})();` : text}`

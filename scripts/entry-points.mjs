@@ -61,7 +61,8 @@ export const forwards = Object.entries(entryFolders)
 export function exportsTable() {
   const rows = entryPoints.map(({ subpath, folder }) => {
     const built = `./dist/${folder}/index`
-    const require = { types: `${built}.d.cts`, default: `${built}.cjs` }
+    const asModule = subpath === './client' ? { 'module-sync': `${built}.js` } : {}
+    const require = { types: `${built}.d.cts`, ...asModule, default: `${built}.cjs` }
     return [subpath, { require, types: `${built}.d.ts`, default: `${built}.js` }]
   })
   return { ...Object.fromEntries(rows), './package.json': './package.json' }

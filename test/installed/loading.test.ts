@@ -110,3 +110,13 @@ test('the parts that these tests look for are in the package', () => {
   const chunks = join(inject('project'), 'node_modules/althing/dist/chunks')
   expect(partsIn(codeOf(readdirSync(chunks).map((file) => join(chunks, file))))).toEqual(Object.keys(parts))
 })
+
+// Jest's default loader can do neither.
+test('no entry point requires an ES module, and no chunk calls import() for a package', async () => {
+  const folder = folderWith({ 'all.cjs': entryPoints.map((each) => `require('${each}')`).join('\n') })
+  addPackages(folder, ['@nestjs/core', '@nestjs/common'])
+  await run(folder, process.execPath, '--no-experimental-require-module', 'all.cjs')
+  const chunks = join(inject('project'), 'node_modules/althing/dist/chunks')
+  const code = codeOf(readdirSync(chunks).map((file) => join(chunks, file)))
+  expect(code.match(/\bimport\("[^"]+"\)/g)).toBeNull()
+})
