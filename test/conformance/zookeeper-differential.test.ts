@@ -89,6 +89,22 @@ class Requests {
     ])()
   }
 
+  /** Mostly writes, so that they come in runs. Some name a node by the number that it may get. */
+  pipeline(): Request[] {
+    return Array.from({ length: this.#random.integer(2, 40) }, () => {
+      const path = this.isOneIn(8)
+        ? `${this.#top}/a${String(this.#random.integer(0, 60)).padStart(10, '0')}`
+        : this.#path()
+      return this.pick([
+        this.#step(path),
+        this.#step(path),
+        this.#creation(path),
+        this.#multi(path),
+        this.next(),
+      ])
+    })
+  }
+
   #multi(path: string): Request {
     const steps = Array.from({ length: this.#random.integer(0, 4) }, (): Step => {
       const at = this.pick([path, path, `${path}/a`, this.#path()])
@@ -157,6 +173,9 @@ class Side {
   readonly #zxids: number[] = []
   readonly #startedMs = world.clock.wallMs() - 1_000
 
+  /** Pipelined writes share a zxid here, and not in ZooKeeper. */
+  showsZxids = true
+
   constructor(address: string) {
     this.#address = address
   }
@@ -181,11 +200,18 @@ class Side {
     return JSON.parse(JSON.stringify(answer, (name, value: unknown) => this.#plain(name, value)))
   }
 
+  /** The events since the last call. */
+  async news(top: string): Promise<string[]> {
+    await this.ask(digests.length, { op: 'sync', body: { path: top } })
+    return this.events.splice(0).map(({ type, path }) => `${type} ${path}`)
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()))
   }
 
   #plain(name: string, value: unknown): unknown {
+    if (name.endsWith('zxid') && !this.showsZxids) return undefined
     if (name.endsWith('zxid')) return `request ${this.#zxids.findIndex((zxid) => zxid >= Number(value))}`
     if (name.endsWith('time'))
       return Number(value) >= this.#startedMs && Number(value) <= world.clock.wallMs() + 1_000
@@ -209,38 +235,77 @@ else
     })
     afterAll(() => real.stop())
 
-    test.each(Array.from({ length: seeds }, (_, seed) => seed + 1))(
-      'answers random requests alike (seed %i)',
-      async (seed) => {
-        await using door = await DoorBed.open({ doors: ['zookeeper'] })
-        const top = `/seed-${seed}`
-        const requests = new Requests(seed, top)
-        const [theirs, ours] = [new Side(real.addresses[0] as string), new Side(door.address('zookeeper'))]
-        const sides = [theirs, ours]
-        try {
-          await Promise.all(sides.map((side) => side.open(top)))
-          for (let step = 0; step < 700; step++) {
-            const who = requests.pick([0, 0, 1, 2])
-            const isRenewal = requests.isOneIn(40)
-            if (isRenewal) await Promise.all(sides.map((side) => side.renew(who)))
-            const request: Request = isRenewal
-              ? { op: 'exists', body: { path: top, watch: false } }
-              : requests.next()
-            const [expected, found] = await Promise.all(sides.map((side) => side.ask(who, request)))
-            const what = `step ${step} by ${who}: ${JSON.stringify(request)}`
-            expect(found, what).toEqual(expected)
-            await Promise.all(
-              sides.map((side) => side.ask(digests.length, { op: 'sync', body: { path: top } })),
-            )
+    const eachSeed = test.each(Array.from({ length: seeds }, (_, seed) => seed + 1))
+
+    async function onBoth(top: string, body: (sides: readonly Side[]) => Promise<void>): Promise<void> {
+      await using door = await DoorBed.open({ doors: ['zookeeper'] })
+      const sides = [new Side(real.addresses[0] as string), new Side(door.address('zookeeper'))]
+      try {
+        await Promise.all(sides.map((side) => side.open(top)))
+        await body(sides)
+      } finally {
+        await Promise.all(sides.map((side) => side.close()))
+      }
+    }
+
+    /** Sends them without waiting, and compares answers and events. */
+    async function expectAlike(
+      sides: readonly Side[],
+      top: string,
+      who: number,
+      requests: readonly Request[],
+    ): Promise<void> {
+      const [expected, found] = await Promise.all(
+        sides.map((side) => Promise.all(requests.map((request) => side.ask(who, request)))),
+      )
+      for (const [at, request] of requests.entries())
+        expect(found?.[at], `${at} by ${who}: ${JSON.stringify(request).slice(0, 2_000)}`).toEqual(
+          expected?.[at],
+        )
+      const [told, heard] = await Promise.all(sides.map((side) => side.news(top)))
+      expect(heard).toEqual(told)
+    }
+
+    eachSeed('answers random requests alike (seed %i)', (seed) => {
+      const top = `/seed-${seed}`
+      const requests = new Requests(seed, top)
+      return onBoth(top, async (sides) => {
+        for (let step = 0; step < 700; step++) {
+          const who = requests.pick([0, 0, 1, 2])
+          const isRenewal = requests.isOneIn(40)
+          if (isRenewal) {
+            await Promise.all(sides.map((side) => side.renew(who)))
+            const [told, heard] = await Promise.all(sides.map((side) => side.news(top)))
             // The nodes of a session end in no particular order.
-            const [told, heard] = sides.map(({ events }) =>
-              events.splice(0).map(({ type, path }) => `${type} ${path}`),
-            )
-            expect(isRenewal ? heard?.toSorted() : heard, what).toEqual(isRenewal ? told?.toSorted() : told)
+            expect(heard?.toSorted()).toEqual(told?.toSorted())
           }
-        } finally {
-          await Promise.all(sides.map((side) => side.close()))
+          await expectAlike(sides, top, who, [
+            isRenewal ? { op: 'exists', body: { path: top, watch: false } } : requests.next(),
+          ])
         }
-      },
-    )
+      })
+    })
+
+    eachSeed('answers random pipelines alike (seed %i)', (seed) => {
+      const top = `/pipelines-${seed}`
+      const requests = new Requests(seed, top)
+      return onBoth(top, async (sides) => {
+        for (const side of sides) side.showsZxids = false
+        for (let step = 0; step < 100; step++)
+          await expectAlike(sides, top, requests.pick([0, 0, 1, 2]), requests.pipeline())
+      })
+    })
+
+    test('takes multis that fill a request', () =>
+      onBoth('/m', async (sides) => {
+        const paths = Array.from({ length: 43_000 }, (_, i) => `/m/${((i * 7919) % 43_000).toString(36)}`)
+        const creations = paths.map(
+          (path): Step => ({ op: 'create', body: { path, data: null, acl: openAcl, flags: 0 } }),
+        )
+        for (let at = 0; at < paths.length; at += 18_000)
+          await expectAlike(sides, '/m', 2, [{ op: 'multi', body: creations.slice(at, at + 18_000) }])
+        const deletions = paths.map((path): Step => ({ op: 'delete', body: { path, version: -1 } }))
+        await expectAlike(sides, '/m', 2, [{ op: 'multi', body: deletions }])
+        await expectAlike(sides, '/m', 2, [{ op: 'getChildren2', body: { path: '/m', watch: false } }])
+      }))
   })

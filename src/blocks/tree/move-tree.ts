@@ -1,7 +1,8 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { Move, Rewrite } from '../../core/contracts/block-data.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { type Counter, counterFrom, factsOf, nodeFrom, type PathRead, pathRead } from './tree-node.ts'
+import { counterFrom } from '../../core/model/wide-txn.ts'
+import { type Counter, factsOf, nodeFrom, type PathRead, pathRead } from './tree-node.ts'
 import {
   besideRange,
   counterKey,

@@ -12,7 +12,7 @@ import type {
 import { limitsOf } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { nodeFrom, type PathRead, pathRead } from './tree-node.ts'
-import { besideRange, childrenRange, nodeKey, parentOf } from './tree-path.ts'
+import { stateRange, childrenRange, nodeKey, parentOf } from './tree-path.ts'
 import { noNode, TreePlan, type TreeStep } from './tree-plan.ts'
 import { transactionOf } from './tree-transaction.ts'
 import type { TreeResult } from './tree-types.ts'
@@ -42,7 +42,7 @@ export async function readPaths(
     const some = paths.slice(from, from + pathsAtOnce)
     const then = some.flatMap((path): Operation[] => [
       { op: 'range', key: nodeKey(path), revision },
-      { op: 'range', ...besideRange(path), revision },
+      { op: 'range', ...stateRange(path), revision },
       { op: 'range', ...childrenRange(path), countOnly: true, revision },
     ])
     const reply = await store.txn({ then }, options)

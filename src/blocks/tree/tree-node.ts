@@ -1,7 +1,7 @@
 /** A node as it is stored, and as it is read. Earlier releases write no notes and leave old ones behind, so each note may be missing or outdated. */
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
-import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
+import { type Counter as StoredCounter, counterFrom } from '../../core/model/wide-txn.ts'
 import { type Note, noteOf } from './tree-path.ts'
 import type { NodeKind, NodeStat } from './tree-types.ts'
 
@@ -56,11 +56,7 @@ export interface FactsNote extends SetNote {
   readonly mzxid?: number | undefined
 }
 
-/** `at` is the version of the key that this value was made for. Each later version with the same value is one more child. */
-export interface Counter {
-  readonly cversion: number
-  readonly next: number
-  readonly at?: number
+export interface Counter extends StoredCounter {
   /** From before a migration. It holds while the key has the version `at`. */
   readonly pzxid?: number
 }
@@ -174,13 +170,6 @@ export function encodeNode({ kind, data, ttlMs }: TreeNode): Uint8Array {
   return value
 }
 
-export function counterFrom(kv: KeyValue | undefined): Counter {
-  if (kv === undefined) return { cversion: 0, next: 0 }
-  const counter = objectFromBytes<Counter>(kv.value)
-  if (typeof counter?.cversion === 'number' && typeof counter.next === 'number') return counter as Counter
-  throw refusal('corrupt', `${kv.key} is no counter of children`, { key: kv.key })
-}
-
 /** The value of the note `left` for a child that went at an earlier revision. Without a value, the note's own revision counts. */
 export function encodeLeft(revision: number): Uint8Array {
   return jsonBytes({ revision })
@@ -192,7 +181,7 @@ function leftAt(kv: KeyValue | undefined): number {
 }
 
 function childrenOf(kv: KeyValue | undefined): { readonly births: number; readonly changedAt: number } {
-  const { next, at, pzxid } = counterFrom(kv)
+  const { next, at, pzxid }: Counter = counterFrom(kv)
   const births = kv === undefined || at === undefined ? next : next + kv.version - at
   return { births, changedAt: (births === next ? pzxid : undefined) ?? kv?.modRevision ?? 0 }
 }

@@ -83,6 +83,12 @@ export function besideRange(path: string): KeySpan {
   return { key, end: `${key}!` }
 }
 
+/** A {@link besideRange} without the `steps`, which are large, and of use only to watchers. */
+export function stateRange(path: string): KeySpan {
+  const key = counterKey(path)
+  return { key, end: `${key} steps` }
+}
+
 /** Of a key in a {@link besideRange}. */
 export function noteOf(key: ByteString): Note | 'counter' {
   const space = key.lastIndexOf(' ')

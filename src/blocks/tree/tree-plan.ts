@@ -78,6 +78,10 @@ export interface Draft {
   isPinned: boolean
   /** A step relied on `births`, or gave it a value. */
   isNumbered: boolean
+  /** A refusal relied on its having no new child. */
+  isCounterPinned: boolean
+  /** It was created with a sequence number, and no other step has named it. So any number would do. */
+  takesAnyNumber: boolean
 }
 
 const unread: PathRead = { node: undefined, numChildren: 0 }
@@ -88,6 +92,8 @@ export class TreePlan {
   readonly drafts = new Map<string, Draft>()
   readonly changes: NodeChange[] = []
   readonly #options: TreePlanOptions
+  /** During an attempt: the drafts that it has touched, as they were before. */
+  #before: Map<Draft, Draft> | undefined
 
   constructor(options: TreePlanOptions) {
     this.#options = options
@@ -95,7 +101,28 @@ export class TreePlan {
 
   apply(step: TreeStep): StepResult {
     const path = this.#apply(step) ?? step.path
-    return { path, node: this.#draft(path).node }
+    const draft = this.#draft(path)
+    draft.takesAnyNumber = step.op === 'create' && step.sequential === true && draft.stored === undefined
+    return { path, node: draft.node }
+  }
+
+  /** If `steps` throws, its steps are undone. What they relied on is still compared, so the refusal holds when the plan is committed. */
+  attempt<Result>(steps: (plan: TreePlan) => Result): Result {
+    const { length } = this.changes
+    const before = (this.#before = new Map<Draft, Draft>())
+    try {
+      return steps(this)
+    } catch (error) {
+      this.changes.length = length
+      for (const [draft, was] of before) {
+        const { isPinned } = draft
+        const isCounterPinned = was.isCounterPinned || draft.isDeleted || draft.isNumbered
+        Object.assign(draft, was, { isPinned, isCounterPinned, takesAnyNumber: false })
+      }
+      throw error
+    } finally {
+      this.#before = undefined
+    }
   }
 
   /** The node as the steps so far have left it. Throws `not-found`, and what `permit` throws. */
@@ -131,10 +158,10 @@ export class TreePlan {
     const parent = parentOf(step.path)
     const above = this.existing(parent, 'create')
     const path = step.sequential === true ? step.path + String(above.births).padStart(10, '0') : step.path
+    if (step.sequential === true) this.#draft(parent).isNumbered = true
     const draft = this.#draft(path)
     if (draft.node !== undefined) throw conflict('node-exists', path, 'it exists already')
     expectFertile(parent, above)
-    if (step.sequential === true) this.#draft(parent).isNumbered = true
     draft.node = newNode(step, this.#options.nowMs)
     draft.isNew = true
     this.#countChild(parent, { births: 1, numChildren: 1 })
@@ -212,8 +239,8 @@ export class TreePlan {
   #expectVersion({ path, version }: AtVersion): void {
     if (version === undefined) return
     const found = this.existing(path).version
-    if (version !== found) throw conflict('bad-version', path, `its version is ${found}, not ${version}`)
     this.#draft(path).isPinned = true
+    if (version !== found) throw conflict('bad-version', path, `its version is ${found}, not ${version}`)
   }
 
   #countChild(parent: string, by: Pick<TreeNode, 'births' | 'numChildren'>): void {
@@ -225,8 +252,13 @@ export class TreePlan {
   }
 
   #draft(path: string): Draft {
-    const known = this.drafts.get(path)
-    if (known !== undefined) return known
+    const draft = this.drafts.get(path) ?? this.#newDraft(path)
+    if (this.#before?.has(draft) === false) this.#before.set(draft, { ...draft })
+    draft.takesAnyNumber = false
+    return draft
+  }
+
+  #newDraft(path: string): Draft {
     const read = this.#options.read(path) ?? unread
     const stored = nodeFrom(path, read)
     const draft: Draft = {
@@ -240,6 +272,8 @@ export class TreePlan {
       haveChildrenChanged: false,
       isPinned: false,
       isNumbered: false,
+      isCounterPinned: false,
+      takesAnyNumber: false,
     }
     this.drafts.set(path, draft)
     return draft

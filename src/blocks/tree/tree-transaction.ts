@@ -7,9 +7,9 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import { counterFrom, type Numbering } from '../../core/model/wide-txn.ts'
 import {
   type Counter,
-  counterFrom,
   cversionOf,
   encodeNode,
   type FactsNote,
@@ -19,23 +19,61 @@ import {
   type SetNote,
   type TreeNode,
 } from './tree-node.ts'
-import { besideRange, containerKey, counterKey, depthOf, type Note, nodeKey, noteKey } from './tree-path.ts'
-import type { Draft, TreePlan } from './tree-plan.ts'
+import {
+  besideRange,
+  containerKey,
+  counterKey,
+  depthOf,
+  type Note,
+  nodeKey,
+  noteKey,
+  parentOf,
+} from './tree-path.ts'
+import type { Draft, NodeChange, TreePlan } from './tree-plan.ts'
 
 export interface TreeTransaction {
   readonly compare: Compare[]
   readonly then: Operation[]
-  /** The parents whose counters it relies on. `counter` is there if it gives one a new value: the next plan can build on that before it is committed. */
-  readonly counted: { readonly path: string; readonly counter?: KeyValue }[]
+  /** The parents whose children the store counts. */
+  readonly numberings: ParentNumbering[]
+  /** The planned paths of the nodes whose numbers the store draws. */
+  readonly numbered: Set<string>
 }
 
-/**
- * With `commutes`, deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once. Earlier
- * releases, which look at that value only, then miss them in `cversion` and `pzxid`.
- */
-export function transactionOf(plan: TreePlan, { commutes }: { readonly commutes: boolean }): TreeTransaction {
-  const txn: TreeTransaction = { compare: [], then: [], counted: [] }
+interface ParentNumbering extends Numbering {
+  readonly parent: string
+  put: number
+  readonly compare: number[]
+  readonly then: number[]
+}
+
+/** The value of the note `steps`. */
+export interface StepsNote {
+  readonly changes: readonly (NodeChange & { readonly isNumbered?: true })[]
+  /** By parent, the count that was planned. The numbered paths are off by as much as the counter of the same revision is. */
+  readonly counts?: Readonly<Record<string, number>> | undefined
+}
+
+interface Manner {
+  /**
+   * Deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once. Earlier releases, which
+   * look at that value only, then miss them in `cversion` and `pzxid`.
+   */
+  readonly commutes: boolean
+  /** It goes as a wide transaction. The store counts new children and numbers them, so creations conflict only by name. */
+  readonly drawsNumbers?: boolean
+}
+
+export function transactionOf(plan: TreePlan, { commutes, drawsNumbers = false }: Manner): TreeTransaction {
+  const numberings = drawsNumbers ? numberingsOf(plan) : undefined
+  const txn: TreeTransaction = {
+    compare: [],
+    then: [],
+    numberings: [...(numberings?.values() ?? [])],
+    numbered: new Set(),
+  }
   for (const draft of plan.drafts.values()) {
+    const [compared, written] = [txn.compare.length, txn.then.length]
     guardNode(txn, draft)
     const { path, node, stored } = draft
     if (isSwept(node) && !isSwept(stored))
@@ -43,13 +81,35 @@ export function transactionOf(plan: TreePlan, { commutes }: { readonly commutes:
     if (isSwept(stored) && !isSwept(node)) txn.then.push({ op: 'delete', key: containerKey(path) })
     if (node !== undefined) {
       writeNode(txn, draft, node)
-      writeChildren(txn, draft, node, commutes)
+      const own = numberings?.get(path)
+      if (own === undefined) writeChildren(txn, draft, node, commutes)
+      else own.put = txn.then.push({ ...counterPut(draft, node), previous: true }) - 1
     } else if (stored !== undefined) {
       txn.then.push({ op: 'delete', key: nodeKey(path) }, { op: 'delete', ...besideRange(path) })
     }
+    const above = draft.takesAnyNumber ? numberings?.get(parentOf(path)) : undefined
+    if (above === undefined) continue
+    txn.numbered.add(path)
+    for (let at = compared; at < txn.compare.length; at++) above.compare.push(at)
+    for (let at = written; at < txn.then.length; at++) above.then.push(at)
   }
   if (plan.changes.length > 1) writeSteps(txn, plan)
   return txn
+}
+
+/** By parent. A parent is left out if a step names a child by a number that it has yet to give. */
+function numberingsOf({ drafts }: TreePlan): Map<string, ParentNumbering> {
+  const numberings = new Map<string, ParentNumbering>()
+  for (const { path, node, stored, isNew } of drafts.values())
+    if (stored !== undefined && !isNew && (node?.births ?? 0) > stored.births)
+      numberings.set(path, { parent: path, put: 0, from: stored.births, compare: [], then: [] })
+  if (numberings.size === 0) return numberings
+  for (const { path, takesAnyNumber } of drafts.values()) {
+    const parent = takesAnyNumber || !/\d{10}$/.test(path) ? undefined : drafts.get(parentOf(path))
+    if (parent?.isNumbered === true && Number(path.slice(-10)) >= (parent.stored?.births ?? 0))
+      numberings.delete(parent.path)
+  }
+  return numberings
 }
 
 function guardNode({ compare }: TreeTransaction, draft: Draft): void {
@@ -61,7 +121,8 @@ function guardNode({ compare }: TreeTransaction, draft: Draft): void {
     compare.push({ target: 'createRevision', key, op: '=', value: read.node?.createRevision ?? 0 })
   if (stored === undefined) return
   compare.push(unchanged(noteKey(path, 'facts'), read.facts))
-  if (isDeleted || draft.isNew) compare.push(unchanged(counterKey(path), read.counter))
+  if (isDeleted || draft.isNew || draft.isCounterPinned)
+    compare.push(unchanged(counterKey(path), read.counter))
 }
 
 function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): void {
@@ -104,30 +165,37 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
   const madeFor = counterFrom(before).at
   if (mayCommute && births === 1 && before !== undefined && madeFor !== undefined) {
     txn.then.push({ op: 'put', key, value: before.value })
-    txn.counted.push({ path })
     return
   }
   // A higher version does no harm: those are children without a number, and `at` keeps them counted. No key is below the `at` of its value.
   if (before !== undefined && commutes && madeFor !== before.version)
     txn.compare.push({ target: 'version', key, op: '>', value: before.version - 1 })
-  const at = (before?.version ?? 0) + 1
-  const value = jsonBytes({ cversion: cversionOf(node), next: node.births, at } satisfies Counter)
-  txn.then.push({ op: 'put', key, value })
-  txn.counted.push({
-    path,
-    counter: { key, value, version: at, createRevision: 0, modRevision: 0, lease: 0 },
-  })
+  txn.then.push(counterPut(draft, node))
+}
+
+function counterPut({ path, read }: Draft, node: TreeNode): Extract<Operation, { op: 'put' }> {
+  const at = (read.counter?.version ?? 0) + 1
+  const counter: Counter = { cversion: cversionOf(node), next: node.births, at }
+  return { op: 'put', key: counterKey(path), value: jsonBytes(counter) }
 }
 
 /** The store tells the events of a revision by key, and one for each key. Watchers find the order of the steps at the highest node that the plan changes. */
-function writeSteps({ then }: TreeTransaction, plan: TreePlan): void {
+function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan): void {
   let highest: Draft | undefined
   for (const draft of plan.drafts.values()) {
     const isChanged = draft.node !== undefined && draft.node !== draft.stored
     if (isChanged && (highest === undefined || depthOf(draft.path) < depthOf(highest.path))) highest = draft
   }
   if (highest?.node === undefined) return
-  const value = jsonBytes({ changes: plan.changes })
+  const counts = [...numbered]
+    .map(parentOf)
+    .map((path) => [path, plan.drafts.get(path)?.node?.births ?? 0] as const)
+  const value = jsonBytes({
+    changes: plan.changes.map((change) =>
+      numbered.has(change.path) ? { ...change, isNumbered: true } : change,
+    ),
+    counts: counts.length === 0 ? undefined : Object.fromEntries(counts),
+  } satisfies StepsNote)
   then.push({ op: 'put', key: noteKey(highest.path, 'steps'), value, lease: highest.node.lease })
 }
 

@@ -44,7 +44,8 @@ export class StoreRequests {
     const data = command === asked ? body : encodeCommand(command)
     const run = (): void => {
       const host = this.#gate.host
-      if (command.type === 'txn' && command.numberings !== undefined)
+      // A repeat must get its first reply, whatever this leader knows of the members.
+      if (command.type === 'txn' && command.numberings !== undefined && !host.model.isRepeat(command))
         this.#gate.assertAllSpeak(widePeerVersion)
       const check = (): void => this.#access.authorizeCommand(command, ref, host.model)
       this.#gate.whenAllowed(request.id, check, () =>

@@ -3,7 +3,6 @@ import type { CallerOrigin, Credentials } from '../../cluster/access/access-cont
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { hostOf, isLoopback } from '../../core/contracts/address.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
@@ -14,6 +13,7 @@ import type { DoorMeter } from '../../server/metrics/door-meter.ts'
 import type { CallerStores } from '../../server/http/access/caller-stores.ts'
 import { NodeStores } from '../../server/node-stores.ts'
 import { DoorListener, type DoorTls } from './door-listener.ts'
+import type { DoorStore } from './door-store.ts'
 
 /** A server of another system's protocol on a node. */
 export interface FrontDoor {
@@ -35,7 +35,7 @@ export interface DoorwayOptions {
 
 /** The default store as one caller may use it. */
 export interface CallerStore {
-  readonly store: Store
+  readonly store: DoorStore
   /** Idempotent. */
   release(): void
 }
@@ -120,7 +120,8 @@ export class Doorway {
 
   /** The nodes check each of its calls against the caller's rights. Throws `overloaded`. */
   take(principal: PrincipalRef): CallerStore {
-    return this.#stores.take(principal)
+    // `NodeStores` opens only clients of the cluster.
+    return this.#stores.take(principal) as CallerStore & ReturnType<CallerStores['take']>
   }
 
   /** Takes one request from the caller's rate limit at this door, which is beside that of our own protocol. Throws `overloaded`. */

@@ -3,7 +3,8 @@ import type { RightSet } from '../../cluster/access/grants.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import { hostOf } from '../../core/contracts/address.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, LeaseId, Store } from '../../core/contracts/store.ts'
+import type { Compare, LeaseId } from '../../core/contracts/store.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import type { CallerStore, Doorway } from '../endpoints/doorway.ts'
 import type { RequestOf } from './records.ts'
 import type { Session } from './session.ts'
@@ -56,7 +57,7 @@ export class Caller implements ZnodeCaller {
   }
 
   /** Throws `overloaded`. */
-  get store(): Store {
+  get store(): DoorStore {
     this.#taken ??= this.#doorway.take(this.principal)
     return this.#taken.store
   }

@@ -10,15 +10,13 @@ import {
   operations,
   replyHeader,
   specialXids,
-  type Step,
-  type StepResult,
   watcherEvent,
 } from './records.ts'
-import { type Answer, type Asker, runRequest } from './requests.ts'
+import { type Answer, type Asker, objectionTo, runRequest } from './requests.ts'
 import type { Session } from './session.ts'
 import { Traffic } from './traffic.ts'
 import { takeRun } from './write-runs.ts'
-import type { ZnodeChange } from './znodes-types.ts'
+import type { WriteRequest, ZnodeChange } from './znodes-types.ts'
 
 export interface Line {
   readonly origin: CallerOrigin
@@ -159,16 +157,29 @@ export class Conversation implements Asker {
     return runRequest(this.#parts, this, request)
   }
 
-  /** If one of them is refused, none has happened, and each runs alone. */
   async #runTogether(run: readonly Call[]): Promise<void> {
-    const steps = run.map(({ request }) => request as Step)
-    const { body, zxid } = await this.#answerTo({ request: { op: 'multi', body: steps } })
-    const results = body as readonly StepResult[] | undefined
-    const isDone = results?.every(({ op }) => op !== 'error') === true
-    for (const [index, call] of run.entries()) {
-      if (isDone) this.#reply(call, { error: errorNumbers.ok, body: results[index]?.body, zxid })
-      else if (!this.isClosed) await this.#run(call)
+    for (let done = 0, length = run.length; done < run.length && !this.isClosed; ) {
+      const answers = await this.#answersTo(run.slice(done, done + length))
+      for (const answer of answers) this.#reply(run[done++] as Call, answer)
+      this.#line.outbox.flush()
+      // A run that was cut short will probably be cut again, and is planned in vain beyond that.
+      length = Math.max(64, 4 * answers.length)
     }
+  }
+
+  /** To the first calls, and at least to one. */
+  async #answersTo(calls: readonly Call[]): Promise<readonly Answer[]> {
+    const { znodes } = this.#parts
+    const objection =
+      this.session.state === 'moved' ? { error: errorNumbers.sessionMoved } : objectionTo(this)
+    if (objection !== undefined) return [objection]
+    if (calls[0]?.request?.op !== 'sync')
+      return await znodes.writeRun(
+        this.caller,
+        calls.map(({ request }) => request as WriteRequest),
+      )
+    await znodes.sync()
+    return calls.map(({ request }) => ({ error: errorNumbers.ok, body: request?.body }))
   }
 
   #reply({ xid, request, startedMs }: Call, answer: Answer): void {

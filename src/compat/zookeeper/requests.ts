@@ -91,14 +91,20 @@ export function runRequest(parts: DoorParts, asker: Asker, request: Request): An
   }
 }
 
+/** Why it may not write or sync. */
+export function objectionTo({ caller, session }: Asker): Answer | undefined {
+  if (session.isReadOnly) return { error: errorNumbers.notReadOnly }
+  return caller.rights === undefined ? { error: errorNumbers.noAuth } : undefined
+}
+
 function askCluster(
   { znodes }: DoorParts,
-  { caller, session }: Asker,
+  asker: Asker,
   request: WriteRequest | Extract<Request, { op: 'sync' }>,
 ): Answer | Promise<Answer> {
-  if (session.isReadOnly) return { error: errorNumbers.notReadOnly }
-  if (caller.rights === undefined) return { error: errorNumbers.noAuth }
-  if (request.op !== 'sync') return znodes.write(caller, request)
+  const objection = objectionTo(asker)
+  if (objection !== undefined) return objection
+  if (request.op !== 'sync') return znodes.write(asker.caller, request)
   return znodes.sync().then(() => ({ error: errorNumbers.ok, body: request.body }))
 }
 

@@ -89,8 +89,8 @@ describe('a session', () => {
     const [{ value }] = take.mock.results as [{ type: 'return'; value: CallerStore }]
     const { store } = value
     take.mockRestore()
-    const txn = store.txn.bind(store)
-    vi.spyOn(store, 'txn').mockImplementationOnce(async (request) => {
+    const txn = store.wideTxn.bind(store)
+    vi.spyOn(store, 'wideTxn').mockImplementationOnce(async (request) => {
       held.resolve()
       await release.promise
       const reply = await txn(request)

@@ -1,16 +1,18 @@
-/** A session's writes must land in order, so each waits for the one before. A run of pipelined writes can go as one `multi`, and costs one commit. */
+/** A session's writes must land in order, so each waits for the one before. A run of pipelined writes goes as one transaction, and costs one commit. */
 import type { Call, Inbox } from './inbox.ts'
 
-/** Well within what one transaction of the store holds. */
-const runLengthMax = 24
-const runBytesMax = 256 * 1024
+/** ZooKeeper's default for outstanding requests. */
+const runLengthMax = 1_000
+const runBytesMax = 512 * 1024
+const writes = /^(create|setData|setACL|delete$|multi$)/
 
-/** `first`, and the calls that may share its commit. */
+/** `first`, and the calls that may share its round: further writes, or further syncs. */
 export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   const run = [first]
-  for (let bytes = first.bytes; isPlainWrite(first) && run.length < runLengthMax; ) {
+  const kind = kindOf(first)
+  for (let bytes = first.bytes; kind !== undefined && run.length < runLengthMax; ) {
     const next = inbox.peek()
-    if (next === undefined || !isPlainWrite(next) || bytes + next.bytes > runBytesMax) break
+    if (next === undefined || kindOf(next) !== kind || bytes + next.bytes > runBytesMax) break
     inbox.take(nowMs)
     run.push(next)
     bytes += next.bytes
@@ -18,7 +20,7 @@ export function takeRun(first: Call, inbox: Inbox, nowMs: number): Call[] {
   return run
 }
 
-function isPlainWrite({ request }: Call): boolean {
-  const op = request?.op
-  return op === 'create' || op === 'create2' || op === 'setData' || op === 'delete'
+function kindOf({ request }: Call): 'write' | 'sync' | undefined {
+  if (request?.op === 'sync') return 'sync'
+  return writes.test(request?.op ?? '') ? 'write' : undefined
 }

@@ -1,9 +1,18 @@
 import { type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
+import { countOf, renumbered } from '../../core/model/wide-txn.ts'
 import { nodeFrom } from '../../blocks/tree/tree-node.ts'
-import { isPath, nodesPrefix, noteKey, noteOf, treePrefix } from '../../blocks/tree/tree-path.ts'
-import type { NodeChange } from '../../blocks/tree/tree-plan.ts'
+import {
+  counterKey,
+  isPath,
+  nodesPrefix,
+  noteKey,
+  noteOf,
+  parentOf,
+  treePrefix,
+} from '../../blocks/tree/tree-path.ts'
+import type { StepsNote } from '../../blocks/tree/tree-transaction.ts'
 import { openAcl } from './znodes-acl.ts'
 import { pathOfNode } from './znodes-copy.ts'
 import type { ZnodeChange } from './znodes-types.ts'
@@ -20,7 +29,7 @@ export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[]
     const key = event.type === 'put' ? event.kv.key : event.key
     const kv = event.type === 'put' ? event.kv : event.previous
     if (!key.startsWith(nodesPrefix)) {
-      const steps = event.type === 'put' && noteOf(key) === 'steps' ? stepsIn(event.kv) : undefined
+      const steps = event.type === 'put' && noteOf(key) === 'steps' ? stepsIn(event.kv, events) : undefined
       if (steps !== undefined) return steps
       facts.set(key, kv)
       continue
@@ -37,8 +46,19 @@ export function changesOf(events: readonly WatchEvent[]): readonly ZnodeChange[]
   return changes
 }
 
-function stepsIn({ value }: KeyValue): readonly ZnodeChange[] | undefined {
-  const steps = objectFromBytes<{ changes: NodeChange[] }>(value)?.changes
-  if (!Array.isArray(steps) || !steps.every((step) => isPath(step?.path))) return undefined
-  return steps.map((step) => ({ ...step, acl: step.acl ?? openAcl }))
+function stepsIn({ value }: KeyValue, events: readonly WatchEvent[]): readonly ZnodeChange[] | undefined {
+  const { changes, counts = {} } = objectFromBytes<StepsNote>(value) ?? {}
+  const steps: StepsNote['changes'] | undefined = Array.isArray(changes) ? changes : undefined
+  if (steps?.every((step) => isPath(step?.path)) !== true) return undefined
+  let puts: ReadonlyMap<string, KeyValue> | undefined
+  const drawn = (path: string): string => {
+    puts ??= new Map(events.flatMap((event) => (event.type === 'put' ? [[event.kv.key, event.kv]] : [])))
+    const parent = parentOf(path)
+    return renumbered(path, countOf(puts.get(counterKey(parent))) - (counts[parent] ?? 0))
+  }
+  return steps.map(({ type, path, acl = openAcl, isNumbered }) => ({
+    type,
+    path: isNumbered ? drawn(path) : path,
+    acl,
+  }))
 }

@@ -3,7 +3,7 @@ import type { KeyValue, WatchEvent } from '../../core/contracts/store.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { nodeFrom, type PathRead, pathRead, type TreeNode } from '../../blocks/tree/tree-node.ts'
 import {
-  besideRange,
+  stateRange,
   childrenRange,
   nodeKey,
   nodesPrefix,
@@ -99,7 +99,7 @@ export class TreeCopy {
     const { model } = this.#host
     const last = this.#lastParent
     if (last?.revision === model.revision && last.path === path) return last.read
-    const read = this.#counted(path, model.get(nodeKey(path)), model.keysIn(besideRange(path)))
+    const read = this.#counted(path, model.get(nodeKey(path)), model.keysIn(stateRange(path)))
     if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }
     return read
   }
@@ -107,7 +107,7 @@ export class TreeCopy {
   #readAt(path: string, revision: number): PathRead {
     const { model } = this.#host
     const [node] = model.range({ key: nodeKey(path), revision }).kvs
-    return this.#counted(path, node, model.range({ ...besideRange(path), revision }).kvs, revision)
+    return this.#counted(path, node, model.range({ ...stateRange(path), revision }).kvs, revision)
   }
 
   /** Only a node that has had children has a counter. */

@@ -4,15 +4,17 @@ import { effort } from '../../../test/levels/level.ts'
 import { anonymous } from '../../cluster/access/principal.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Store, WatchEvent } from '../../core/contracts/store.ts'
+import type { TxnReply, WatchEvent } from '../../core/contracts/store.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { overriding, sleep } from '../../core/block/test-bed.test-support.ts'
 import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
+import { greetingAs } from '../../cluster/node/growing-cluster.test-support.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
-import { errorNumbers } from './records.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
+import { errorNumbers, type StepResult } from './records.ts'
 import { openAcl } from './znodes-acl.ts'
 import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
 import { changesOf, znodeKeys, Znodes } from './znodes.ts'
@@ -27,7 +29,7 @@ interface Door {
   readonly id: number
   readonly world: World
   readonly znodes: Znodes
-  readonly store: Store
+  readonly store: DoorStore
 }
 
 /** What clients were told, on whichever node. */
@@ -36,6 +38,7 @@ class Told {
   readonly locked: string[] = []
   readonly wrong: string[] = []
   counted = 0
+  refused = 0
   isOver = false
 }
 
@@ -44,26 +47,29 @@ class Cluster {
   readonly nodes = new Map<number, ClusterNode>()
   readonly doors = new Map<number, Door>()
   spoiled = 0
+  commits = 0
 
-  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>) {
+  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>, oldMember = 0) {
     this.simulation = new Simulation({ seed })
     for (const { id, address } of members)
       this.simulation.process(`n${id}`, async (world) => {
         const node = await openClusterNode({
-          world,
+          world: id === oldMember ? greetingAs(5, world) : world,
           id,
           members,
           clusterId: 'test',
           keepRevisions: 1_000_000,
         })
         const own = openClusterStore(world, { endpoints: [address, ...endpoints], timeoutMs: 2_000 })
-        const store = overriding(own, {
-          txn: async (request) => {
-            const reply = await own.txn(request)
-            if (!reply.succeeded) this.spoiled++
-            return reply
-          },
-        })
+        const counted = (reply: TxnReply): TxnReply => {
+          this[reply.succeeded ? 'commits' : 'spoiled']++
+          return reply
+        }
+        const spies: Partial<DoorStore> = {
+          txn: (request) => own.txn(request).then(counted),
+          wideTxn: (request, numberings) => own.wideTxn(request, numberings).then(counted),
+        }
+        const store = overriding(own, spies) as DoorStore
         const door = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
         this.nodes.set(id, node)
         this.doors.set(id, door)
@@ -121,6 +127,25 @@ async function count({ znodes }: Door, caller: ZnodeCaller, told: Told): Promise
   if (error === errorNumbers.ok) told.counted++
 }
 
+/**
+ * A pipeline on a node that every door changes. The last request succeeds whatever came before, so its version tells whether the refusal before it was
+ * right at the moment of the commit.
+ */
+async function pipeline({ znodes, world }: Door, caller: ZnodeCaller, told: Told): Promise<void> {
+  const seen = znodes.read(caller, 'exists', '/hot').body?.stat.version ?? 0
+  const guess = seen + world.random.integer(0, 1)
+  const set = (version: number) => ({ op: 'setData', body: { path: '/hot', data: null, version } }) as const
+  const mine = create('/queue/n-', flags.ephemeralSequential)
+  const pair: WriteRequest = { op: 'multi', body: [mine, mine] }
+  const answers = await znodes.writeRun(caller, [pair, { op: 'multi', body: [mine, set(guess)] }, set(-1)])
+  const steps = answers.slice(0, 2).flatMap(({ body }) => (body ?? []) as readonly StepResult[])
+  for (const step of steps) if (step.op === 'create') told.numbered.push(step.body.path)
+  const after = (answers[2]?.body as { stat: { version: number } } | undefined)?.stat.version
+  if (after === undefined || steps.at(-1)?.op !== 'error') return
+  told.refused++
+  if (after === guess + 1) told.wrong.push(`version ${guess} of /hot was refused, but it had that`)
+}
+
 /** Parents come and go while children are created below them. */
 async function race({ znodes, world }: Door, caller: ZnodeCaller): Promise<void> {
   const parent = `/race-${world.random.integer(0, 1)}`
@@ -156,11 +181,11 @@ async function lock({ znodes, world }: Door, caller: ZnodeCaller, told: Told): P
 }
 
 function doorClient(door: Door, told: Told): Promise<void> {
-  const works = [queue, count, race, race, lock]
+  const works = [queue, count, race, race, lock, pipeline, pipeline]
   return untilOver(door.world, told, async () => {
     const { lease } = await door.store.grantLease({ ttlMs: 1_500 })
     const caller = callerAt(door, lease)
-    for (const request of [create('/queue'), create('/count', flags.persistent, '0')])
+    for (const request of [create('/queue'), create('/hot'), create('/count', flags.persistent, '0')])
       if (door.znodes.read(caller, 'exists', request.body.path).body === undefined)
         await door.znodes.write(caller, request)
     for (let step = 0; step < 5; step++) {
@@ -188,7 +213,7 @@ async function strike(simulation: Simulation, untilMs: number): Promise<void> {
 /** Goes through every revision. Returns how many children of each node came and went, and when last. */
 function checkHistory(history: readonly (readonly WatchEvent[])[], wrong: string[]) {
   const alive = new Set(['/'])
-  const queue = { cversion: 0, pzxid: 0, number: -1 }
+  const queue = { cversion: 0, pzxid: 0, number: -1, created: new Set<string>() }
   for (const events of history) {
     for (const { type, path } of changesOf(events)) {
       if (type === 'created' && !alive.has(parentOf(path))) wrong.push(`${path} was created without a parent`)
@@ -201,6 +226,7 @@ function checkHistory(history: readonly (readonly WatchEvent[])[], wrong: string
       queue.pzxid = events[0]?.type === 'put' ? events[0].kv.modRevision : (events[0]?.modRevision ?? 0)
       if (type !== 'created' || !path.includes('/n-')) continue
       if (Number(path.slice(-10)) <= queue.number) wrong.push(`${path} came after number ${queue.number}`)
+      queue.created.add(path)
       queue.number = Number(path.slice(-10))
     }
     for (const event of events) {
@@ -231,12 +257,13 @@ test.each(effort([1], [1, 2]))(
     told.isOver = true
     await simulation.runUntil(22_000)
 
-    const { cversion, pzxid } = checkHistory(cluster.history(), told.wrong)
+    const { cversion, pzxid, created } = checkHistory(cluster.history(), told.wrong)
     expect(told.wrong).toEqual([])
+    expect(told.numbered.filter((path) => !created.has(path))).toEqual([])
     expect(new Set(told.numbered).size).toBe(told.numbered.length)
-    expect(Math.min(told.numbered.length, told.counted, told.locked.length, cluster.spoiled)).toBeGreaterThan(
-      10,
-    )
+    expect(
+      Math.min(told.numbered.length, told.counted, told.locked.length, told.refused, cluster.spoiled),
+    ).toBeGreaterThan(10)
     for (const door of cluster.doors.values()) {
       const stat = (path: string) => door.znodes.read(callerAt(door), 'exists', path).body?.stat
       const left = door.znodes.read(callerAt(door), 'getChildren', '/queue').body?.children
@@ -273,25 +300,61 @@ test('a door that is cut off gives no refusal from its old copy', async () => {
 test.each([
   ['with numbers', flags.sequential],
   ['without', flags.persistent],
-])(
-  'three doors create below one parent %s: each gets its share, and few plans are spoiled',
-  async (_, mode) => {
-    const made = new Map(members.map(({ id }) => [id, 0]))
-    const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
-    const cluster = new Cluster(1, 10, async (door) => {
-      await sleep(door.world, 3_000)
-      await door.znodes.write(callerAt(door), create('/q'))
-      for (;;) {
-        const name = `/q/${door.world.random.integer(0, 1e9)}-`
-        const { error } = await door.znodes.write(callerAt(door), create(name, mode))
-        expect(error).toBe(errorNumbers.ok)
-        made.set(door.id, (made.get(door.id) ?? 0) + 1)
-      }
-    })
-    await cluster.simulation.runUntil(() => total() >= 300)
-    const { spoiled } = cluster
-    await cluster.simulation.runUntil(() => total() >= 900)
-    expect(Math.min(...made.values())).toBeGreaterThan(180)
-    expect(cluster.spoiled - spoiled).toBeLessThan(30)
-  },
-)
+])('three doors create below one parent %s: each gets its share, and no plan is spoiled', async (_, mode) => {
+  const made = new Map(members.map(({ id }) => [id, 0]))
+  const total = (): number => [...made.values()].reduce((sum, each) => sum + each)
+  const cluster = new Cluster(1, 10, async (door) => {
+    await sleep(door.world, 3_000)
+    await door.znodes.write(callerAt(door), create('/q'))
+    for (;;) {
+      const name = `/q/${door.world.random.integer(0, 1e9)}-`
+      const { error } = await door.znodes.write(callerAt(door), create(name, mode))
+      expect(error).toBe(errorNumbers.ok)
+      made.set(door.id, (made.get(door.id) ?? 0) + 1)
+    }
+  })
+  await cluster.simulation.runUntil(() => total() >= 300)
+  const { spoiled } = cluster
+  await cluster.simulation.runUntil(() => total() >= 900)
+  expect(Math.min(...made.values())).toBeGreaterThan(180)
+  expect(cluster.spoiled - spoiled).toBe(0)
+})
+
+test('a pipeline of multis, refusals and sequential creates is one commit', async () => {
+  let errors: readonly number[] = []
+  const cluster: Cluster = new Cluster(1, 1, async (door) => {
+    if (door.id !== 1) return
+    await sleep(door.world, 3_000)
+    await door.znodes.write(callerAt(door), create('/q'))
+    const three = (i: number): WriteRequest[] => [
+      { op: 'multi', body: [create(`/q/a${i}`), create('/q/n-', flags.sequential)] },
+      create('/q'),
+      remove(`/q/a${i}`),
+    ]
+    const run = Array.from({ length: 100 }, (_, i) => three(i)).flat()
+    errors = (await door.znodes.writeRun(callerAt(door), run)).map(({ error }) => error)
+  })
+  await cluster.simulation.runUntil(() => errors.length > 0)
+  expect(errors).toEqual(Array.from({ length: 100 }, () => [0, errorNumbers.nodeExists, 0]).flat())
+  expect([cluster.commits, cluster.spoiled]).toEqual([2, 0])
+})
+
+test('while a member runs the release before, doors write only what it can apply', async () => {
+  const paths: unknown[] = []
+  const refusals: unknown[] = []
+  const client = async (door: Door): Promise<void> => {
+    await sleep(door.world, 3_000)
+    const write = async (request: WriteRequest) => (await door.znodes.write(callerAt(door), request)).body
+    // The old member is this release in disguise. If it leads, it takes itself for new.
+    const { group } = (cluster.nodes.get(door.id) as ClusterNode).host
+    if (door.id === 3 && group.isLeaderReady) group.transferLeadership(1)
+    await sleep(door.world, 1_000)
+    const large = Array.from({ length: 100 }, (_, i) => create(`/m${i}`))
+    refusals.push(((await write({ op: 'multi', body: large })) as readonly StepResult[])[0]?.body)
+    for (let i = 0; i < 5; i++) paths.push(await write(create('/n', flags.sequential)))
+  }
+  const cluster: Cluster = new Cluster(1, 1, client, 3)
+  await cluster.simulation.runUntil(() => paths.length === 15)
+  expect(new Set(paths.map((each) => (each as { path: string }).path)).size).toBe(15)
+  expect(refusals).toEqual(Array(3).fill({ error: errorNumbers.badArguments }))
+})

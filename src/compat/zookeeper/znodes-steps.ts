@@ -1,5 +1,6 @@
 /** Between ZooKeeper's records and the tree's steps and nodes. */
 import { isAlthingError } from '../../core/contracts/errors.ts'
+import { storeLimits } from '../../core/contracts/store.ts'
 import { cversionOf, noData, type TreeNode } from '../../blocks/tree/tree-node.ts'
 import { isPath, isWithin, parentOf } from '../../blocks/tree/tree-path.ts'
 import type { StepResult as PlannedStep, TreePlan, TreeStep } from '../../blocks/tree/tree-plan.ts'
@@ -42,6 +43,9 @@ const conflicts: Readonly<Record<TreeConflict, number>> = {
 /** Throws a {@link ZnodeRefusal}. */
 export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePlan): TreeStep {
   if (request.op === 'getData' || request.op === 'getChildren') throw new ZnodeRefusal('badArguments')
+  // With its kind, the data must fit a value of every store that the tree may move to.
+  if ('data' in request.body && (request.body.data?.length ?? 0) >= storeLimits.valueBytesMax)
+    throw new ZnodeRefusal('badArguments')
   if (!('version' in request.body)) return creationOf(request as Creation, caller, plan)
   const { path } = request.body
   if (request.op !== 'delete' && !isValid(path)) throw new ZnodeRefusal('badArguments')
@@ -82,12 +86,6 @@ function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan)
     ttlMs,
     lease: kind === 'ephemeral' ? caller.session : 0,
   }
-}
-
-/** The parent, if the request asks for a sequential node. The path may be invalid. */
-export function numberingParent(request: SingleRequest | undefined): string | undefined {
-  if (request === undefined || !('flags' in request.body)) return undefined
-  return modes[request.body.flags]?.sequential === true ? parentOf(request.body.path) : undefined
 }
 
 function isValid(path: string): boolean {

@@ -1,10 +1,9 @@
 import { prefixRange } from '../../core/base/bytes.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { encodeLeft, isSpent, isSwept, nodeFrom } from '../../blocks/tree/tree-node.ts'
 import { containerKey, containersPrefix, nodeKey, nodesPrefix, noteKey } from '../../blocks/tree/tree-path.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import { pathOfNode, type TreeCopy } from './znodes-copy.ts'
 import type { TreeWriter } from './znodes-writer.ts'
 
@@ -17,7 +16,7 @@ export interface SweeperOptions {
   readonly copy: TreeCopy
   readonly writer: TreeWriter
   /** With the rights of the node. */
-  readonly store: Store
+  readonly store: DoorStore
   readonly sweepMs: number
 }
 
@@ -84,12 +83,8 @@ export class TreeSweeper {
         then: [{ op: 'delete', key: containerKey(path) }],
       })
     } else if (isSpent(node, world.clock.wallMs())) {
-      await writer
-        .commit({ store, build: (plan) => plan.apply({ op: 'expire', path }) })
-        .catch((error: unknown) => {
-          // Another door was faster, or the node is in use again.
-          if (!isAlthingError(error, 'not-found') && !isAlthingError(error, 'conflict')) throw error
-        })
+      // A refusal means that another door was faster, or that the node is in use again.
+      await writer.commit({ store, changes: [(plan) => [plan.apply({ op: 'expire', path })]] })
     }
   }
 

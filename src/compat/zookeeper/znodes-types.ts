@@ -1,6 +1,7 @@
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
-import type { Compare, LeaseId, Store } from '../../core/contracts/store.ts'
+import type { Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { AclEntry } from '../../blocks/tree/tree-node.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type ReplyOf, type Request, type Step, type StepResult } from './records.ts'
 
 /** Who a connection is for ACLs: `digest` with `user:hash`, `ip` with its address, `x509` with its subject. */
@@ -13,7 +14,7 @@ export interface ZnodeCaller {
   /** Its rights on keys hold whatever an ACL says. */
   readonly principal: PrincipalRef
   /** In the name of `principal`. */
-  readonly store: Store
+  readonly store: DoorStore
   readonly identities: readonly Identity[]
   /** The lease of its session. This is the `ephemeralOwner` of its nodes, so it is the session's id too. */
   readonly session: LeaseId
@@ -68,6 +69,8 @@ export interface ZnodeService {
    * step. Rejects with the store's error when the cluster cannot decide; the outcome may then be unknown, so close the connection.
    */
   write(caller: ZnodeCaller, request: WriteRequest): Promise<ZnodeWritten>
+  /** As {@link write}, for as many of the first requests as can share one commit, and at least one. The others have not happened. */
+  writeRun(caller: ZnodeCaller, requests: readonly WriteRequest[]): Promise<readonly ZnodeWritten[]>
   /** Resolves when the own copy holds every write that was acknowledged before the call. */
   sync(): Promise<void>
   close(): void

@@ -1,159 +1,152 @@
-import { AlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Store } from '../../core/contracts/store.ts'
+import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import type { Compare, TxnReply } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { counterFrom, type PathRead } from '../../blocks/tree/tree-node.ts'
-import { TreePlan, type TreePlanOptions } from '../../blocks/tree/tree-plan.ts'
+import { countOf, renumbered } from '../../core/model/wide-txn.ts'
+import type { PathRead } from '../../blocks/tree/tree-node.ts'
+import { parentOf } from '../../blocks/tree/tree-path.ts'
+import { type StepResult, TreePlan, type TreePlanOptions } from '../../blocks/tree/tree-plan.ts'
 import { transactionOf, type TreeTransaction } from '../../blocks/tree/tree-transaction.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import type { TreeCopy } from './znodes-copy.ts'
-import type { Turns } from './znodes-turns.ts'
+import { ZnodeRefusal } from './znodes-types.ts'
 
 /** For so long a change is planned again when others were faster. */
 const retryForMs = 30_000
 
-export interface Change<Result> {
-  readonly store: Store
-  /** Must hold too. Once it has failed, `build` must throw. */
+export interface Run {
+  readonly store: DoorStore
+  /** Must hold too. Once it has failed, each change must throw. */
   readonly fence?: Compare | undefined
-  /** The parent from which it takes a sequential number. Only a hint, which saves a plan. */
-  readonly numbersBelow?: string | undefined
   /** Called with each path before it is read. May throw. */
   readonly look?: (path: string) => void
   readonly permit?: TreePlanOptions['permit']
-  /** Applies its steps, or throws. Called once for each attempt. */
-  readonly build: (plan: TreePlan) => Result
+  /** Each applies its steps, or throws and has no effect. Called once for each attempt. */
+  readonly changes: readonly ((plan: TreePlan) => readonly StepResult[])[]
 }
 
-export interface Committed<Result> {
-  readonly result: Result
+export type Outcome = { readonly results: readonly StepResult[] } | { readonly refusal: unknown }
+
+export interface Committed {
+  /** Of the first changes of the run, and at least of one. The others have not happened. */
+  readonly outcomes: readonly Outcome[]
   readonly revision: number
   /** The time that it was planned with. */
   readonly nowMs: number
 }
 
-interface Planned<Result> extends Omit<Committed<Result>, 'revision'> {
-  readonly txn: TreeTransaction
+interface Planned extends Omit<Committed, 'revision'> {
+  /** Undefined: all were refused. */
+  readonly plan: TreePlan | undefined
 }
 
-/** The counter of a parent as it will be when all that is in flight has been committed. */
-interface Forecast {
-  counter: KeyValue
-}
-
-/** Commits changes in one round of consensus: it plans on the own copy, and plans again if the compares show that the copy was behind. */
+/** Commits a run of changes in one round of consensus: it plans on the own copy, and plans again if the compares show that the copy was behind. */
 export class TreeWriter {
   readonly #world: World
   readonly #copy: TreeCopy
-  readonly #turns: Turns
-  readonly #forecasts = new Map<string, Forecast>()
+  readonly #mayBeWide: () => boolean
 
-  constructor(world: World, copy: TreeCopy, turns: Turns) {
+  constructor(world: World, copy: TreeCopy, mayBeWide: () => boolean) {
     this.#world = world
     this.#copy = copy
-    this.#turns = turns
+    this.#mayBeWide = mayBeWide
   }
 
-  /** Resolves when the own copy holds the change. Rejects with what `build` throws on a copy that is at least as new as this call. */
-  async commit<Result>(change: Change<Result>): Promise<Committed<Result>> {
+  /** Resolves when the own copy holds the changes. A refusal never rests on an outdated copy. Rejects with the store's refusal of the first change. */
+  async commit(run: Run): Promise<Committed> {
     const untilMs = this.#world.clock.monotonicMs() + retryForMs
-    let isFresh = false
-    let hasLost = false
-    do {
-      const attempt = this.#attempt(change, isFresh, hasLost)
-      if (attempt !== undefined) {
-        const committed = await attempt
-        if (committed !== undefined) return committed
-        hasLost = true
+    let isWide = this.#mayBeWide()
+    let { length } = run.changes
+    for (let isFresh = false; this.#world.clock.monotonicMs() < untilMs; ) {
+      const { plan, outcomes, nowMs } = this.#plan(run, length)
+      if (plan === undefined && isFresh) return { outcomes, nowMs, revision: this.#copy.revision }
+      if (plan !== undefined) {
+        const txn = transactionOf(plan, { commutes: true, drawsNumbers: isWide })
+        // A shorter run relies on less, and shows which change the store refuses.
+        length = Math.ceil(outcomes.length / 2)
+        try {
+          const reply = await this.#send(run, txn, isWide)
+          if (reply.succeeded)
+            return { outcomes: numbered(outcomes, txn, reply), nowMs, revision: reply.revision }
+        } catch (error) {
+          if (!isAlthingError(error) || error.outcome !== 'none' || error.retryable) throw error
+          if (isWide && error.code === 'incompatible-peer') isWide = false
+          else if (outcomes.length === 1) throw error
+          continue
+        }
       }
       await this.#copy.sync()
       isFresh = true
-    } while (this.#world.clock.monotonicMs() < untilMs)
+    }
     throw new AlthingError('conflict', `others kept changing these nodes for ${retryForMs} ms`, {
       outcome: 'none',
       retryable: true,
     })
   }
 
-  /** Undefined: it was refused, but perhaps only because the copy is behind. */
-  #plan<Result>(
-    { look, permit, build, fence }: Change<Result>,
-    isFresh: boolean,
-  ): Planned<Result> | undefined {
+  /** Refusals at the head of the run need only a fresh copy, and are answered by themselves. Those behind a change need compares. */
+  #plan({ look, permit, changes }: Run, length: number): Planned {
     const nowMs = Math.round(this.#world.clock.wallMs())
     const read = (path: string): PathRead => {
       look?.(path)
-      return this.#read(path)
+      return this.#copy.read(path)
     }
-    const plan = new TreePlan({ read, nowMs, permit })
-    try {
-      const result = build(plan)
-      const txn = transactionOf(plan, { commutes: true })
-      if (fence !== undefined) txn.compare.push(fence)
-      return { result, nowMs, txn }
-    } catch (error) {
-      if (isFresh) throw error
-      return undefined
-    }
-  }
-
-  #read(path: string): PathRead {
-    const read = this.#copy.read(path)
-    const counter = this.#forecasts.get(path)?.counter
-    if (counter === undefined || counterFrom(counter).next <= counterFrom(read.counter).next) return read
-    // A deletion compares this revision with the number of children, which is not forecast either.
-    return { ...read, counter: { ...counter, modRevision: read.counter?.modRevision ?? 0 } }
-  }
-
-  /** Sends it now, or plans it in this door's turn. Undefined: see `#plan`. */
-  #attempt<Result>(
-    change: Change<Result>,
-    isFresh: boolean,
-    hasLost: boolean,
-  ): Promise<Committed<Result> | undefined> | undefined {
-    const { numbersBelow } = change
-    if (!isFresh && numbersBelow !== undefined && this.#turns.isInLine(numbersBelow))
-      return this.#inTurn(numbersBelow, change)
-    const planned = this.#plan(change, isFresh)
-    if (planned === undefined) return undefined
-    const contended = planned.txn.counted.find(
-      ({ path, counter }) => hasLost || (counter !== undefined && this.#turns.isContended(path)),
-    )
-    if (contended === undefined) return this.#send(change.store, planned)
-    return this.#inTurn(contended.path, change)
-  }
-
-  #inTurn<Result>(parent: string, change: Change<Result>): Promise<Committed<Result> | undefined> {
-    return new Promise((resolve) => {
-      this.#turns.take(parent, () => {
-        const again = this.#plan(change, false)
-        resolve(again === undefined ? undefined : this.#send(change.store, again))
-      })
-    })
-  }
-
-  /** Undefined: a compare has failed. */
-  async #send<Result>(
-    store: Store,
-    { txn, result, nowMs }: Planned<Result>,
-  ): Promise<Committed<Result> | undefined> {
-    const forecasts = txn.counted.flatMap(({ path, counter }) => {
-      if (counter === undefined) return []
-      const forecast = this.#forecasts.get(path) ?? { counter }
-      forecast.counter = counter
-      this.#forecasts.set(path, forecast)
-      return { path, counter, forecast }
-    })
-    let isCommitted = false
-    try {
-      const { succeeded, revision } = await store.txn({ compare: txn.compare, then: txn.then })
-      if (!succeeded) return undefined
-      await (txn.then.length === 0 ? this.#copy.sync() : this.#copy.reach(revision))
-      isCommitted = true
-      return { result, revision, nowMs }
-    } finally {
-      for (const { path, counter, forecast } of forecasts) {
-        const isOver = !isCommitted || forecast.counter === counter
-        if (isOver && this.#forecasts.get(path) === forecast) this.#forecasts.delete(path)
+    const outcomes: Outcome[] = []
+    let plan: TreePlan | undefined
+    for (const change of changes.slice(0, length)) {
+      try {
+        if (plan !== undefined) outcomes.push({ results: plan.attempt(change) })
+        else {
+          const first = new TreePlan({ read, nowMs, permit })
+          const results = change(first)
+          if (outcomes.length > 0) break
+          plan = first
+          outcomes.push({ results })
+        }
+      } catch (refusal) {
+        if (plan !== undefined && !isShownByCompares(refusal)) break
+        outcomes.push({ refusal })
       }
     }
+    return { plan, outcomes, nowMs }
   }
+
+  async #send({ store, fence }: Run, txn: TreeTransaction, isWide: boolean): Promise<TxnReply> {
+    const request = { compare: fence === undefined ? txn.compare : [...txn.compare, fence], then: txn.then }
+    const reply = await (isWide ? store.wideTxn(request, txn.numberings) : store.txn(request))
+    if (!reply.succeeded) return reply
+    try {
+      await (txn.then.length === 0 ? this.#copy.sync() : this.#copy.reach(reply.revision))
+    } catch (cause) {
+      throw new AlthingError('unavailable', 'the change is made, but this node lags', {
+        outcome: 'unknown',
+        cause,
+      })
+    }
+    return reply
+  }
+}
+
+/** No compare can show that a node has some child, or that the caller lacks a right. */
+function isShownByCompares(refusal: unknown): boolean {
+  if (isAlthingError(refusal, 'conflict')) return refusal.details?.['reason'] !== 'not-empty'
+  return refusal instanceof ZnodeRefusal || isAlthingError(refusal, 'not-found')
+}
+
+/** With the numbers that the store has drawn. */
+function numbered(
+  outcomes: readonly Outcome[],
+  txn: TreeTransaction,
+  { replies }: TxnReply,
+): readonly Outcome[] {
+  const shifts = new Map<string, number>()
+  for (const { parent, put, from } of txn.numberings) {
+    const reply = replies[put]
+    if (reply?.op === 'put') shifts.set(parent, Math.max(0, countOf(reply.previous) - from))
+  }
+  if (shifts.size === 0) return outcomes
+  const shifted = ({ path, node }: StepResult): StepResult => ({
+    path: txn.numbered.has(path) ? renumbered(path, shifts.get(parentOf(path)) ?? 0) : path,
+    node,
+  })
+  return outcomes.map((each) => ('results' in each ? { results: each.results.map(shifted) } : each))
 }

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { anonymous } from '../../cluster/access/principal.ts'
 import { bytesFromText, prefixRange } from '../../core/base/bytes.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keysUnder, sleep } from '../../core/block/test-bed.test-support.ts'
 import { commitSteps } from '../../blocks/tree/tree-commit.ts'
@@ -10,6 +9,7 @@ import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { DoorBed } from '../endpoints/door-bed.test-support.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type Request, type Step } from './records.ts'
 import { admits, openAcl, storedAcl } from './znodes-acl.ts'
 import type { ReadName, WriteRequest, ZnodeCaller } from './znodes-types.ts'
@@ -23,13 +23,13 @@ const some = bytesFromText('some')
 
 class Place {
   readonly world: World
-  readonly store: Store
+  readonly store: DoorStore
   readonly tree: Tree
   readonly node: ClusterNode
   znodes: Znodes
   caller: ZnodeCaller
 
-  constructor(world: World, node: ClusterNode, store: Store) {
+  constructor(world: World, node: ClusterNode, store: DoorStore) {
     this.world = world
     this.node = node
     this.store = store
@@ -129,7 +129,7 @@ describe('nodes', () => {
       expect(errors).toEqual([nodeExists, nodeExists, noAuth, badArguments, badArguments])
     }))
 
-  test('paths, data and multis go as far as the store allows, and beyond that change nothing', () =>
+  test('paths and data go as far as the store allows, and multis as far as a request does', () =>
     inSimulator(async (place) => {
       for (let depth = 1; depth <= 140; depth++)
         expect(await place.write(create('/d'.repeat(depth)))).toBe(ok)
@@ -144,9 +144,8 @@ describe('nodes', () => {
         const body = Array.from({ length }, (_, index) => create(`/d/${name}${index}`))
         return ((await place.znodes.write(place.caller, { op: 'multi', body })).body as unknown[])[0]
       }
-      expect(await many(63, 'a')).toEqual({ op: 'create', body: { path: '/d/a0' } })
-      expect(await many(64, 'b')).toEqual({ op: 'error', body: { error: badArguments } })
-      expect(place.read('exists', '/d').body?.stat.numChildren).toBe(64)
+      expect(await many(1_000, 'a')).toEqual({ op: 'create', body: { path: '/d/a0' } })
+      expect(place.read('exists', '/d').body?.stat.numChildren).toBe(1_001)
     }))
 
   test('containers and TTL nodes are cleared away once they are empty, and no sooner', () =>

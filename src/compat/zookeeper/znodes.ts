@@ -1,25 +1,17 @@
 /** ZooKeeper's data on the tree: reads from the node's own copy, and writes through the planner that `althing.tree` uses too. */
 import { authorizeRead } from '../../cluster/access/requirements.ts'
-import type { KeyRange, Store } from '../../core/contracts/store.ts'
+import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
 import { childrenRange, isPath, nameOf, nodeKey } from '../../blocks/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../blocks/tree/tree-plan.ts'
+import { type DoorStore, takesWideTxns } from '../endpoints/door-store.ts'
 import type { Doorway } from '../endpoints/doorway.ts'
 import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
 import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
+import { done, refused, stepsOf } from './znodes-answers.ts'
 import { pathOfNode, TreeCopy } from './znodes-copy.ts'
-import {
-  builtIn,
-  builtInNode,
-  errorNumberOf,
-  numberingParent,
-  replyOf,
-  type SingleRequest,
-  stepOf,
-  wireStat,
-} from './znodes-steps.ts'
+import { builtIn, builtInNode, errorNumberOf, type SingleRequest, stepOf, wireStat } from './znodes-steps.ts'
 import { TreeSweeper } from './znodes-sweeper.ts'
-import { Turns } from './znodes-turns.ts'
 import {
   type ReadName,
   type WriteRequest,
@@ -30,7 +22,7 @@ import {
   type ZnodeService,
   type ZnodeWritten,
 } from './znodes-types.ts'
-import { type Committed, TreeWriter } from './znodes-writer.ts'
+import { type Committed, type Outcome, TreeWriter } from './znodes-writer.ts'
 
 export { changesOf, znodeKeys } from './znodes-changes.ts'
 
@@ -39,22 +31,20 @@ export interface ZnodesOptions {
   readonly sweepMs?: number | undefined
 }
 
-type Place = Pick<Doorway, 'world' | 'node'> & { readonly own: Store }
+type Place = Pick<Doorway, 'world' | 'node'> & { readonly own: DoorStore }
 
-const { ok, noNode, noAuth, runtimeInconsistency } = errorNumbers
+const { ok, noNode, noAuth } = errorNumbers
 
 export class Znodes implements ZnodeService {
   readonly #node: Place['node']
   readonly #copy: TreeCopy
-  readonly #turns: Turns
   readonly #writer: TreeWriter
   readonly #sweeper: TreeSweeper
 
   constructor({ world, node, own }: Place, { sweepMs = 60_000 }: ZnodesOptions = {}) {
     this.#node = node
     this.#copy = new TreeCopy(world, node.host)
-    this.#turns = new Turns(world, node.host, own)
-    this.#writer = new TreeWriter(world, this.#copy, this.#turns)
+    this.#writer = new TreeWriter(world, this.#copy, () => takesWideTxns(node))
     this.#sweeper = new TreeSweeper({ world, copy: this.#copy, writer: this.#writer, store: own, sweepMs })
   }
 
@@ -101,52 +91,46 @@ export class Znodes implements ZnodeService {
   }
 
   async write(caller: ZnodeCaller, request: WriteRequest): Promise<ZnodeWritten> {
-    const requests: readonly SingleRequest[] = request.op === 'multi' ? request.body : [request]
-    let at = 0
+    return (await this.writeRun(caller, [request]))[0] as ZnodeWritten
+  }
+
+  async writeRun(caller: ZnodeCaller, requests: readonly WriteRequest[]): Promise<readonly ZnodeWritten[]> {
+    const run = requests.map(stepsOf)
+    /** For each request, the step that it has reached. */
+    const reached: number[] = []
+    let committed: Committed
     try {
-      const leases = this.#ttlLeases(requests)
+      const leases = this.#ttlLeases(run.flat())
       // A lease that has ended has taken its node along, and the plan will find that.
       if (leases.length > 0)
         await Promise.allSettled(leases.map((lease) => caller.store.keepLeaseAlive(lease)))
-      const committed = await this.#writer.commit({
+      committed = await this.#writer.commit({
         store: caller.store,
         fence: caller.fence,
-        numbersBelow: numberingParent(requests[0]),
         // A refusal tells of a node, so it needs the right to read it. The store checks the other rights.
         look: (path) => this.#authorize(caller, () => ({ key: nodeKey(path) })),
         permit: ({ acl }, permission) => {
           if (!admits(acl, permissionBits[permission], caller.identities)) throw new ZnodeRefusal('noAuth')
         },
-        build: (plan) => {
+        changes: run.map((steps, index) => (plan) => {
           this.#checkFence(caller)
-          const results = requests.map((each, index) => {
-            at = index
-            return plan.apply(stepOf(each, caller, plan))
+          return steps.map((step, at) => {
+            reached[index] = at
+            return plan.apply(stepOf(step, caller, plan))
           })
-          // What the store refuses, it refuses as a whole.
-          at = 0
-          return results
-        },
+        }),
       })
-      const { revision: zxid } = committed
-      const results = this.#exactResults(caller, requests, committed)
-      const bodies = requests.map(({ op }, index) => replyOf(op, results[index] as PlannedStep, zxid))
-      if (request.op !== 'multi') return { zxid, error: ok, body: bodies[0] }
-      const steps = requests.map(({ op }, index) => ({ op: resultName(op), body: bodies[index] }))
-      return { zxid, error: ok, body: steps as StepResult[] }
-    } catch (cause) {
-      const error = errorNumberOf(cause)
-      const isOfSession = error === errorNumbers.sessionExpired || error === errorNumbers.sessionMoved
-      if (request.op !== 'multi' || isOfSession) return { zxid: this.zxid, error }
-      const errors = requests.map((_, index) =>
-        index < at ? ok : index === at ? error : runtimeInconsistency,
-      )
-      return {
-        zxid: this.zxid,
-        error: ok,
-        body: errors.map((each) => ({ op: 'error', body: { error: each } })),
-      }
+    } catch (refusal) {
+      // What the store refuses, it refuses as a whole.
+      return [refused(requests[0] as WriteRequest, refusal, 0, this.zxid)]
     }
+    const { revision: zxid } = committed
+    return this.#exactOutcomes(caller, run, committed).map((outcome, index) => {
+      const request = requests[index] as WriteRequest
+      return 'results' in outcome
+        ? done(request, outcome.results, zxid)
+        : refused(request, outcome.refusal, reached[index] ?? 0, zxid)
+    })
   }
 
   sync(): Promise<void> {
@@ -155,7 +139,6 @@ export class Znodes implements ZnodeService {
 
   close(): void {
     this.#sweeper.close()
-    this.#turns.close()
     this.#copy.close()
   }
 
@@ -233,35 +216,37 @@ export class Znodes implements ZnodeService {
    * The stat of a changed node tells more than the plan compared, such as its version after a `setData` at any version. It is read from the own copy if
    * the node is still as the change left it. Otherwise the steps are planned again on the state just before the change.
    */
-  #exactResults(
+  #exactOutcomes(
     caller: ZnodeCaller,
-    requests: readonly SingleRequest[],
-    { result, revision, nowMs }: Committed<readonly PlannedStep[]>,
-  ): readonly PlannedStep[] {
-    const isChange = ({ op }: SingleRequest): boolean => op === 'setData' || op === 'setACL'
-    const [first] = result
-    if (first === undefined || !requests.some(isChange)) return result
-    const node = requests.length === 1 ? this.#copy.node(first.path) : undefined
-    if (node?.mzxid === revision && node.pzxid < revision && node.aversion === first.node?.aversion)
-      return [{ path: first.path, node }]
+    run: readonly (readonly SingleRequest[])[],
+    { outcomes, revision, nowMs }: Committed,
+  ): readonly Outcome[] {
+    const [head] = outcomes
+    if (head === undefined || !('results' in head) || !run.some((steps) => steps.some(isChange)))
+      return outcomes
+    const first = outcomes.length === 1 && head.results.length === 1 ? head.results[0] : undefined
+    const node = first && this.#copy.node(first.path)
+    if (first && node?.mzxid === revision && node.pzxid < revision && node.aversion === first.node?.aversion)
+      return [{ results: [{ path: first.path, node }] }]
     const plan = new TreePlan({ read: (path) => this.#copy.read(path, revision - 1), nowMs })
+    const again = (request: SingleRequest, made: PlannedStep): PlannedStep => {
+      const step = stepOf(request, caller, plan)
+      const result = plan.apply(step.op === 'create' ? { ...step, path: made.path, sequential: false } : step)
+      return isChange(request) ? result : made
+    }
     try {
-      return requests.map((request, index) => {
-        const made = result[index] as PlannedStep
-        const step = stepOf(request, caller, plan)
-        const again = plan.apply(
-          step.op === 'create' ? { ...step, path: made.path, sequential: false } : step,
-        )
-        return isChange(request) ? again : made
-      })
+      return outcomes.map((outcome, index) =>
+        'results' in outcome
+          ? { results: outcome.results.map((made, at) => again(run[index]?.[at] as SingleRequest, made)) }
+          : outcome,
+      )
     } catch {
       // That state has just been compacted away. The change itself is made, and must be answered.
-      return result
+      return outcomes
     }
   }
 }
 
-/** In a `multi`, every creation that answers with a stat has the same type. */
-function resultName(op: SingleRequest['op']): SingleRequest['op'] {
-  return op === 'createContainer' || op === 'createTTL' ? 'create2' : op
+function isChange({ op }: SingleRequest): boolean {
+  return op === 'setData' || op === 'setACL'
 }
