@@ -4,6 +4,7 @@ import { blobTargets } from './targets/blob-targets.ts'
 import { convergentTargets } from './targets/convergent-targets.ts'
 import { logTargets, snapshotTargets } from './targets/disk-targets.ts'
 import { dnsTargets } from './targets/dns-targets.ts'
+import { etcdJsonTarget } from './targets/etcd-json-target.ts'
 import { etcdTargets } from './targets/etcd-targets.ts'
 import { fileTargets } from './targets/file-targets.ts'
 import { httpTargets } from './targets/http-targets.ts'
@@ -31,6 +32,7 @@ const makers: Readonly<Record<Area, () => FuzzTarget[] | Promise<FuzzTarget[]>>>
     ...blobTargets(),
     ...s3Targets(),
     ...etcdTargets(),
+    etcdJsonTarget(),
     ...zooKeeperTargets(),
     ...messageTargets(),
     ...storedTargets(),

@@ -210,26 +210,32 @@ const etcd = table(etcdNode, [
   limit('etcd: bytes of a key', { max: 4 * KiB }, etcdTooLarge, (etcd, n) =>
     etcd.call(methods.put, { key: text(n) }),
   ),
-  limit('etcd: bytes of a value', { max: MiB }, etcdTooLarge, (etcd, n) =>
-    etcd.call(methods.put, { key: 'a', value: bytes(n) }),
+  limit('etcd: bytes of a put', { max: 1.5 * MiB }, etcdTooLarge, (etcd, n) =>
+    // The key and the lengths take 7 bytes.
+    etcd.call(methods.put, { key: 'a', value: bytes(n - 7) }),
   ),
   limit('etcd: MiB that a delete returns', { max: 8, isCostly: true }, etcdTooLarge, async (etcd, n) => {
     await inTurn(n, (i) => etcd.call(methods.put, { key: `k${i}`, value: bytes(MiB - KiB) }))
     await etcd.call(methods.deleteRange, { key: 'k', rangeEnd: 'l', prevKv: true })
   }),
-  limit('etcd: nested operations', { max: 128 }, etcdTooLarge, (etcd, n) => {
-    const puts = names(n).map((key) => ({ put: { key } }))
-    return etcd.call(methods.txn, {
-      success: [puts.slice(0, 64), puts.slice(64)].map((success) => ({ txn: { success } })),
-    })
-  }),
+  limit(
+    'etcd: nested operations',
+    { max: 64 + 126 },
+    refused(grpc.invalidArgument, 'too many operations'),
+    (etcd, n) => {
+      const puts = names(n).map((key) => ({ put: { key } }))
+      return etcd.call(methods.txn, {
+        success: [puts.slice(0, 64), puts.slice(64)].map((success) => ({ txn: { success } })),
+      })
+    },
+  ),
   limit(
     'etcd: bytes of a request',
     { max: 2 * MiB },
     refused(grpc.resourceExhausted, '2097152'),
     (etcd, n) => {
       const request = (size: number) => ({
-        success: [MiB, size].map((each, i) => ({ put: { key: `${i}`, value: bytes(each) } })),
+        compare: [MiB, size].map((each) => ({ key: 'a', target: 3, value: bytes(each) })),
       })
       return etcd.call(methods.txn, request(MiB + n - methods.txn.encode(request(MiB)).length))
     },

@@ -2,9 +2,12 @@ import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { RequestGate } from '../../core/admission/request-gate.ts'
 import type { Sent } from '../../core/contracts/protobuf.ts'
-import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { CallOptions, ReadOptions, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { responseHeader } from '../../engines/etcd/messages.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import type { CallerStore, Doorway } from '../endpoints/doorway.ts'
+import { etcdError } from './etcd-status.ts'
 import type { GrpcCall } from './grpc/grpc-call.ts'
 import type { LeaseIds } from './lease-ids.ts'
 
@@ -25,6 +28,8 @@ export interface EtcdDoor {
 
 /** As long as etcd lets a request wait for its cluster. */
 const storeTimeoutMs = 7_000
+/** etcd's default for a request that writes. */
+const writeBytesMax = 1.5 * 1024 * 1024
 const usualOptions: CallOptions = { timeoutMs: storeTimeoutMs }
 
 /** One call of a client that is known. */
@@ -32,6 +37,8 @@ export class EtcdCall {
   readonly door: EtcdDoor
   readonly principal: PrincipalRef
   readonly grpc: GrpcCall
+  /** Of the last request. */
+  requestBytes = 0
   #taken: CallerStore | undefined
 
   constructor(door: EtcdDoor, grpc: GrpcCall, principal: PrincipalRef) {
@@ -41,7 +48,7 @@ export class EtcdCall {
   }
 
   /** With the caller's rights, until the handler ends. Throws `overloaded`. */
-  get store(): Store {
+  get store(): DoorStore {
     this.#taken ??= this.door.doorway.take(this.principal)
     return this.#taken.store
   }
@@ -62,6 +69,23 @@ export class EtcdCall {
   header(revision?: number): ResponseHeader {
     if (revision !== undefined && revision > this.door.toldRevision) this.door.toldRevision = revision
     return this.door.header(revision)
+  }
+
+  /** Throws for a request that etcd would not write to its log. */
+  assertWritable(): void {
+    if (this.requestBytes > writeBytesMax) throw etcdError('tooLarge')
+  }
+
+  /** Within etcd's limits, which are wider than those of a plain transaction. */
+  async txn(request: TxnRequest, options: ReadOptions = this.options): Promise<TxnReply> {
+    try {
+      return await this.store.txn(request, options)
+    } catch (error) {
+      if (!isAlthingError(error, 'too-large') || error.outcome !== 'none') throw error
+      return await this.store.wideTxn(request, [], this.options).catch((cause: unknown) => {
+        throw isAlthingError(cause, 'incompatible-peer') ? error : cause
+      })
+    }
   }
 
   release(): void {

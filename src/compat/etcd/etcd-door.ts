@@ -7,9 +7,10 @@ import { concurrencyService } from './concurrency-service.ts'
 import type { EtcdDoor } from './etcd-call.ts'
 import { EtcdCallers } from './etcd-callers.ts'
 import { etcdError, statusOf } from './etcd-status.ts'
+import { Http2Exchange } from './gateway/exchange.ts'
+import { JsonGateway } from './gateway/json-gateway.ts'
 import { GrpcServer } from './grpc/grpc-server.ts'
 import { healthService } from './health-service.ts'
-import { HttpProbes } from './http-probes.ts'
 import { kvService } from './kv-service.ts'
 import { LeaseIds } from './lease-ids.ts'
 import { leaseService } from './lease-service.ts'
@@ -24,7 +25,6 @@ const termKeptMs = 100
 /** Serves etcd's v3 API at `listen`. Rejects with `unavailable` when the address is taken. */
 export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<FrontDoor> {
   const callers = new EtcdCallers(doorway)
-  const probes = new HttpProbes(doorway)
   const closing = new AbortController()
   const door: EtcdDoor = {
     doorway,
@@ -44,7 +44,7 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
     ...maintenanceService,
     ...authService(callers),
   ]
-  const server = new GrpcServer({
+  const server: GrpcServer = new GrpcServer({
     world: doorway.world,
     routes: handlers.map((handler) => routeOf(door, handler)),
     messageBytesMax,
@@ -52,20 +52,17 @@ export async function startEtcdDoor(doorway: Doorway, listen: string): Promise<F
     answered: (path, outcome, startedMs) =>
       doorway.answered(path.slice(path.lastIndexOf('.') + 1), outcome, startedMs),
     closing: etcdError('stopped'),
-    answerPlain: (method, path) => probes.answer(method, path),
+    servePlain: (stream, origin) => gateway.serve(new Http2Exchange(stream), origin),
   })
-  const listener = await doorway.listen(
-    listen,
-    (socket, origin) => probes.sort(socket, () => server.accept(socket, origin)),
-    {
-      alpn: ['h2', 'http/1.1'],
-    },
-  )
+  const gateway = new JsonGateway(doorway, server)
+  const listener = await doorway.listen(listen, (socket, origin) => gateway.accept(socket, origin), {
+    alpn: ['h2', 'http/1.1'],
+  })
   return {
     address: listener.address,
     async close() {
       closing.abort()
-      await server.close()
+      await Promise.all([server.close(), gateway.close()])
       await listener.close()
       door.leaseIds.close()
     },

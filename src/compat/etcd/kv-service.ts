@@ -20,15 +20,13 @@ export const kvService: readonly Handler[] = [
 
   admitted(methods.put, async (put, call) => {
     checkPut(put)
+    call.assertWritable()
     if (put.prevKv || put.ignoreValue || put.ignoreLease) {
       const { header, response } = await runAlone(call, { put })
       return { ...response?.put, header }
     }
     const lease = await call.door.leaseIds.leaseOf(put.lease, call.options)
-    const { revision } = await call.store.txn(
-      { then: [{ op: 'put', key: put.key, value: put.value, lease }] },
-      call.options,
-    )
+    const { revision } = await call.txn({ then: [{ op: 'put', key: put.key, value: put.value, lease }] })
     return { header: call.header(revision) }
   }),
 
@@ -44,6 +42,7 @@ export const kvService: readonly Handler[] = [
 
   admitted(methods.txn, (txn, call) => {
     checkTxn(txn)
+    if (![...txn.success, ...txn.failure].every(({ range }) => range !== undefined)) call.assertWritable()
     return runTxn(call, txn)
   }),
 

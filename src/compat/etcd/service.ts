@@ -166,6 +166,7 @@ function decode<Request>(
   call: EtcdCall,
 ): Request {
   if (bytes === undefined) throw new GrpcError('internal', 'grpc: the call has no request')
+  call.requestBytes = bytes.byteLength
   call.door.doorway.count(call.principal, call.grpc.origin, bytes.byteLength)
   try {
     return method.decodeRequest(bytes)

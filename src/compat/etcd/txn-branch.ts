@@ -84,7 +84,8 @@ export class Branch {
   #addDelete(range: KeyRange, previous: boolean): void {
     let parts = [range]
     for (const earlier of this.operations)
-      if (earlier.op === 'delete') parts = parts.flatMap((part) => without(part, earlier))
+      if (earlier.op === 'delete' && overlap(range, earlier))
+        parts = parts.flatMap((part) => without(part, earlier))
     for (const part of parts) this.operations.push({ op: 'delete', ...part, previous })
   }
 

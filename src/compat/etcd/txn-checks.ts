@@ -10,6 +10,9 @@ interface Writes {
   readonly deletes: readonly KeyRange[]
 }
 
+/** All that etcd takes on two levels. There is a bound, because each put is checked against each delete. */
+const writesMax = 64 * 64
+
 /** Refuses what etcd refuses without a look at the store, and in its order. */
 export function checkTxn(txn: ReceivedTxn): void {
   checkForm(txn, storeLimits.txnOperationsMax)
@@ -53,8 +56,7 @@ function writesOf(operations: readonly ReceivedOperation[]): Writes {
       deletes = deletes.concat(own.deletes)
     }
     for (const key of own.puts) puts.add(key)
-    // Ten times what one path can hold: the check above takes the product of the two.
-    if (puts.size + deletes.length > 10 * storeLimits.txnOperationsMax) throw etcdError('tooManyOperations')
+    if (puts.size + deletes.length > writesMax) throw etcdError('tooManyOperations')
   }
   return { puts, deletes }
 }

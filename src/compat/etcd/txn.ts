@@ -52,7 +52,7 @@ async function runPlain(
   const all = [...txn.success, ...txn.failure]
   const isSerializable = all.length > 0 && all.every(({ range }) => range?.serializable)
   const run = (options: ReadOptions): Promise<TxnReply> =>
-    call.store.txn({ compare, then: success.operations, else: failure.operations }, options)
+    call.txn({ compare, then: success.operations, else: failure.operations }, options)
   const reply = await (isSerializable ? readSerializable(call, run) : run(call.options))
   const { succeeded, revision } = reply
   return {
@@ -90,12 +90,11 @@ class Attempt {
   }
 
   async #commit({ operations }: Branch): Promise<TxnReply> {
-    const { store, options } = this.#call
     const revision = await this.#revision
     if (revision !== undefined && operations.every((operation) => operation.op === 'range')) {
       const then = operations.map((range) => ({ revision, ...range }))
       const newest = Math.max(revision, ...then.map((range) => range.revision))
-      const reply = await store.txn({ then }, options)
+      const reply = await this.#call.txn({ then })
       // A range of a later revision than the comparisons saw: they must see that too.
       return { ...reply, revision, succeeded: newest === revision }
     }
@@ -104,7 +103,7 @@ class Attempt {
         'althing: a transaction that writes cannot depend on a comparison that a new key in its range would change'
       throw new GrpcError('unimplemented', text)
     }
-    return await store.txn({ compare: this.#guards, then: operations }, options)
+    return await this.#call.txn({ compare: this.#guards, then: operations })
   }
 
   async #decide(txn: ReceivedTxn): Promise<Path> {

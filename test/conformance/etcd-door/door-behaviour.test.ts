@@ -38,7 +38,7 @@ describe('calls', () => {
     const huge = { key: 'huge', value: new Uint8Array(3_000_000) }
     for (const each of [client, zipping])
       expect(await each.outcome(methods.put, huge)).toMatch(/^8 .*larger than max/)
-    const large = { key: 'huge', value: new Uint8Array(1_100_000) }
+    const large = { key: 'huge', value: new Uint8Array(1_600_000) }
     expect(await client.outcome(methods.put, large)).toBe('3 etcdserver: request is too large')
     expect(await client.outcome({ ...methods.put, path: '/no.Such/Method' }, {})).toMatch(/^12 /)
     expect(await client.call(healthMethods.check, {})).toEqual({ status: 1 })

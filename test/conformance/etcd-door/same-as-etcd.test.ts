@@ -2,6 +2,7 @@ import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { type EtcdEvent, type Method, methods } from '../../../src/engines/etcd/messages.ts'
 import { DoorBed } from '../../../src/compat/endpoints/door-bed.test-support.ts'
+import { jsonMethods } from '../../../src/compat/etcd/gateway/json-gateway.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 import { EtcdServers, etcdUnavailable, quickElections } from '../../engines/servers/etcd-servers.ts'
@@ -11,7 +12,7 @@ const [seed, steps] = [
   Number(process.env['ETCD_DOOR_SEED'] ?? 1),
   Number(process.env['ETCD_DOOR_STEPS'] ?? 800),
 ]
-const ownFields = new Set(['clusterId', 'memberId', 'raftTerm'])
+const ownFields = new Set(['clusterId', 'memberId', 'raftTerm', 'cluster_id', 'member_id', 'raft_term'])
 
 /** Without what names the server. */
 function essence(value: unknown, without: ReadonlySet<string> = ownFields): unknown {
@@ -21,13 +22,35 @@ function essence(value: unknown, without: ReadonlySet<string> = ownFields): unkn
   return Object.fromEntries(fields.map(([name, item]) => [name, essence(item, without)]))
 }
 
+/** The same calls through the JSON gateway. */
+class JsonClient {
+  readonly #address: string
+
+  constructor(address: string) {
+    this.#address = address
+  }
+
+  /** The response, or the refusal with its status. */
+  async outcome<Request>(method: Method<Request, unknown>, request: Request): Promise<unknown> {
+    const [path, known] = [...jsonMethods].find(([, each]) => each.path === method.path) ?? []
+    const body = JSON.stringify(known?.request.decode(method.encode(request)))
+    const response = await fetch(`http://${this.#address}/v3/${path}`, { method: 'POST', body })
+    return response.ok ? await response.json() : `${response.status} ${await response.text()}`
+  }
+}
+
+type Caller = Pick<JsonClient, 'outcome'>
+
 /** A real etcd and the door, kept at the same revision. */
 class Twins {
   readonly outcomes = new Set<string>()
   readonly etcd: WireClient
   readonly door: WireClient
 
-  constructor(etcd: WireClient, door: WireClient) {
+  readonly #callers: readonly [etcd: Caller, door: Caller]
+
+  constructor(etcd: WireClient, door: WireClient, callers: readonly [Caller, Caller] = [etcd, door]) {
+    this.#callers = callers
     this.etcd = etcd
     this.door = door
   }
@@ -37,14 +60,15 @@ class Twins {
     request: NoInfer<Request>,
     without = ownFields,
   ): Promise<void> {
-    const ours = await this.door.outcome(method, request)
+    const ours = await this.#callers[1].outcome(method, request)
     this.outcomes.add(typeof ours === 'string' ? ours : 'ok')
     // Refused before any change, as the page says.
     if (typeof ours === 'string' && ours.includes('a new key in its range')) return
-    const theirs = await this.etcd.outcome(method, request)
-    expect(essence(ours, without), `${method.path} ${inspect(request, { depth: null })}`).toEqual(
-      essence(theirs, without),
-    )
+    const theirs = await this.#callers[0].outcome(method, request)
+    expect(
+      essence(ours, without),
+      `${method.path} ${inspect(request, { depth: null, maxArrayLength: 10 })}`,
+    ).toEqual(essence(theirs, without))
   }
 
   /** Lease ids that clients choose take revisions at the door. Returns the revision of both. */
@@ -63,13 +87,29 @@ function step(twins: Twins, requests: RandomRequests): Promise<void> {
   const withoutHeader = new Set(['header'])
   if (random.chance(0.04)) return twins.both(methods.leaseGrant, { id, ttl: 3_600 }, withoutHeader)
   if (random.chance(0.02)) return twins.both(methods.leaseRevoke, { id }, withoutHeader)
-  if (random.chance(0.02)) return twins.both(methods.leaseTimeToLive, { id }, new Set(['header', 'ttl']))
+  if (random.chance(0.02))
+    return twins.both(methods.leaseTimeToLive, { id }, new Set(['header', 'ttl', 'TTL']))
   if (random.chance(0.02)) return twins.both(methods.compact, { revision: requests.nearRevision() })
   if (random.chance(0.03)) return twins.both(methods.deleteRange, requests.deletion(true))
   if (random.chance(0.3)) return twins.both(methods.put, requests.put(random.pick(['lease', 'key', 'none'])))
   return random.chance(0.4)
     ? twins.both(methods.range, requests.range())
     : twins.both(methods.txn, requests.txn())
+}
+
+/** On both sides of etcd's default limits. The keys are outside the watch. */
+async function atLimits(twins: Twins): Promise<void> {
+  for (const bytes of [1_572_800, 1_572_900, 2_097_200])
+    await twins.both(methods.put, { key: 'A', value: new Uint8Array(bytes) })
+  await twins.both(methods.txn, { compare: [{ key: 'A', target: 3, value: new Uint8Array(1_600_000) }] })
+  await twins.both(methods.txn, { success: [{ put: { key: 'A', ignoreValue: true } }] })
+  const puts = (length: number, stem: string) =>
+    Array.from({ length }, (_, i) => ({ put: { key: `${stem}${i}` } }))
+  for (const length of [128, 129]) await twins.both(methods.txn, { success: puts(length, 'B') })
+  for (const length of [126, 127])
+    await twins.both(methods.txn, {
+      success: ['C', 'D'].map((stem) => ({ txn: { success: puts(length, stem) } })),
+    })
 }
 
 /** All events from now until the key `end` is put. Those of one revision are sorted by key, which etcd leaves in the order of the operations. */
@@ -89,27 +129,35 @@ async function follow(client: WireClient): Promise<{ readonly events: Promise<Et
 }
 
 describe.skipIf(etcdUnavailable() !== undefined)('the etcd door and a real etcd', () => {
-  test(`give random requests the same replies, errors and events (seed ${seed})`, async () => {
-    const servers = await EtcdServers.start({ members: 1, flags: quickElections })
-    await using _stop = { [Symbol.asyncDispose]: () => servers.stop() }
-    await using bed = await DoorBed.open({ doors: ['etcd'] })
-    using etcd = new WireClient(servers.addresses[0] as string)
-    using door = new WireClient(bed.address('etcd'))
-    const twins = new Twins(etcd, door)
-    const requests = new RandomRequests(new SeededRandom(seed))
-    const [theirs, ours] = [await follow(etcd), await follow(door)]
-    for (let done = 0; done < steps; done++) {
-      requests.revision = await twins.align()
-      await step(twins, requests)
-    }
-    await twins.align()
-    await twins.both(methods.put, { key: 'end' })
-    // etcd looks the previous version up when it sends, and a compaction may have come first.
-    const expected = await theirs.events
-    const events = (await ours.events).map((event, at) =>
-      expected[at]?.prevKv === undefined ? { ...event, prevKv: undefined } : event,
-    )
-    expect(events).toEqual(expected)
-    expect(twins.outcomes.size).toBeGreaterThan(8)
-  })
+  test.each(['gRPC', 'JSON'])(
+    `give random requests in %s the same replies, errors and events (seed ${seed})`,
+    async (form) => {
+      const servers = await EtcdServers.start({ members: 1, flags: quickElections })
+      await using _stop = { [Symbol.asyncDispose]: () => servers.stop() }
+      await using bed = await DoorBed.open({ doors: ['etcd'] })
+      using etcd = new WireClient(servers.addresses[0] as string)
+      using door = new WireClient(bed.address('etcd'))
+      const gateways = [
+        new JsonClient(servers.addresses[0] as string),
+        new JsonClient(bed.address('etcd')),
+      ] as const
+      const twins = new Twins(etcd, door, form === 'JSON' ? gateways : undefined)
+      const requests = new RandomRequests(new SeededRandom(seed))
+      const [theirs, ours] = [await follow(etcd), await follow(door)]
+      for (let done = 0; done < steps; done++) {
+        requests.revision = await twins.align()
+        await step(twins, requests)
+      }
+      await twins.align()
+      await atLimits(twins)
+      await twins.both(methods.put, { key: 'end' })
+      // etcd looks the previous version up when it sends, and a compaction may have come first.
+      const expected = await theirs.events
+      const events = (await ours.events).map((event, at) =>
+        expected[at]?.prevKv === undefined ? { ...event, prevKv: undefined } : event,
+      )
+      expect(events).toEqual(expected)
+      expect(twins.outcomes.size).toBeGreaterThan(8)
+    },
+  )
 })

@@ -1,24 +1,25 @@
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
-import { frame, MessageReader, statusText, timeoutMsOf } from './framing.ts'
-import { type GrpcCode, GrpcError, grpcCodes } from './grpc-error.ts'
-import { encodeHeaders } from './http2/hpack.ts'
-import type { Http2Stream, StreamListener } from './http2/http2-stream.ts'
+import type { CallForm } from './call-form.ts'
+import { timeoutMsOf } from './framing.ts'
+import { type GrpcCode, GrpcError } from './grpc-error.ts'
+import type { StreamListener } from './http2/http2-stream.ts'
+
+/** The request of a call, as it comes. */
+export interface CallInput {
+  readonly headers: { get(name: string): string | undefined }
+  listener: StreamListener | undefined
+  pause(): void
+  resume(): void
+}
 
 /** What the calls of one server share. */
 export interface CallHost {
   readonly world: World
-  readonly messageBytesMax: number
   /** Bytes of unread requests that may still be held. */
   roomBytes: number
 }
 
-const responseHeaders = encodeHeaders({
-  ':status': '200',
-  'content-type': 'application/grpc',
-  'grpc-accept-encoding': 'gzip',
-})
-const okTrailers = encodeHeaders({ 'grpc-status': '0' })
 /** A timer holds no more than 2^31 ms. A client that waits longer cancels by itself. */
 const timedMsMax = 2 ** 31 - 1
 
@@ -28,8 +29,9 @@ export class GrpcCall implements StreamListener {
   /** Called when the call is over. Cheaper than {@link signal}. */
   onEnd: (() => void) | undefined
   readonly #host: CallHost
-  readonly #stream: Http2Stream
-  readonly #reader: MessageReader
+  readonly #stream: CallInput
+  readonly #form: CallForm
+  readonly #reader: CallForm['reader']
   #deadlineMs: number | undefined
   #timer: Timer | undefined
   #abort: AbortController | undefined
@@ -41,11 +43,12 @@ export class GrpcCall implements StreamListener {
   #isEnded = false
   #outcome: GrpcCode | 'ok' = 'canceled'
 
-  constructor(host: CallHost, stream: Http2Stream, origin: CallerOrigin) {
+  constructor(host: CallHost, stream: CallInput, origin: CallerOrigin, form: CallForm) {
     this.origin = origin
     this.#host = host
     this.#stream = stream
-    this.#reader = new MessageReader(host.messageBytesMax, this.metadata('grpc-encoding'))
+    this.#form = form
+    this.#reader = form.reader
     stream.listener = this
   }
 
@@ -91,7 +94,7 @@ export class GrpcCall implements StreamListener {
   /** The next message; `undefined` when no more will come. One caller at a time. Rejects with a `GrpcError`. */
   async receive(): Promise<Buffer | undefined> {
     while (!this.#isEnded) {
-      const message = this.#reader.next()
+      const message = this.#reader.next(this.#isInputOver)
       if (message !== undefined) {
         this.#charge(this.#reader.heldBytes)
         return message
@@ -112,8 +115,7 @@ export class GrpcCall implements StreamListener {
   /** Resolves when the client has room for more, or the call is over. A sender that waits for it holds no more than one message. */
   send(message: Uint8Array): Promise<void> | undefined {
     if (this.#isEnded) return undefined
-    this.begin()
-    if (this.#stream.write(frame(message))) return undefined
+    if (this.#form.write(message)) return undefined
     this.#drained ??= new Promise((resolve) => {
       this.#releaseSenders = resolve
     })
@@ -122,20 +124,23 @@ export class GrpcCall implements StreamListener {
 
   /** Sends the headers, if they have not gone yet. */
   begin(): void {
-    if (!this.#isEnded && !this.#stream.hasResponded) this.#stream.respond(responseHeaders)
+    if (!this.#isEnded) this.#form.begin()
   }
 
   /** Ends the call well, after `last`. Does nothing once the call is over. */
   finish(last?: Uint8Array): void {
-    this.#end('ok', okTrailers, last)
+    if (this.#isEnded) return
+    this.#outcome = 'ok'
+    this.#form.finish(last)
+    this.#release()
   }
 
   /** Does nothing once the call is over. */
-  fail({ code, message }: GrpcError): void {
-    this.#end(
-      code,
-      encodeHeaders({ 'grpc-status': String(grpcCodes[code]), 'grpc-message': statusText(message) }),
-    )
+  fail(error: GrpcError): void {
+    if (this.#isEnded) return
+    this.#outcome = error.code
+    this.#form.fail(error)
+    this.#release()
   }
 
   received(chunk: Buffer): void {
@@ -160,20 +165,6 @@ export class GrpcCall implements StreamListener {
   }
 
   closed(): void {
-    this.#release()
-  }
-
-  #end(outcome: GrpcCode | 'ok', trailers: Buffer, last?: Uint8Array): void {
-    const stream = this.#stream
-    if (this.#isEnded) return
-    this.#outcome = outcome
-    if (last === undefined && !stream.hasResponded)
-      stream.respond(Buffer.concat([responseHeaders, trailers]), true)
-    else {
-      this.begin()
-      if (last !== undefined) stream.write(frame(last))
-      stream.end(trailers)
-    }
     this.#release()
   }
 

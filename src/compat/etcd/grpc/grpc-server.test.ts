@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { untilFired } from '../../../core/contracts/waiting.ts'
 import { HandTimers } from '../../../blocks/gateway/gateway-test-bed.test-support.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
+import { Http2Exchange } from '../gateway/exchange.ts'
 import { frame } from './framing.ts'
 import type { GrpcCall } from './grpc-call.ts'
 import { GrpcError } from './grpc-error.ts'
@@ -38,7 +39,7 @@ const server = new GrpcServer({
   statusOf: (error) => error as GrpcError,
   answered: () => undefined,
   closing: new GrpcError('unavailable', 'closing'),
-  answerPlain: async (_, path) => ({ status: 200, body: `"${path}"` }),
+  servePlain: async (stream) => new Http2Exchange(stream).answer(200, [stream.headers.get(':path')]),
 })
 const listener = createServer({ noDelay: true }, (socket) =>
   server.accept(socket, { remoteAddress: 'test', identity: undefined }),
@@ -147,7 +148,7 @@ test('refuses a malformed grpc-timeout, and an unknown method with a long name',
 })
 
 test.each([
-  ['GET', '"/health"'],
+  ['GET', '["/health"]'],
   ['HEAD', ''],
 ])('answers a plain %s', async (method, body) => {
   using session = open()

@@ -2,9 +2,9 @@ import type { Duplex } from 'node:stream'
 import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { type CallHost, GrpcCall } from './grpc-call.ts'
+import { type CallForm, GrpcForm } from './call-form.ts'
+import { type CallHost, type CallInput, GrpcCall } from './grpc-call.ts'
 import { GrpcError } from './grpc-error.ts'
-import { encodeHeaders } from './http2/hpack.ts'
 import { Http2Connection } from './http2/http2-connection.ts'
 import type { Http2Stream } from './http2/http2-stream.ts'
 
@@ -27,11 +27,8 @@ export interface GrpcServerOptions {
   answered(path: string, outcome: string, startedMs: number): void
   /** The status of calls that are ended because the server closes. */
   readonly closing: GrpcError
-  /** Answers a request that is no call of gRPC, with JSON. Never rejects. Default: 415. */
-  answerPlain?(
-    method: string | undefined,
-    path: string | undefined,
-  ): Promise<{ status: number; body: string }>
+  /** Answers a request that is no call of gRPC. Never rejects. */
+  servePlain(stream: Http2Stream, origin: CallerOrigin): Promise<void>
 }
 
 const mebibyte = 1024 * 1024
@@ -41,10 +38,9 @@ const unreadBytesMax = 256 * mebibyte
 const unsentBytesMax = 256 * mebibyte
 const closeWithinMs = 3_000
 
-function ignore(): void {}
-
 /** gRPC over HTTP/2, on connections that are accepted and secured elsewhere. */
 export class GrpcServer {
+  readonly messageBytesMax: number
   readonly #options: GrpcServerOptions
   readonly #host: CallHost
   readonly #routes: ReadonlyMap<string, GrpcRoute>
@@ -54,7 +50,8 @@ export class GrpcServer {
 
   constructor(options: GrpcServerOptions) {
     this.#options = options
-    this.#host = { world: options.world, messageBytesMax: options.messageBytesMax, roomBytes: unreadBytesMax }
+    this.#host = { world: options.world, roomBytes: unreadBytesMax }
+    this.messageBytesMax = options.messageBytesMax
     this.#routes = new Map(options.routes.map((route) => [route.path, route]))
   }
 
@@ -71,7 +68,15 @@ export class GrpcServer {
         const { headers } = stream
         const isCall =
           headers.get(':method') === 'POST' && headers.get('content-type')?.startsWith('application/grpc')
-        void (isCall ? this.#serve(stream, origin, done) : this.#servePlain(stream).finally(done))
+        if (isCall)
+          void this.run(
+            headers.get(':path') ?? '',
+            stream,
+            origin,
+            new GrpcForm(stream, this.messageBytesMax),
+            done,
+          )
+        else void this.#options.servePlain(stream, origin).finally(done)
       },
     })
     this.#connections.set(socket, connection)
@@ -93,38 +98,27 @@ export class GrpcServer {
     for (const connection of this.#connections.values()) connection.destroy()
   }
 
-  async #servePlain(stream: Http2Stream): Promise<void> {
-    const isWhole = await new Promise((resolve) => {
-      stream.listener = {
-        received: ignore,
-        drained: ignore,
-        inputEnded: () => resolve(true),
-        closed: () => resolve(false),
-      }
-    })
-    if (!isWhole) return
-    const method = stream.headers.get(':method')
-    const { status = 415, body = '' } =
-      (await this.#options.answerPlain?.(method, stream.headers.get(':path'))) ?? {}
-    stream.respond(encodeHeaders({ ':status': String(status), 'content-type': 'application/json' }))
-    if (body !== '' && method !== 'HEAD') stream.write(Buffer.from(body))
-    stream.end()
-  }
-
-  async #serve(stream: Http2Stream, origin: CallerOrigin, done: () => void): Promise<void> {
-    const call = new GrpcCall(this.#host, stream, origin)
-    const path = stream.headers.get(':path') ?? ''
+  /** Serves one call, whatever carries it. Never rejects. */
+  async run(
+    path: string,
+    input: CallInput,
+    origin: CallerOrigin,
+    form: CallForm,
+    done?: () => void,
+  ): Promise<void> {
+    const call = new GrpcCall(this.#host, input, origin, form)
     const route = this.#routes.get(path)
     const startedMs = this.#options.world.clock.monotonicMs()
     try {
       if (route === undefined) throw new GrpcError('unimplemented', `unknown method ${path}`)
+      if (route.isEndless && this.#closed !== undefined) throw this.#options.closing
       call.keepDeadline()
       if (route.isEndless) this.#endless.add(call)
       call.finish(await route.serve(call))
     } catch (error) {
       if (!call.isEnded) call.fail(this.#options.statusOf(error))
     } finally {
-      done()
+      done?.()
       if (route?.isEndless) this.#endless.delete(call)
       if (route !== undefined) this.#options.answered(route.path, call.outcome, startedMs)
     }

@@ -1,0 +1,136 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { CallerOrigin } from '../../../cluster/access/access-control.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import type { Doorway } from '../../endpoints/doorway.ts'
+import { GrpcError } from '../grpc/grpc-error.ts'
+import type { GrpcServer } from '../grpc/grpc-server.ts'
+import { type Exchange, Http1Exchange } from './exchange.ts'
+import { probes } from './http-probes.ts'
+import { JsonForm, type JsonMethod, refuse } from './json-form.ts'
+import { JsonMessage } from './json-message.ts'
+import { jsonRoutes, streams } from './json-schema.ts'
+
+/** A client of HTTP/2 begins with `PRI`, which is no method of HTTP/1.1. */
+const prefaceStart = 'PRI'
+/** For the head of a connection's first request. */
+const openingMsMax = 10_000
+const pipelinedMax = 100
+const closeWithinMs = 3_000
+const packages: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' }
+
+export const jsonMethods: ReadonlyMap<string, JsonMethod> = new Map(
+  Object.entries(jsonRoutes).map(([path, [method, request, response = 'header:Header']]) => [
+    path,
+    {
+      path: `/${packages[method.slice(0, method.indexOf('/'))] ?? 'etcdserverpb'}.${method}`,
+      request: new JsonMessage(request),
+      response: new JsonMessage(response),
+      takesStream: streams[path] === true,
+      givesStream: path in streams,
+    },
+  ]),
+)
+
+interface Http1Connection {
+  readonly origin: CallerOrigin
+  readonly opening: Timer
+  /** Not yet answered in full. */
+  readonly exchanges: Set<Exchange>
+}
+
+/** What etcd serves beside gRPC on its clients' port: the v3 API as JSON, through the handlers of gRPC, and the probes. */
+export class JsonGateway {
+  readonly #doorway: Doorway
+  readonly #grpc: GrpcServer
+  readonly #http: Server
+  readonly #connections = new Map<Socket, Http1Connection>()
+  #isClosing = false
+
+  constructor(doorway: Doorway, grpc: GrpcServer) {
+    this.#doorway = doorway
+    this.#grpc = grpc
+    // As in etcd, an idle connection stays. Closing it would race with the client's next write.
+    this.#http = createServer({ keepAliveTimeout: 0 }, (request, response) =>
+      this.#serveHttp1(request, response),
+    )
+  }
+
+  /** Serves a connection that speaks HTTP/1.1, and hands any other to gRPC with nothing read. */
+  accept(socket: Socket, origin: CallerOrigin): void {
+    const opening = this.#doorway.world.timers.after(openingMsMax, () => socket.destroy())
+    const exchanges = new Set<Exchange>()
+    socket.once('close', () => {
+      opening.cancel()
+      this.#connections.delete(socket)
+      for (const exchange of exchanges) exchange.listener?.closed()
+    })
+    const look = (): void => {
+      const start = socket.read(prefaceStart.length) as Buffer | null
+      if (start === null) return
+      socket.off('readable', look)
+      if (start.length < prefaceStart.length || this.#isClosing) return void socket.destroy()
+      socket.unshift(start)
+      if (start.toString('latin1') === prefaceStart) {
+        opening.cancel()
+        this.#grpc.accept(socket, origin)
+      } else {
+        this.#connections.set(socket, { origin, opening, exchanges })
+        this.#http.emit('connection', socket)
+      }
+    }
+    socket.on('readable', look)
+  }
+
+  /** Never rejects. */
+  async serve(exchange: Exchange, origin: CallerOrigin): Promise<void> {
+    const [path = '', query] = exchange.url.split('?', 2)
+    const probe = probes.get(path)
+    const method = jsonMethods.get(/^\/v3(?:beta)?\/(.*)/.exec(path)?.[1] ?? '')
+    const verbs = probe === undefined ? ['POST'] : ['GET', 'HEAD']
+    if (probe === undefined && method === undefined)
+      refuse(
+        exchange,
+        new GrpcError('notFound', "althing: only etcd's v3 API, /health and /version are served here"),
+      )
+    else if (!verbs.includes(exchange.method))
+      refuse(exchange, new GrpcError('unimplemented', `althing: ${path} takes ${verbs[0]}`), 405)
+    else if (probe !== undefined) exchange.answer(...(await probe(this.#doorway, new URLSearchParams(query))))
+    // Any site could post to this machine. Browsers name the page's origin, and programs name none.
+    else if (exchange.headers.get('origin') !== undefined)
+      refuse(exchange, new GrpcError('permissionDenied', 'althing: web pages may not call the etcd API'))
+    else if (method !== undefined)
+      await this.#grpc.run(
+        method.path,
+        exchange,
+        origin,
+        new JsonForm(exchange, method, this.#grpc.messageBytesMax),
+      )
+  }
+
+  /** Ends each connection of HTTP/1.1 once its requests are answered. */
+  async close(): Promise<void> {
+    this.#isClosing = true
+    const closed = [...this.#connections].map(([socket, { exchanges }]) => {
+      if (exchanges.size === 0) socket.destroySoon()
+      return new Promise((resolve) => socket.once('close', resolve))
+    })
+    await settledWithin(this.#doorway.world, Promise.all(closed), closeWithinMs)
+  }
+
+  #serveHttp1(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request
+    const connection = this.#connections.get(socket)
+    if (connection === undefined || connection.exchanges.size >= pipelinedMax) return void socket.destroy()
+    const { origin, opening, exchanges } = connection
+    const exchange = new Http1Exchange(request, response)
+    opening.cancel()
+    exchanges.add(exchange)
+    response.once('finish', () => {
+      exchanges.delete(exchange)
+      if (this.#isClosing) socket.destroySoon()
+    })
+    void this.serve(exchange, origin)
+  }
+}

@@ -1,0 +1,88 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { GrpcError } from '../grpc/grpc-error.ts'
+import type { JsonMessage } from './json-message.ts'
+
+/** Three levels for each of the 128 transactions that etcd lets nest, and some more. */
+const depthMax = 400
+const [quote, backslash, space] = [0x22, 0x5c, 0x20]
+
+/** Cuts a body into JSON objects, which follow each other with or without white space, and translates them. */
+export class JsonReader {
+  heldBytes = 0
+  readonly #message: JsonMessage
+  readonly #messageBytesMax: number
+  #owesMessage: boolean
+  #held = Buffer.alloc(0)
+  #scanned = 0
+  #depth = 0
+  #isInText = false
+
+  /** With `isSingle`, an empty body is an empty request. */
+  constructor(message: JsonMessage, messageBytesMax: number, isSingle: boolean) {
+    this.#message = message
+    this.#messageBytesMax = messageBytesMax
+    this.#owesMessage = isSingle
+  }
+
+  add(chunk: Buffer): void {
+    const bytes = this.heldBytes + chunk.length
+    // Doubling keeps a body that comes byte by byte from costing the square of its length.
+    if (bytes > this.#held.length) this.#held = Buffer.concat([this.#held], bytes + this.heldBytes)
+    chunk.copy(this.#held, this.heldBytes)
+    this.heldBytes = bytes
+  }
+
+  /** `undefined` until a message is whole. Throws a `GrpcError`. */
+  next(isInputOver: boolean): Buffer | undefined {
+    const isWhole = this.#scan()
+    // Base64 and white space make the text longer than the message.
+    if (this.#scanned > 2 * this.#messageBytesMax) throw this.#tooLarge(this.#scanned)
+    if (!isWhole && !isInputOver) return undefined
+    const end = Math.min(this.#scanned, this.heldBytes)
+    const text = this.#held.toString('utf8', 0, end).trim()
+    this.#held = this.#held.subarray(end)
+    this.heldBytes -= end
+    this.#scanned = 0
+    if (text === '' && !this.#owesMessage) return undefined
+    this.#owesMessage = false
+    const message = this.#message.encode(text === '' ? {} : (parse(text) ?? {}))
+    if (message.length > this.#messageBytesMax) throw this.#tooLarge(message.length)
+    return message
+  }
+
+  /** Goes on to the end of the first object or list. */
+  #scan(): boolean {
+    const held = this.#held
+    while (this.#scanned < this.heldBytes) {
+      const byte = held[this.#scanned++] ?? 0
+      if (byte === quote) this.#isInText = !this.#isInText
+      else if (this.#isInText) this.#scanned += Number(byte === backslash)
+      // Square and curly brackets differ in this one bit.
+      else if ((byte | space) === 0x7b && ++this.#depth > depthMax)
+        throw malformed(`it is nested over ${depthMax} deep`)
+      else if ((byte | space) === 0x7d && --this.#depth <= 0) return true
+    }
+    return false
+  }
+
+  #tooLarge(bytes: number): GrpcError {
+    return new GrpcError(
+      'resourceExhausted',
+      `grpc: received message larger than max (${bytes} vs. ${this.#messageBytesMax})`,
+    )
+  }
+}
+
+function parse(text: string): unknown {
+  try {
+    return parseExactJson(text, 'shared')
+  } catch (error) {
+    // The parser may quote the body, which can hold a password.
+    throw malformed(errorText(error).replace(/, (\.\.\.)?".*/s, ''))
+  }
+}
+
+function malformed(why: string): GrpcError {
+  return new GrpcError('invalidArgument', `althing: the request is not valid JSON: ${why}`)
+}
