@@ -43,9 +43,6 @@ const conflicts: Readonly<Record<TreeConflict, number>> = {
 /** Throws a {@link ZnodeRefusal}. */
 export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePlan): TreeStep {
   if (request.op === 'getData' || request.op === 'getChildren') throw new ZnodeRefusal('badArguments')
-  // With its kind, the data must fit a value of every store that the tree may move to.
-  if ('data' in request.body && (request.body.data?.length ?? 0) >= storeLimits.valueBytesMax)
-    throw new ZnodeRefusal('badArguments')
   if (!('version' in request.body)) return creationOf(request as Creation, caller, plan)
   const { path } = request.body
   if (request.op !== 'delete' && !isValid(path)) throw new ZnodeRefusal('badArguments')
@@ -59,6 +56,12 @@ export function stepOf(request: SingleRequest, caller: ZnodeCaller, plan: TreePl
   if (request.op === 'setACL')
     return { op: 'setAcl', path, version, acl: storedAcl(request.body.acl, caller.identities) }
   return { op: request.op === 'delete' ? 'delete' : 'check', path, version }
+}
+
+/** With its kind, the data must fit a value of every store that the tree may move to. Throws a {@link ZnodeRefusal}. */
+export function fitting(result: PlannedStep): PlannedStep {
+  if ((result.node?.data?.length ?? 0) >= storeLimits.valueBytesMax) throw new ZnodeRefusal('badArguments')
+  return result
 }
 
 function creationOf({ op, body }: Creation, caller: ZnodeCaller, plan: TreePlan): TreeStep {

@@ -10,7 +10,15 @@ import { errorNumbers, type ReplyOf, type Step, type StepResult } from './record
 import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
 import { done, refused, stepsOf } from './znodes-answers.ts'
 import { pathOfNode, TreeCopy } from './znodes-copy.ts'
-import { builtIn, builtInNode, errorNumberOf, type SingleRequest, stepOf, wireStat } from './znodes-steps.ts'
+import {
+  builtIn,
+  builtInNode,
+  errorNumberOf,
+  fitting,
+  type SingleRequest,
+  stepOf,
+  wireStat,
+} from './znodes-steps.ts'
 import { TreeSweeper } from './znodes-sweeper.ts'
 import {
   type ReadName,
@@ -116,7 +124,7 @@ export class Znodes implements ZnodeService {
           this.#checkFence(caller)
           return steps.map((step, at) => {
             reached[index] = at
-            return plan.apply(stepOf(step, caller, plan))
+            return fitting(plan.apply(stepOf(step, caller, plan)))
           })
         }),
       })
